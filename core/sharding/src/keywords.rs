@@ -1,28 +1,36 @@
 //! Scenario keywords of every lab that is built on this crate.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
-pub const COMMANDS: &[KeywordDoc] = &[
+pub const COMMANDS: &[CommandDoc] = &[
     // Shards sent to the same group later wait too: the group adopts configurations in order, and
     // cannot move on to the next one while it awaits the paused shard.
-    (
+    command_doc!(
         "pause-move",
-        "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to \
-         the same group later: pause-move s3",
+        "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to the \
+         same group later",
+        "pause-move s3"
     ),
-    ("resume-move", "resume a paused migration: resume-move s3"),
-    (
+    command_doc!("resume-move", "resume a paused migration", "resume-move s3"),
+    command_doc!(
         "cancel-move",
-        "cancel a migration, or move the shard back if the target already serves it: cancel-move s3",
+        "cancel a migration, or move the shard back if the target already serves it",
+        "cancel-move s3"
     ),
-    ("throttle-moves", "limit the migration bandwidth per node: throttle-moves 200kB/s"),
-    (
+    command_doc!(
+        "throttle-moves",
+        "limit the migration bandwidth per node",
+        "throttle-moves 200kB/s"
+    ),
+    command_doc!(
         "drain",
         "move all leaders and replicas off a node (a `shards` cluster requires balance \
-         group-per-shard): drain n2",
+         group-per-shard)",
+        "drain n2"
     ),
-    ("undrain", "allow replicas on a drained node again: undrain n2"),
+    command_doc!("undrain", "allow replicas on a drained node again", "undrain n2"),
 ];
 
 /// Events that `when` can wait for.
@@ -37,8 +45,18 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("shard-deleted", "the source deletes a migrated shard"),
 ];
 
-pub const SHARD_MOVES: KeywordDoc = ("shard-moves", "completed shard migrations");
-pub const SHARD_DOWNTIME: KeywordDoc =
-    ("shard-downtime", "longest time that a migrating shard was unavailable");
-pub const COLLECTED_VERSIONS: KeywordDoc =
-    ("collected-versions", "MVCC versions removed by garbage collection");
+pub const SHARD_MOVES: MetricDoc = MetricDoc::count(
+    "shard-moves",
+    "completed shard migrations",
+    "{subject} completed {count} shard move[s]",
+);
+pub const SHARD_DOWNTIME: MetricDoc = MetricDoc::time(
+    "shard-downtime",
+    "longest time that a migrating shard was unavailable",
+    "the longest outage of a moving shard lasted {value}",
+);
+pub const COLLECTED_VERSIONS: MetricDoc = MetricDoc::count(
+    "collected-versions",
+    "MVCC versions removed by garbage collection",
+    "garbage collection removed {count} version[s]",
+);

@@ -50,20 +50,61 @@ fn a_shared_command_goes_to_the_lab_of_its_cluster() {
 
 #[test]
 fn bug_and_invariant_keywords_are_unique_across_labs() {
-    for keywords in [Vec::from_iter(LABS.bugs()), Vec::from_iter(keywords::invariants(LABS))] {
+    let bugs = Vec::from_iter(LABS.bugs().map(|(keyword, _)| keyword));
+    let invariants = Vec::from_iter(keywords::invariants(LABS).map(|invariant| invariant.keyword));
+    for keywords in [bugs, invariants] {
         let mut seen = BTreeSet::new();
-        for (keyword, _) in keywords {
+        for keyword in keywords {
             assert!(seen.insert(keyword), "{keyword} is defined twice");
         }
     }
 }
 
+/// A lookup by keyword finds the first definition, so a different second one would be ignored.
+#[test]
+fn labs_that_share_a_metric_share_its_definition() {
+    for metric in LABS.keywords(|lab| lab.metrics).chain(keywords::metrics(LABS)) {
+        assert_eq!(keywords::find_metric(LABS, metric.keyword), Some(&metric));
+    }
+}
+
+#[test]
+fn every_metric_has_a_sentence_that_states_its_value() {
+    for metric in keywords::metrics(LABS) {
+        let (keyword, sentence) = (metric.keyword, metric.sentence);
+        assert_valid_template(keyword, sentence);
+        assert!(sentence.contains("{value}") || sentence.contains("{count}"), "{keyword}");
+    }
+}
+
+#[test]
+fn every_invariant_has_a_sentence_for_each_outcome() {
+    for invariant in keywords::invariants(LABS) {
+        assert_valid_template(invariant.keyword, invariant.held);
+        assert_valid_template(invariant.keyword, invariant.violated);
+        assert_ne!(invariant.held, invariant.violated);
+    }
+}
+
+/// Asserts that the page can turn `template` into a sentence without leaving any markup in it.
+fn assert_valid_template(keyword: &str, template: &str) {
+    assert!(!template.is_empty(), "`{keyword}` has no sentence");
+    assert!(!template.ends_with('.'), "`{keyword}`: the page adds the full stop");
+    let mut text = template.to_owned();
+    for placeholder in ["{subject}", "{value}", "{count}", "{row}"] {
+        text = text.replace(placeholder, "");
+    }
+    assert!(!text.contains(['{', '}']), "`{keyword}` has an unknown placeholder");
+    let (opened, closed) = (text.matches('[').count(), text.matches(']').count());
+    assert_eq!(opened, closed, "`{keyword}` has unbalanced brackets");
+}
+
 #[test]
 fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
-    let mut non_invariants =
-        LABS.keywords(|lab| lab.events).chain(LABS.keywords(|lab| lab.metrics));
-    assert!(non_invariants.all(|(word, _)| LABS.invariant(word).is_none()));
-    let words = keywords::invariants(LABS).map(|(word, _)| word);
+    let events = LABS.keywords(|lab| lab.events).map(|(word, _)| word);
+    let metrics = LABS.keywords(|lab| lab.metrics).map(|metric| metric.keyword);
+    assert!(events.chain(metrics).all(|word| LABS.invariant(word).is_none()));
+    let words = keywords::invariants(LABS).map(|invariant| invariant.keyword);
     let checked_at_end = words.filter(|word| LABS.invariant(word).expect(word).is_checked_at_end());
     assert_eq!(
         checked_at_end.collect::<Vec<_>>(),

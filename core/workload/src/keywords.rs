@@ -1,13 +1,15 @@
 //! Scenario keywords of the `workload` command.
 
 use alloc::format;
-use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceSection};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
 
-pub const COMMAND: KeywordDoc = (
+pub const COMMAND: CommandDoc = command_doc!(
     "workload",
-    "runs SQL transactions from many clients, until `workload off`: workload bank, 8 clients",
+    "runs SQL transactions from many clients, until `workload off`",
+    "workload bank, 8 clients"
 );
 
 pub const WORKLOADS: &[KeywordDoc] = &[
@@ -71,40 +73,66 @@ pub fn reference_section() -> ReferenceSection {
     })
 }
 
-pub const INVARIANTS: &[KeywordDoc] = &[
-    (
-        "consistent-tables",
-        "audits find the workload's totals and consistency conditions intact, every acknowledged \
-         transaction present and every failed one absent",
-    ),
-    (
-        "isolated-transactions",
-        "the workload's history satisfies its isolation level; checked at the end of the run",
-    ),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "consistent-tables",
+        help: "audits find the workload's totals and consistency conditions intact, every \
+               acknowledged transaction present and every failed one absent",
+        held: "every audit found the tables consistent",
+        violated: "an audit found the tables inconsistent",
+    },
+    InvariantDoc {
+        keyword: "isolated-transactions",
+        help: "the workload's history satisfies its isolation level; checked at the end of the run",
+        held: "transactions kept their isolation level",
+        violated: "transactions broke their isolation level ({value})",
+    },
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
+pub const METRICS: &[MetricDoc] = &[
     shared_keywords::COMMITS,
-    ("rollbacks", "transactions that the workload chose to roll back, such as overdrafts"),
+    MetricDoc::count(
+        "rollbacks",
+        "transactions that the workload chose to roll back, such as overdrafts",
+        "the workload chose to roll back {count} transaction[s]",
+    ),
     shared_keywords::UNKNOWN_COMMITS,
     shared_keywords::ABORT_RATE,
-    ("unfinished-requests", "requests in progress or queued, or left queued by a stopped workload"),
-    ("shards-per-request", "mean shards that a request contacted, overall or per template"),
-    (
+    MetricDoc::count(
+        "unfinished-requests",
+        "requests in progress or queued, or left queued by a stopped workload",
+        "{count} [request was|requests were] left unfinished",
+    ),
+    MetricDoc::ratio(
+        "shards-per-request",
+        "mean shards that a request contacted, overall or per template",
+        "{subject} reached {value} shard[s] per request",
+    ),
+    MetricDoc::ratio(
         "rows-read-per-request",
         "mean rows that shards scanned for a request, overall or per template",
+        "{subject} read {value} row[s] per request",
     ),
-    ("rows-written-per-request", "mean rows that a request wrote, with index entries and retries"),
-    ("starved-clients", "clients that tried for over a second without completing a transaction"),
-    ("longest-commit-gap", "longest time without a commit while the workload was running"),
+    MetricDoc::ratio(
+        "rows-written-per-request",
+        "mean rows that a request wrote, with index entries and retries",
+        "{subject} wrote {value} row[s] per request",
+    ),
+    MetricDoc::count(
+        "starved-clients",
+        "clients that tried for over a second without completing a transaction",
+        "{count} client[s] went over a second without completing a transaction",
+    ),
+    MetricDoc::time(
+        "longest-commit-gap",
+        "longest time without a commit while the workload was running",
+        "the longest time without a commit was {value}",
+    ),
 ];
 
 /// Generic client metrics that workloads also report.
 pub const CLIENT_METRICS: &[&str] =
     &["throughput", "latency", "p50", "p99", "failed", "retries", "shed-operations"];
-
-/// The entries of [`METRICS`] that are durations.
-pub const DURATION_METRICS: &[&str] = &["longest-commit-gap"];
 
 /// Menu entries: a label and a self-contained statement.
 pub const EXAMPLES: &[(&str, &str)] = &[

@@ -38,7 +38,7 @@ pub fn verdict_on(labs: Registry, invariant: &str, scenario: &str) -> Verdict {
 #[track_caller]
 pub fn assert_all_need_evidence(labs: Registry, runs: &[EmptiestRun<'_>]) {
     let covered: BTreeSet<&str> = runs.iter().map(|run| run.invariant).collect();
-    let registered = labs.keywords(|lab| lab.invariants).map(|(keyword, _)| keyword);
+    let registered = labs.keywords(|lab| lab.invariants).map(|invariant| invariant.keyword);
     let missing: Vec<&str> = registered.filter(|keyword| !covered.contains(keyword)).collect();
     assert!(missing.is_empty(), "these invariants have no emptiest run: {missing:?}");
     assert_need_evidence(labs, runs);

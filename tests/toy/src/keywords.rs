@@ -1,6 +1,7 @@
 //! Scenario keywords of the toy lab, with their help texts.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[("toy", "a token ring")];
@@ -12,14 +13,21 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("every", "time that each node holds the token: every 100ms"),
 ];
 
-/// Lab-specific commands. Each help text ends with an example.
-pub const COMMANDS: &[KeywordDoc] = &[("hold", "delay a node's pending token pass: hold n2 500ms")];
+/// Lab-specific commands.
+pub const COMMANDS: &[CommandDoc] =
+    &[command_doc!("hold", "delay a node's pending token pass", "hold n2 500ms")];
 
 /// Events that can trigger a `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[("passed", "a node passes the token to its successor")];
 
-pub const METRICS: &[KeywordDoc] = &[("passes", "number of token passes")];
+pub const METRICS: &[MetricDoc] =
+    &[MetricDoc::count("passes", "number of token passes", "the token was passed {value} time[s]")];
 
-pub const INVARIANTS: &[KeywordDoc] = &[("one-token", "at most one node has the token")];
+pub const INVARIANTS: &[InvariantDoc] = &[InvariantDoc {
+    keyword: "one-token",
+    help: "at most one node has the token",
+    held: "at most one node had the token",
+    violated: "several nodes had the token at once",
+}];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect one-token";

@@ -1,6 +1,6 @@
 //! Geometry and text formatting for the web UI.
 //!
-//! The functions are pure and independent of the DOM and the engine, so they are tested natively.
+//! The functions are pure and independent of the DOM and the runtime, so they are tested natively.
 
 pub mod before_after;
 pub mod buckets;

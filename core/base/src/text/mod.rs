@@ -4,12 +4,14 @@
 pub mod bidi;
 pub mod csv;
 pub mod keyword;
+pub mod metric;
 pub mod quantity;
 pub mod reader;
 mod reference;
 pub mod token;
 
-pub use keyword::{KeywordDoc, nearest};
+pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, contains_keyword, nearest};
+pub use metric::{Listing, MetricDoc};
 pub use quantity::{Quantity, Unit, parse_quantity};
 pub use reader::{ErrorReported, ParseResult, Reader, parse_range};
 pub use reference::{ReferenceEntry, ReferenceSection};

@@ -13,18 +13,18 @@ pub struct ReferenceSection {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReferenceEntry {
     pub keyword: &'static str,
-    pub description: &'static str,
+    pub description: String,
     /// An example statement.
     pub example: String,
 }
 
 impl ReferenceSection {
-    /// A description may end in a colon and comma-separated examples. Returns the first of them if
-    /// it contains the keyword, or else the keyword itself.
+    /// An option's description may end in a colon and comma-separated examples. Returns the first
+    /// of them if it contains the keyword, or else the keyword itself.
     #[must_use]
     pub fn example((keyword, description): KeywordDoc) -> &'static str {
         let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);
-        examples.split(',').next().filter(|it| it.contains(keyword)).unwrap_or(keyword)
+        examples.split(',').next().filter(|first| first.contains(keyword)).unwrap_or(keyword)
     }
 
     /// `build_example` builds the example statement for each keyword.
@@ -36,7 +36,7 @@ impl ReferenceSection {
     ) -> Self {
         let to_entry = |&(keyword, description): &KeywordDoc| ReferenceEntry {
             keyword,
-            description,
+            description: description.into(),
             example: build_example((keyword, description)),
         };
         Self { title, entries: keywords.iter().map(to_entry).collect() }

@@ -111,7 +111,7 @@ impl Invariant<Process> for BankInvariant {
         keywords::INVARIANTS
             .iter()
             .zip(ALL)
-            .find(|((candidate, _), _)| *candidate == keyword)
+            .find(|(definition, _)| definition.keyword == keyword)
             .map(|(_, invariant)| invariant)
     }
 

@@ -1,14 +1,15 @@
 //! Scenario keywords of the atomic commit lab, which simulates a bank, with their help texts.
 //!
-//! The text of an option or command ends with a usage example after the colon. Account 1 can model
-//! the *stock* of a product that every client buys. The `escrow` and `counters` protocols spread
-//! this contended balance over all shards.
+//! The text of an option ends with a usage example after the colon. Account 1 can model the *stock*
+//! of a product that every client buys. The `escrow` and `counters` protocols spread this contended
+//! balance over all shards.
 //! An *audit* is a read-only transaction that sums all balances. *Background* clients run a random
 //! workload, as opposed to the scenario's explicit commands.
 //!
 //! A `KeywordDoc` is a keyword and its text.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 pub const STATEMENTS: &[KeywordDoc] =
@@ -60,11 +61,19 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("timeout", "timeout for requests between nodes: timeout 250ms"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] = &[
-    ("pay", "transfer money between accounts: pay 30 from 1 to 2"),
-    ("relocate", "migrate an account to another shard with two-phase commit: relocate 1 to n3"),
-    ("audit", "sum the balances on all shards: audit"),
-    ("resolve", "heuristically commit or abort a shard's in-doubt transfers: resolve n2 abort"),
+pub const COMMANDS: &[CommandDoc] = &[
+    command_doc!("pay", "transfer money between accounts", "pay 30 from 1 to 2"),
+    command_doc!(
+        "relocate",
+        "migrate an account to another shard with two-phase commit",
+        "relocate 1 to n3"
+    ),
+    command_doc!("audit", "sum the balances on all shards", "audit"),
+    command_doc!(
+        "resolve",
+        "heuristically commit or abort a shard's in-doubt transfers",
+        "resolve n2 abort"
+    ),
 ];
 
 /// Events that can trigger a statement, as in `when n2 prepared crash coordinator`.
@@ -78,60 +87,153 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("audited", "an audit completes"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("transferred", "committed transfers acknowledged to clients"),
-    ("refused-transfers", "transfers refused for insufficient funds or a missing account"),
-    ("unfinished-transfers", "transfers in progress, or abandoned without a final outcome"),
-    ("starved-transfers", "transfers, finished or not, whose client waited a second or more"),
-    ("conflicts", "attempts aborted by a lock or write conflict"),
-    ("lock-time", "mean time that a shard held a transfer's locks"),
-    ("longest-lock", "maximum time that a shard held a transfer's locks"),
-    (
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "transferred",
+        "committed transfers acknowledged to clients",
+        "{subject} committed {count} transfer[s]",
+    ),
+    MetricDoc::count(
+        "refused-transfers",
+        "transfers refused for insufficient funds or a missing account",
+        "{subject} refused {count} transfer[s]",
+    ),
+    MetricDoc::count(
+        "unfinished-transfers",
+        "transfers in progress, or abandoned without a final outcome",
+        "{count} [transfer was|transfers were] left unfinished",
+    ),
+    MetricDoc::count(
+        "starved-transfers",
+        "transfers, finished or not, whose client waited a second or more",
+        "{count} transfer[s] took a second or more",
+    ),
+    MetricDoc::count(
+        "conflicts",
+        "attempts aborted by a lock or write conflict",
+        "{count} attempt[s] aborted on a conflict",
+    ),
+    MetricDoc::time(
+        "lock-time",
+        "mean time that a shard held a transfer's locks",
+        "{subject} held locks for {value} on average",
+    )
+    .with_latency_per_mille(990),
+    MetricDoc::time(
+        "longest-lock",
+        "maximum time that a shard held a transfer's locks",
+        "the longest lock was held for {value}",
+    ),
+    MetricDoc::time(
         "in-doubt-time",
         "maximum time from vote to decision on a shard that had to query the outcome",
+        "the longest wait for a commit decision was {value}",
     ),
-    ("inconsistent-time", "time during which readers would have seen a wrong total balance"),
-    ("transfer-messages", "protocol and replication messages per committed transfer"),
-    ("replication-messages", "Raft appends and their replies per committed transfer"),
-    ("transfer-writes", "forced log writes per committed transfer"),
-    ("relocated", "committed account migrations acknowledged to clients"),
-    ("misrouted", "transfer attempts sent to a migrated account's former shard"),
-    ("audits", "completed audits"),
-    ("audit-time", "mean audit latency"),
-    ("audit-restarts", "audits restarted by a commit in their uncertainty interval"),
+    MetricDoc::time(
+        "inconsistent-time",
+        "time during which readers would have seen a wrong total balance",
+        "{subject} showed a wrong total for {value}",
+    )
+    .with_sentence_at("0 ms", "{subject} never showed a wrong total"),
+    MetricDoc::ratio(
+        "transfer-messages",
+        "protocol and replication messages per committed transfer",
+        "{subject} sent {count} message[s] per transfer",
+    ),
+    MetricDoc::ratio(
+        "replication-messages",
+        "Raft appends and their replies per committed transfer",
+        "{subject} sent {count} replication message[s] per transfer",
+    ),
+    MetricDoc::ratio(
+        "transfer-writes",
+        "forced log writes per committed transfer",
+        "{subject} needed {count} log write[s] per transfer",
+    ),
+    MetricDoc::count(
+        "relocated",
+        "committed account migrations acknowledged to clients",
+        "{subject} completed {count} account move[s]",
+    ),
+    MetricDoc::count(
+        "misrouted",
+        "transfer attempts sent to a migrated account's former shard",
+        "{count} attempt[s] went to an account's former shard",
+    ),
+    MetricDoc::count("audits", "completed audits", "{subject} completed {count} audit[s]"),
+    MetricDoc::time("audit-time", "mean audit latency", "the average audit took {value}"),
+    MetricDoc::count(
+        "audit-restarts",
+        "audits restarted by a commit in their uncertainty interval",
+        "clock uncertainty caused {count} audit restart[s]",
+    ),
     shared_keywords::DEADLOCKS,
-    (
+    MetricDoc::count(
         "stock-drift",
         "largest amount withdrawn from account 1 that some shard has not yet learned of",
+        "the least informed shard had {count} sold item[s] left to learn of",
     ),
-    ("oversold", "amount by which account 1 is overdrawn"),
+    MetricDoc::count(
+        "oversold",
+        "amount by which account 1 is overdrawn",
+        "{subject} oversold {count} item[s]",
+    ),
 ];
-
-pub const DURATION_METRICS: &[&str] =
-    &["lock-time", "longest-lock", "in-doubt-time", "inconsistent-time", "audit-time"];
 
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
 /// Must be in the same order as `invariants::ALL`.
-pub const INVARIANTS: &[KeywordDoc] = &[
-    ("bank-total", "the sum of all balances and money in flight equals the initial total"),
-    ("atomic-commit", "no shard commits a transfer that another shard has aborted or lost"),
-    (
-        "outcome-matches-reply",
-        "the outcome reported to a client matches the outcome on every shard",
-    ),
-    ("never-overdrawn", "no balance is ever negative"),
-    (
-        "no-orphaned-locks",
-        "at the end of the run, no running shard holds a lock older than one second",
-    ),
-    (
-        "consistent-audits",
-        "every audit sees only whole transfers, and agrees with all other audits on their order",
-    ),
-    ("fresh-audits", "every audit sees the transfers that were committed before it began"),
-    ("serializable-transfers", "transfers and audits are equivalent to some serial execution"),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "bank-total",
+        help: "the sum of all balances and money in flight equals the initial total",
+        held: "no money appeared or vanished",
+        violated: "the money did not add up ({value})",
+    },
+    InvariantDoc {
+        keyword: "atomic-commit",
+        help: "no shard commits a transfer that another shard has aborted or lost",
+        held: "shards agreed on the outcome of every transfer",
+        violated: "a transfer committed on one shard but not on another",
+    },
+    InvariantDoc {
+        keyword: "outcome-matches-reply",
+        help: "the outcome reported to a client matches the outcome on every shard",
+        held: "clients were told the true outcome of their transfers",
+        violated: "a client was told the wrong outcome of a transfer",
+    },
+    InvariantDoc {
+        keyword: "never-overdrawn",
+        help: "no balance is ever negative",
+        held: "no account was overdrawn",
+        violated: "an account was overdrawn",
+    },
+    InvariantDoc {
+        keyword: "no-orphaned-locks",
+        help: "at the end of the run, no running shard holds a lock older than one second",
+        held: "no lock was left stuck",
+        violated: "a lock was stuck for over a second",
+    },
+    InvariantDoc {
+        keyword: "consistent-audits",
+        help: "every audit sees only whole transfers, and agrees with all other audits on their \
+               order",
+        held: "every audit saw the correct total",
+        violated: "an audit saw inconsistent balances",
+    },
+    InvariantDoc {
+        keyword: "fresh-audits",
+        help: "every audit sees the transfers that were committed before it began",
+        held: "every audit saw all earlier transfers",
+        violated: "an audit missed a transfer that had already committed",
+    },
+    InvariantDoc {
+        keyword: "serializable-transfers",
+        help: "transfers and audits are equivalent to some serial execution",
+        held: "transfers behaved as if run one at a time",
+        violated: "transfers and audits fit no serial order",
+    },
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect bank-total";

@@ -19,7 +19,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     metrics: keywords::METRICS,
-    duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,

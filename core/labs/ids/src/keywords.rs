@@ -1,7 +1,7 @@
 //! Scenario keywords of the ID generator lab, with their help texts. The index metrics describe a
 //! B-tree index into which the generated IDs are inserted.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 
 pub const STATEMENTS: &[KeywordDoc] = &[("ids", "a cluster of unique ID generators")];
 
@@ -18,22 +18,58 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("waiting", "a node defers requests until its clock catches up"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("ids", "IDs generated"),
-    ("collisions", "duplicate IDs generated"),
-    ("out-of-order", "IDs smaller than one that was handed out earlier"),
-    ("refused", "ID requests rejected"),
-    ("waits", "ID requests deferred"),
-    ("traceable", "fraction of IDs that encode the node that generated them"),
-    ("time-error", "maximum error of an ID's timestamp when it was generated"),
-    ("leaves-touched", "mean number of index leaf pages touched per 1,000 inserts"),
-    ("splits", "index leaf page splits"),
-    ("fill", "fill factor of the index leaf pages"),
-    ("rightmost-inserts", "fraction of inserts into the rightmost index leaf page"),
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::count("ids", "IDs generated", "{subject} generated {count} ID[s]")
+        .with_example("> 1000"),
+    MetricDoc::count(
+        "collisions",
+        "duplicate IDs generated",
+        "{subject} generated {count} duplicate ID[s]",
+    ),
+    MetricDoc::count(
+        "out-of-order",
+        "IDs smaller than one that was handed out earlier",
+        "{subject} generated {count} ID[s] out of order",
+    ),
+    MetricDoc::count("refused", "ID requests rejected", "{subject} refused {count} ID request[s]"),
+    MetricDoc::count("waits", "ID requests deferred", "{count} ID request[s] had to wait"),
+    MetricDoc::fraction(
+        "traceable",
+        "fraction of IDs that encode the node that generated them",
+        "{value} of the IDs revealed which node made them",
+    )
+    .with_example("> 99%"),
+    MetricDoc::time(
+        "time-error",
+        "maximum error of an ID's timestamp when it was generated",
+        "the largest error in an ID's timestamp was {value}",
+    ),
+    MetricDoc::ratio(
+        "leaves-touched",
+        "mean number of index leaf pages touched per 1,000 inserts",
+        "{subject} touched {value} index page[s] per 1,000 inserts",
+    )
+    .with_example("< 20"),
+    MetricDoc::count("splits", "index leaf page splits", "{subject} split {count} index page[s]"),
+    MetricDoc::fraction(
+        "fill",
+        "fill factor of the index leaf pages",
+        "index pages were {value} full",
+    )
+    .with_example("> 60%"),
+    MetricDoc::fraction(
+        "rightmost-inserts",
+        "fraction of inserts into the rightmost index leaf page",
+        "{value} of the inserts went to the last index page",
+    )
+    .with_example("> 90%"),
 ];
 
-pub const DURATION_METRICS: &[&str] = &["time-error"];
-
-pub const INVARIANTS: &[KeywordDoc] = &[("unique", "no ID is generated twice")];
+pub const INVARIANTS: &[InvariantDoc] = &[InvariantDoc {
+    keyword: "unique",
+    help: "no ID is generated twice",
+    held: "every ID was unique",
+    violated: "IDs collided ({value})",
+}];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect unique";

@@ -54,7 +54,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
-    operation_metrics: keywords::OPERATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     invariants: keywords::INVARIANTS,
@@ -65,7 +64,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     counts_keys_per_node: true,
     operation_modes: keywords::CONSISTENCY_LEVELS,
     commands: keywords::COMMANDS,
-    duration_metrics: &["convergence-time"],
     supports_join: false,
     ..LabInfo::DEFAULT
 };

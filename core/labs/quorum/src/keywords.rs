@@ -1,6 +1,7 @@
 //! Scenario keywords of the quorum lab.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
@@ -48,8 +49,8 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
     ("hints", "no hints are stored for unreachable replicas"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] =
-    &[("repair", "run anti-entropy with all peers immediately: repair n2")];
+pub const COMMANDS: &[CommandDoc] =
+    &[command_doc!("repair", "run anti-entropy with all peers immediately", "repair n2")];
 
 /// Events that can trigger a scenario's `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
@@ -62,49 +63,114 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("tombstone-purged", "a tombstone is purged"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("siblings", "maximum number of siblings returned by one read"),
-    ("read-repairs", "reads that triggered read repair"),
-    ("hints", "hints stored for unreachable replicas"),
-    ("hints-delivered", "hints delivered to their replicas"),
-    ("expired-hints", "hints that expired before delivery"),
-    ("merkle-comparisons", "Merkle tree comparisons"),
-    ("repaired-records", "records updated by read repair or anti-entropy"),
-    ("tombstones-purged", "tombstones purged, summed over all replicas"),
-    ("quorum-failures", "attempts in which a coordinator failed to reach a quorum"),
-    ("convergence-time", "longest time until gossip told every node of a crash or restart"),
-    ("false-suspicions", "times that gossip made a node suspect a peer that had not crashed"),
-    ("divergent-keys", "keys whose replicas currently diverge"),
-    (
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "siblings",
+        "maximum number of siblings returned by one read",
+        "the largest read returned {count} sibling version[s]",
+    ),
+    MetricDoc::count(
+        "read-repairs",
+        "reads that triggered read repair",
+        "{count} read[s] triggered a repair",
+    ),
+    MetricDoc::count(
+        "hints",
+        "hints stored for unreachable replicas",
+        "{subject} stored {count} hint[s] for unreachable replicas",
+    ),
+    MetricDoc::count(
+        "hints-delivered",
+        "hints delivered to their replicas",
+        "{subject} delivered {count} hint[s]",
+    ),
+    MetricDoc::count(
+        "expired-hints",
+        "hints that expired before delivery",
+        "{count} hint[s] expired before delivery",
+    ),
+    MetricDoc::count(
+        "merkle-comparisons",
+        "Merkle tree comparisons",
+        "replicas compared Merkle trees {value} time[s]",
+    ),
+    MetricDoc::count(
+        "repaired-records",
+        "records updated by read repair or anti-entropy",
+        "{subject} repaired {count} record[s]",
+    ),
+    MetricDoc::count(
+        "tombstones-purged",
+        "tombstones purged, summed over all replicas",
+        "{subject} purged {count} tombstone[s]",
+    ),
+    MetricDoc::count(
+        "quorum-failures",
+        "attempts in which a coordinator failed to reach a quorum",
+        "{count} attempt[s] failed to reach a quorum",
+    ),
+    MetricDoc::time(
+        "convergence-time",
+        "longest time until gossip told every node of a crash or restart",
+        "{subject} took {value} to agree on a crash or restart",
+    ),
+    MetricDoc::count(
+        "false-suspicions",
+        "times that gossip made a node suspect a peer that had not crashed",
+        "{subject} marked a running node down {value} time[s]",
+    ),
+    MetricDoc::count(
+        "divergent-keys",
+        "keys whose replicas currently diverge",
+        "replicas disagreed on {count} key[s]",
+    ),
+    MetricDoc::count(
         "checked-reads",
         "reads required by quorum intersection to observe the latest acknowledged write",
-    ),
-    ("missed-reads", "reads that missed the latest acknowledged write despite quorum intersection"),
+        "{count} [read was|reads were] guaranteed to see the latest write",
+    )
+    .requiring_operations(),
+    MetricDoc::count(
+        "missed-reads",
+        "reads that missed the latest acknowledged write despite quorum intersection",
+        "{count} read[s] missed the latest write despite overlapping quorums",
+    )
+    .requiring_operations(),
 ];
 
-/// Metrics that are meaningless without client operations.
-pub const OPERATION_METRICS: &[&str] = &["checked-reads", "missed-reads"];
-
-pub const INVARIANTS: &[KeywordDoc] = &[
-    (
-        "quorum-intersection",
-        "a read observes the latest acknowledged write if their quorums intersect and no other \
-         write was concurrent",
-    ),
-    (
-        "no-lost-writes",
-        "an acknowledged write survives while fewer disks fail than acknowledged it",
-    ),
-    (
-        "membership-converged",
-        "at the end of the run, gossip has told every node which are down or paused",
-    ),
-    ("converged", "the replicas of each key hold the same values at the end of the run"),
-    (
-        "no-resurrection",
-        "a read whose quorum intersects that of an acknowledged delete never \
-     returns the deleted value",
-    ),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "quorum-intersection",
+        help: "a read observes the latest acknowledged write if their quorums intersect and no \
+               other write was concurrent",
+        held: "reads saw the latest write whenever quorums overlapped",
+        violated: "a read missed the latest write although the quorums should overlap",
+    },
+    InvariantDoc {
+        keyword: "no-lost-writes",
+        help: "an acknowledged write survives while fewer disks fail than acknowledged it",
+        held: "writes were as durable as their acknowledgements promised",
+        violated: "a write was on fewer disks than its acknowledgement promised",
+    },
+    InvariantDoc {
+        keyword: "membership-converged",
+        help: "at the end of the run, gossip has told every node which are down or paused",
+        held: "every node knew which were down",
+        violated: "a node misjudged which were down",
+    },
+    InvariantDoc {
+        keyword: "converged",
+        help: "the replicas of each key hold the same values at the end of the run",
+        held: "all replicas held the same values",
+        violated: "replicas held different values",
+    },
+    InvariantDoc {
+        keyword: "no-resurrection",
+        help: "a read whose quorum intersects that of an acknowledged delete never returns the \
+               deleted value",
+        held: "deleted values stayed deleted",
+        violated: "a deleted value came back",
+    },
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect quorum-intersection";

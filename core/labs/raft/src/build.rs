@@ -57,8 +57,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
-    operation_metrics: keywords::OPERATION_METRICS,
-    duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     invariants: keywords::INVARIANTS,

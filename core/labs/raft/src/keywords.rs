@@ -1,8 +1,9 @@
 //! Scenario keywords of the Raft lab, with their help texts.
 //!
-//! In `OPTIONS` and `COMMANDS`, the text after the colon is a usage example.
+//! In `OPTIONS`, the text after the colon is a usage example.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Statements that declare a cluster.
@@ -26,11 +27,11 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("no", "disable a feature: no pre-vote, no check-quorum, no snapshots"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] = &[
-    ("members", "change the membership of a Raft group: members n1 n2 n3"),
-    ("transfer", "transfer leadership to a node: transfer leader to n2"),
-    ("campaign", "make a node start an election: campaign n3"),
-    ("snapshot", "make a node compact its log into a snapshot: snapshot n1"),
+pub const COMMANDS: &[CommandDoc] = &[
+    command_doc!("members", "change the membership of a Raft group", "members n1 n2 n3"),
+    command_doc!("transfer", "transfer leadership to a node", "transfer leader to n2"),
+    command_doc!("campaign", "make a node start an election", "campaign n3"),
+    command_doc!("snapshot", "make a node compact its log into a snapshot", "snapshot n1"),
 ];
 
 pub const READ_MODES: &[KeywordDoc] = &[
@@ -70,36 +71,110 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
     ("snapshots", "logs are never compacted"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
+pub const METRICS: &[MetricDoc] = &[
     shared_keywords::ELECTIONS,
-    ("terms", "highest term"),
-    ("committed", "committed log entries"),
-    ("idle", "time since the last commit"),
-    ("truncated", "log truncations"),
-    ("snapshots", "snapshots taken to compact a log"),
-    ("installed", "snapshots installed from a leader"),
-    ("log", "peak log length on any node, in entries"),
-    ("deduplicated", "duplicate commands skipped by deduplication, summed over all nodes"),
+    MetricDoc::count("terms", "highest term", "the highest term was {value}").with_example("< 5"),
+    MetricDoc::count(
+        "committed",
+        "committed log entries",
+        "{subject} committed {count} log [entry|entries]",
+    )
+    .with_example("> 100")
+    .requiring_operations(),
+    MetricDoc::time("idle", "time since the last commit", "the latest commit was {value} old"),
+    MetricDoc::count("truncated", "log truncations", "logs were truncated {value} time[s]"),
+    MetricDoc::count(
+        "snapshots",
+        "snapshots taken to compact a log",
+        "{subject} took {count} snapshot[s]",
+    )
+    .with_example("> 1"),
+    MetricDoc::count(
+        "installed",
+        "snapshots installed from a leader",
+        "{count} [snapshot was|snapshots were] installed from a leader",
+    ),
+    MetricDoc::count(
+        "log",
+        "peak log length on any node, in entries",
+        "the longest log held {count} [entry|entries]",
+    )
+    .with_example("< 100"),
+    MetricDoc::count(
+        "deduplicated",
+        "duplicate commands skipped by deduplication, summed over all nodes",
+        "{subject} skipped {count} duplicate command[s]",
+    )
+    .requiring_operations(),
 ];
 
-/// Metrics whose values are durations rather than counts.
-pub const DURATION_METRICS: &[&str] = &["idle"];
-
-/// Metrics that are meaningless in a run without client operations.
-pub const OPERATION_METRICS: &[&str] = &["deduplicated", "committed"];
-
-pub const INVARIANTS: &[KeywordDoc] = &[
-    ("agreement", "all of Raft's safety invariants hold"),
-    ("election-safety", "at most one leader is elected per term"),
-    ("one-vote", "a node votes at most once per term"),
-    ("leader-append-only", "a leader only appends to its own log"),
-    ("log-matching", "logs that share an index and term match up to that index"),
-    ("leader-completeness", "a leader has all entries committed in earlier terms"),
-    ("state-machine-safety", "no two nodes commit different entries at the same index"),
-    ("committed-entries-retained", "a node never truncates an entry that it knows is committed"),
-    ("monotonic-term-and-commit", "a running node's term and commit index never decrease"),
-    ("majority-durable", "an entry is durable on a quorum when the leader commits it"),
-    ("same-digest", "replicas that have applied the log up to the same index hold the same state"),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "agreement",
+        help: "all of Raft's safety invariants hold",
+        held: "all of Raft's safety guarantees held",
+        violated: "a Raft safety guarantee was broken",
+    },
+    InvariantDoc {
+        keyword: "election-safety",
+        help: "at most one leader is elected per term",
+        held: "no term had two leaders",
+        violated: "two leaders were elected in one term",
+    },
+    InvariantDoc {
+        keyword: "one-vote",
+        help: "a node votes at most once per term",
+        held: "no node voted twice in a term",
+        violated: "a node voted twice in one term",
+    },
+    InvariantDoc {
+        keyword: "leader-append-only",
+        help: "a leader only appends to its own log",
+        held: "leaders only appended to their logs",
+        violated: "a leader rewrote its own log",
+    },
+    InvariantDoc {
+        keyword: "log-matching",
+        help: "logs that share an index and term match up to that index",
+        held: "logs that shared an entry matched up to it",
+        violated: "two logs shared an index and term but did not match",
+    },
+    InvariantDoc {
+        keyword: "leader-completeness",
+        help: "a leader has all entries committed in earlier terms",
+        held: "every leader had all committed entries",
+        violated: "a leader was elected without a committed entry",
+    },
+    InvariantDoc {
+        keyword: "state-machine-safety",
+        help: "no two nodes commit different entries at the same index",
+        held: "nodes agreed on every committed entry",
+        violated: "two nodes committed different entries at one index",
+    },
+    InvariantDoc {
+        keyword: "committed-entries-retained",
+        help: "a node never truncates an entry that it knows is committed",
+        held: "no node discarded a committed entry",
+        violated: "a node discarded a committed entry",
+    },
+    InvariantDoc {
+        keyword: "monotonic-term-and-commit",
+        help: "a running node's term and commit index never decrease",
+        held: "no term or commit index went backwards",
+        violated: "a node's term or commit index went backwards",
+    },
+    InvariantDoc {
+        keyword: "majority-durable",
+        help: "an entry is durable on a quorum when the leader commits it",
+        held: "every committed entry was on a majority of disks",
+        violated: "a committed entry was not on a majority of disks",
+    },
+    InvariantDoc {
+        keyword: "same-digest",
+        help: "replicas that have applied the log up to the same index hold the same state",
+        held: "replicas with the same log had the same state",
+        violated: "replicas applied the same log but reached different states",
+    },
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect linearizable";

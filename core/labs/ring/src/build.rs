@@ -72,7 +72,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
-    duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     uses_placement: true,
     metrics: keywords::METRICS,

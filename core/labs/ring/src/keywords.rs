@@ -1,6 +1,6 @@
 //! Scenario keywords of the ring lab.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[
@@ -59,33 +59,82 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("deferred", "a topology change is blocked by an unresponsive node"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    (
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::fraction(
         "moved",
-        "the share of keys that got a new owner. A key that moved twice counts twice; with 3 replicas, a key counts when \
-         one of its copies moved",
-    ),
-    ("moved-keys", "keys moved by topology changes"),
-    ("moved-bytes", "bytes moved by topology changes and repairs"),
-    ("copied", "key replicas streamed, counting every transfer"),
-    (
+        "the share of keys that got a new owner. A key that moved twice counts twice; with 3 \
+         replicas, a key counts when one of its copies moved",
+        "{subject} moved {value} of the keys",
+    )
+    .with_example("in 18%..22%")
+    .with_sentence_above_whole("{subject} moved {value} of the keys, counting repeated moves"),
+    MetricDoc::count(
+        "moved-keys",
+        "keys moved by topology changes",
+        "{subject} moved {count} key[s]",
+    )
+    .with_example("< 2000"),
+    MetricDoc::bytes(
+        "moved-bytes",
+        "bytes moved by topology changes and repairs",
+        "{subject} moved {value} of data",
+    )
+    .with_example("< 1MB"),
+    MetricDoc::count(
+        "copied",
+        "key replicas streamed, counting every transfer",
+        "{subject} copied {count} key replica[s]",
+    )
+    .with_example("< 5000"),
+    MetricDoc::ratio(
         "balance",
         "max/mean load: keys on the fullest node divided by the mean over all serving nodes",
+        "the fullest node held {value} times its fair share",
+    )
+    .with_example("< 1.2")
+    .with_sentence_at("1", "the keys were spread evenly"),
+    MetricDoc::ratio(
+        "load-cv",
+        "standard deviation of keys per node divided by the mean",
+        "keys per node varied by {value} times the mean",
+    )
+    .with_example("< 0.1"),
+    MetricDoc::count(
+        "edits",
+        "partition splits, merges and moves",
+        "{subject} made {count} partition change[s]",
+    )
+    .with_example("= 1"),
+    MetricDoc::bytes("bytes", "bytes stored on nodes", "{subject} stored {value}")
+        .with_example("< 10MB"),
+    MetricDoc::count(
+        "lost",
+        "acknowledged keys of which no copy is left",
+        "{subject} lost {count} key[s]",
     ),
-    ("load-cv", "standard deviation of keys per node divided by the mean"),
-    ("edits", "partition splits, merges and moves"),
-    ("bytes", "bytes stored on nodes"),
-    ("lost", "acknowledged keys of which no copy is left"),
-    ("unavailable", "the peak number of acknowledged keys that no running node holds"),
-    ("unavailable-now", "the current number of acknowledged keys that no running node holds"),
-    ("unavailable-time", "the longest time for which one key was held by no running node"),
-    ("joins", "nodes that have joined"),
-    ("leaves", "nodes that have left"),
+    MetricDoc::count(
+        "unavailable",
+        "the peak number of acknowledged keys that no running node holds",
+        "{count} [key was|keys were] unavailable at once",
+    )
+    .with_sentence_at("0", "no key became unavailable"),
+    MetricDoc::count(
+        "unavailable-now",
+        "the current number of acknowledged keys that no running node holds",
+        "{count} [key was|keys were] left unavailable",
+    ),
+    MetricDoc::time(
+        "unavailable-time",
+        "the longest time for which one key was held by no running node",
+        "the longest outage of a key lasted {value}",
+    ),
+    MetricDoc::count("joins", "nodes that have joined", "{count} node[s] had joined")
+        .with_example("= 1"),
+    MetricDoc::count("leaves", "nodes that have left", "{count} node[s] had left")
+        .with_example("= 1"),
 ];
 
-pub const DURATION_METRICS: &[&str] = &["unavailable-time"];
-
 /// Empty: only the invariants common to all labs, such as `durable`, apply.
-pub const INVARIANTS: &[KeywordDoc] = &[];
+pub const INVARIANTS: &[InvariantDoc] = &[];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect durable";

@@ -6,7 +6,7 @@
 //! to its target group. A *pair* is a two-key transaction; as in Percolator, it commits when the
 //! key chosen as its *primary* does.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::concat_keywords;
 use shardlab_sharding::keywords as sharding;
 
@@ -95,122 +95,233 @@ const STORE_EVENTS: &[KeywordDoc] = &[
     ("lock-resolved", "a leader has rolled a lock forward or back"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("configurations", "number of committed configurations"),
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "configurations",
+        "number of committed configurations",
+        "{subject} committed {count} configuration[s]",
+    ),
     sharding::SHARD_MOVES,
-    ("cancelled-moves", "cancelled shard migrations"),
-    ("verified-moves", "migrations that passed checksum verification"),
-    ("checksum-mismatches", "copies that failed checksum verification and were restarted"),
-    ("shard-bytes", "bytes copied by completed migrations"),
+    MetricDoc::count(
+        "cancelled-moves",
+        "cancelled shard migrations",
+        "{subject} cancelled {count} shard move[s]",
+    ),
+    MetricDoc::count(
+        "verified-moves",
+        "migrations that passed checksum verification",
+        "{count} shard move[s] passed checksum verification",
+    ),
+    MetricDoc::count(
+        "checksum-mismatches",
+        "copies that failed checksum verification and were restarted",
+        "{count} shard [copy|copies] failed checksum verification",
+    ),
+    MetricDoc::bytes(
+        "shard-bytes",
+        "bytes copied by completed migrations",
+        "shard moves copied {value}",
+    ),
     sharding::SHARD_DOWNTIME,
-    (
+    MetricDoc::time(
         "key-downtime",
         "longest time from the first blocked request for a migrating key until the key was \
          available again",
+        "the longest wait for a moving key was {value}",
     ),
-    ("wrong-shard-errors", "requests rejected because the group did not serve the shard"),
-    ("forwarded", "requests forwarded to another group during a migration"),
+    MetricDoc::count(
+        "wrong-shard-errors",
+        "requests rejected because the group did not serve the shard",
+        "{count} [request was|requests were] rejected for reaching the wrong group",
+    )
+    .requiring_operations(),
+    MetricDoc::count(
+        "forwarded",
+        "requests forwarded to another group during a migration",
+        "{subject} forwarded {count} request[s] to another group",
+    ),
     sharding::COLLECTED_VERSIONS,
-    ("snapshot-too-old", "snapshot reads rejected for being below the GC horizon"),
-    ("committed-pairs", "two-key transactions whose primary key committed"),
-    ("lock-conflicts", "requests blocked by a lock"),
-    ("locks-rolled-forward", "locks that a leader rolled forward because their primary committed"),
-    ("locks-rolled-back", "locks that a leader rolled back"),
-    ("locks-split", "locks transferred to a new region by a split"),
-    ("locks-moved", "locks transferred to another group by a migration"),
-    (
+    MetricDoc::count(
+        "snapshot-too-old",
+        "snapshot reads rejected for being below the GC horizon",
+        "{count} snapshot [read was|reads were] rejected as too old",
+    ),
+    MetricDoc::count(
+        "committed-pairs",
+        "two-key transactions whose primary key committed",
+        "{count} two-key transaction[s] committed",
+    ),
+    MetricDoc::count(
+        "lock-conflicts",
+        "requests blocked by a lock",
+        "{count} request[s] ran into a lock",
+    ),
+    MetricDoc::count(
+        "locks-rolled-forward",
+        "locks that a leader rolled forward because their primary committed",
+        "{count} [lock was|locks were] rolled forward",
+    ),
+    MetricDoc::count(
+        "locks-rolled-back",
+        "locks that a leader rolled back",
+        "{count} [lock was|locks were] rolled back",
+    ),
+    MetricDoc::count(
+        "locks-split",
+        "locks transferred to a new region by a split",
+        "{count} lock[s] moved to a new region in a split",
+    ),
+    MetricDoc::count(
+        "locks-moved",
+        "locks transferred to another group by a migration",
+        "{count} lock[s] moved to another group",
+    ),
+    MetricDoc::time(
         "write-outage",
         "longest time that a shard was unwritable because its group had no reachable leader; \
          startup counts if it takes over a second",
+        "the longest write outage lasted {value}",
     ),
-    (
+    MetricDoc::fraction(
         "keys-affected",
         "fraction of preloaded keys affected by a write outage longer than one second",
+        "{value} of the keys were unwritable for over a second",
     ),
-    (
+    MetricDoc::fraction(
         "affected-directly",
         "fraction of operations that failed or took over a second on a group that lost its leader",
-    ),
-    (
+        "{value} of the operations failed or stalled on a leaderless group",
+    )
+    .requiring_operations(),
+    MetricDoc::fraction(
         "affected-indirectly",
         "fraction of operations that failed or took over a second because they fanned out to a \
          leaderless group or were queued behind a request to one",
-    ),
+        "{value} of the operations were held up indirectly by a leaderless group",
+    )
+    .requiring_operations(),
     // A gauge is a health metric with an alert threshold: `size-variance` through `hot-shard`.
-    ("alerts", "number of times a gauge exceeded its alert threshold"),
-    (
-        "size-variance",
-        "peak coefficient of variation (not variance) of group sizes relative to \
-     capacity; alerts above 20%",
+    MetricDoc::count(
+        "alerts",
+        "number of times a gauge exceeded its alert threshold",
+        "{count} alert[s] fired",
     ),
-    (
+    MetricDoc::fraction(
+        "size-variance",
+        "peak coefficient of variation (not variance) of group sizes relative to capacity; alerts \
+         above 20%",
+        "the variation in group size peaked at {value}",
+    ),
+    MetricDoc::time(
         "replica-lag",
         "peak time between the oldest entry missing on a replica and its group's newest entry; \
          alerts above 30s",
+        "replica lag peaked at {value}",
     ),
-    (
+    MetricDoc::fraction(
         "scatter-ratio",
         "peak fraction of operations sent to all groups in one second; alerts above 5%",
-    ),
-    (
+        "the share of operations sent to every group peaked at {value}",
+    )
+    .requiring_operations(),
+    MetricDoc::time(
         "worst-p99",
         "peak one-second p99 latency, overestimated by up to 3.1% by histogram buckets; alerts \
          above 1s",
-    ),
-    (
+        "the p99 latency in the worst second was {value}",
+    )
+    .with_latency_per_mille(990)
+    .requiring_operations(),
+    MetricDoc::bytes(
         "migration-rate",
-        "peak bytes migrated per second; alerts if an unthrottled migration runs \
-     while client throughput exceeds 1.5 times its mean so far",
+        "peak bytes migrated per second; alerts if an unthrottled migration runs while client \
+         throughput exceeds 1.5 times its mean so far",
+        "migration traffic peaked at {value} per second",
     ),
-    (
+    MetricDoc::fraction(
         "hot-shard",
-        "peak load of the busiest group (not of a single shard) relative to the mean; \
-     alerts above 150%",
+        "peak load of the busiest group (not of a single shard) relative to the mean; alerts above \
+         150%",
+        "the busiest group peaked at {value} of the average load",
+    )
+    .requiring_operations(),
+    MetricDoc::count(
+        "unserved",
+        "shards that no group currently serves",
+        "{count} [shard was|shards were] left unserved",
     ),
-    ("unserved", "shards that no group currently serves"),
-    ("region-count", "current number of regions"),
-    ("region-splits", "number of region splits"),
-    ("region-merges", "number of region merges"),
-    ("group-count", "current number of groups"),
-    ("leader-moves", "leadership transfers completed at the controller's request"),
-    ("replica-moves", "replicas that the controller moved to another node"),
-    ("group-load", "load of the busiest group relative to the mean over the last two seconds"),
+    MetricDoc::count(
+        "region-count",
+        "current number of regions",
+        "{subject} had {count} region[s]",
+    ),
+    MetricDoc::count(
+        "region-splits",
+        "number of region splits",
+        "{subject} made {count} region split[s]",
+    ),
+    MetricDoc::count(
+        "region-merges",
+        "number of region merges",
+        "{subject} made {count} region merge[s]",
+    ),
+    MetricDoc::count(
+        "group-count",
+        "current number of groups",
+        "{subject} had {count} replica group[s]",
+    ),
+    MetricDoc::count(
+        "leader-moves",
+        "leadership transfers completed at the controller's request",
+        "the controller moved {count} leader[s]",
+    ),
+    MetricDoc::count(
+        "replica-moves",
+        "replicas that the controller moved to another node",
+        "the controller moved {count} replica[s]",
+    ),
+    MetricDoc::ratio(
+        "group-load",
+        "load of the busiest group relative to the mean over the last two seconds",
+        "the busiest group carried {value} times the average load",
+    ),
 ];
 
-pub const DURATION_METRICS: &[&str] =
-    &["shard-downtime", "key-downtime", "write-outage", "replica-lag", "worst-p99"];
-
-/// Metrics that are meaningless without client operations.
-pub const OPERATION_METRICS: &[&str] = &[
-    "wrong-shard-errors",
-    "affected-directly",
-    "affected-indirectly",
-    "scatter-ratio",
-    "worst-p99",
-    "hot-shard",
-];
-
-pub const INVARIANTS: &[KeywordDoc] = &[
-    ("one-owner", "a shard is served by at most one group at a time"),
-    (
-        "settled",
-        "at the end, every group has the latest configuration and all migrations have finished",
-    ),
-    (
-        "stable-snapshots",
-        "a snapshot read sees exactly the writes up to its timestamp, and no later write commits \
-         at or below it",
-    ),
-    (
-        "atomic-pairs",
-        "a two-key transaction writes both keys at one timestamp or neither, and no snapshot \
-         sees only one",
-    ),
-    (
-        "unlocked",
-        "at the end, every lock has been committed or rolled back, unless its transaction is still \
-         in flight",
-    ),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "one-owner",
+        help: "a shard is served by at most one group at a time",
+        held: "no shard had two owners at once",
+        violated: "two groups served the same shard at once",
+    },
+    InvariantDoc {
+        keyword: "settled",
+        help: "at the end, every group has the latest configuration and all migrations have \
+               finished",
+        held: "every group caught up and no shard was left moving",
+        violated: "a shard move or configuration change was left unfinished",
+    },
+    InvariantDoc {
+        keyword: "stable-snapshots",
+        help: "a snapshot read sees exactly the writes up to its timestamp, and no later write \
+               commits at or below it",
+        held: "every snapshot read matched the committed history",
+        violated: "a snapshot read disagreed with the committed history",
+    },
+    InvariantDoc {
+        keyword: "atomic-pairs",
+        help: "a two-key transaction writes both keys at one timestamp or neither, and no snapshot \
+               sees only one",
+        held: "two-key transactions were all or nothing",
+        violated: "a two-key transaction was not atomic",
+    },
+    InvariantDoc {
+        keyword: "unlocked",
+        help: "at the end, every lock has been committed or rolled back, unless its transaction is \
+               still in flight",
+        held: "no lock was left behind",
+        violated: "a lock was left behind",
+    },
 ];
 
 /// The `expect` line to suggest when a scenario has none.

@@ -37,7 +37,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     implicit_invariants: keywords::IMPLICIT_INVARIANTS,
-    duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     metrics: keywords::METRICS,

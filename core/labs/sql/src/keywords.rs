@@ -5,7 +5,8 @@
 use crate::parts::{KINDS, PartKind, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceSection};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
 use shardlab_sharding::keywords as sharding;
@@ -64,20 +65,24 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("timeout", "statement timeout: timeout 1s"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] =
+pub const COMMANDS: &[CommandDoc] =
     collect_keywords!(DATABASE_COMMANDS, |kind| core::slice::from_ref(&kind.command));
 
-const DATABASE_COMMANDS: &[KeywordDoc] = concat_keywords!(sharding::COMMANDS, SQL_COMMANDS);
+const DATABASE_COMMANDS: &[CommandDoc] = concat_keywords!(sharding::COMMANDS, SQL_COMMANDS);
 
-const SQL_COMMANDS: &[KeywordDoc] = &[
+const SQL_COMMANDS: &[CommandDoc] = &[
     workload::COMMAND,
-    ("run", "a client sends SQL to a gateway: ann: run \"select count(*) from orders\""),
+    command_doc!(
+        "run",
+        "a client sends SQL to a gateway",
+        "ann: run \"select count(*) from orders\""
+    ),
 ];
 
 pub(crate) const COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] =
-    collect_keywords!(DATABASE_COMMAND_OPTIONS, |kind| [(kind.command.0, kind.options)].as_slice());
+    collect_keywords!(WORKLOAD_OPTIONS, |kind| [(kind.command.keyword, kind.options)].as_slice());
 
-const DATABASE_COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
+const WORKLOAD_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
 
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
@@ -109,97 +114,200 @@ const SQL_EVENTS: &[KeywordDoc] = &[
     ("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
-pub const METRICS: &[KeywordDoc] = collect_keywords!(DATABASE_METRICS, |kind| kind.metrics);
+pub const METRICS: &[MetricDoc] = collect_keywords!(DATABASE_METRICS, |kind| kind.metrics);
 
-const DATABASE_METRICS: &[KeywordDoc] =
+const DATABASE_METRICS: &[MetricDoc] =
     concat_keywords!(workload::METRICS, CLUSTER_METRICS, STATEMENT_METRICS);
 
-const CLUSTER_METRICS: &[KeywordDoc] = &[
-    ("one-phase-commits", "SQL transactions that committed on one shard without preparing"),
-    ("two-phase-commits", "SQL transactions that prepared on their shards and then committed"),
+const CLUSTER_METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "one-phase-commits",
+        "SQL transactions that committed on one shard without preparing",
+        "{count} transaction[s] committed in one phase",
+    ),
+    MetricDoc::count(
+        "two-phase-commits",
+        "SQL transactions that prepared on their shards and then committed",
+        "{count} transaction[s] used two-phase commit",
+    ),
     shared_keywords::DEADLOCKS,
-    ("resolved-transactions", "abandoned transactions that a gateway committed or rolled back"),
+    MetricDoc::count(
+        "resolved-transactions",
+        "abandoned transactions that a gateway committed or rolled back",
+        "gateways resolved {count} abandoned transaction[s]",
+    ),
     sharding::COLLECTED_VERSIONS,
-    ("rows-written", "committed row and global index writes, excluding the workload's set-up"),
-    ("memory-hit-rate", "with `memory`, the fraction of shard scans that needed no disk read"),
-    ("hottest-shard-share", "the busiest shard's fraction of all read and write requests"),
-    ("shard-count", "current number of logical SQL shards"),
+    MetricDoc::count(
+        "rows-written",
+        "committed row and global index writes, excluding the workload's set-up",
+        "{subject} wrote {count} row[s]",
+    ),
+    MetricDoc::fraction(
+        "memory-hit-rate",
+        "with `memory`, the fraction of shard scans that needed no disk read",
+        "{subject} served {value} of the reads from memory",
+    )
+    .compared_per_cluster(),
+    MetricDoc::fraction(
+        "hottest-shard-share",
+        "the busiest shard's fraction of all read and write requests",
+        "the busiest shard received {value} of the requests",
+    ),
+    MetricDoc::count(
+        "shard-count",
+        "current number of logical SQL shards",
+        "{subject} had {count} shard[s]",
+    ),
     sharding::SHARD_MOVES,
     sharding::SHARD_DOWNTIME,
-    ("rows-migrated", "rows copied by resharding and by completed shard moves"),
-    ("migrated-share", "migrated rows as a fraction of the rows stored when they were copied"),
-    ("cut-over-pause", "longest resharding cut-over, which drains and holds back transactions"),
-    ("follower-reads", "shard reads that a follower answered"),
-    ("cross-region-bytes", "bytes sent from one region to another, including heartbeats"),
-    (
+    MetricDoc::count(
+        "rows-migrated",
+        "rows copied by resharding and by completed shard moves",
+        "{subject} migrated {count} row[s]",
+    ),
+    MetricDoc::fraction(
+        "migrated-share",
+        "migrated rows as a fraction of the rows stored when they were copied",
+        "{subject} migrated {value} of the rows",
+    ),
+    MetricDoc::time(
+        "cut-over-pause",
+        "longest resharding cut-over, which drains and holds back transactions",
+        "the longest cut-over paused transactions for {value}",
+    ),
+    MetricDoc::count(
+        "follower-reads",
+        "shard reads that a follower answered",
+        "followers answered {count} read[s]",
+    ),
+    MetricDoc::bytes(
+        "cross-region-bytes",
+        "bytes sent from one region to another, including heartbeats",
+        "{subject} sent {value} between regions",
+    ),
+    MetricDoc::ratio(
         "transfer-cost",
-        "dollars of transfer between regions per billion committed workload requests, without heartbeats",
+        "dollars of transfer between regions per billion committed workload requests, without \
+         heartbeats",
+        "transfer between regions cost ${value} per billion requests",
     ),
     shared_keywords::ELECTIONS,
-    ("feed-lag", "peak age of the oldest commit that a change feed had not consumed"),
-    ("feed-lag-now", "current age of the oldest commit that a change feed has not consumed"),
+    MetricDoc::time(
+        "feed-lag",
+        "peak age of the oldest commit that a change feed had not consumed",
+        "the change feed's lag peaked at {value}",
+    ),
+    MetricDoc::time(
+        "feed-lag-now",
+        "current age of the oldest commit that a change feed has not consumed",
+        "the change feed was {value} behind",
+    )
+    .with_sentence_at("0 ms", "the change feed had caught up"),
 ];
 
-pub(crate) const STATEMENT_METRICS: &[KeywordDoc] = &[
-    ("shards-touched", "shards contacted by the last statement, overall or per client"),
-    ("rows-moved", "rows transferred by the last statement, overall or per client"),
-    ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
-    ("rows-read", "rows scanned by the last statement, overall or per client"),
-    ("query-time", "latency of the last statement, overall or per client"),
-    ("result", "first value of the named client's last result; true is 1 and false is 0"),
-    ("shard-reads", "read requests sent to shards, overall or per client"),
-    ("scatters", "statements that read from all shards, overall or per client"),
-    ("hedges", "reads also sent to a second replica, overall or per client"),
-    ("hedges-won", "hedged reads where the second replica responded first, overall or per client"),
-    ("incomplete", "partial results that omit unresponsive shards, overall or per client"),
-    ("statement-timeouts", "statements that timed out, overall or per client"),
-];
-
-pub const DURATION_METRICS: &[&str] =
-    collect_keywords!(DATABASE_DURATION_METRICS, |kind| kind.duration_metrics);
-
-const DATABASE_DURATION_METRICS: &[&str] = &[
-    "query-time",
-    "longest-commit-gap",
-    "shard-downtime",
-    "cut-over-pause",
-    "feed-lag",
-    "feed-lag-now",
+pub(crate) const STATEMENT_METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "shards-touched",
+        "shards contacted by the last statement, overall or per client",
+        "the last statement reached {count} shard[s]",
+    ),
+    MetricDoc::count(
+        "rows-moved",
+        "rows transferred by the last statement, overall or per client",
+        "the last statement transferred {count} row[s]",
+    ),
+    MetricDoc::bytes(
+        "bytes-moved",
+        "bytes transferred by the last statement, overall or per client",
+        "the last statement transferred {value}",
+    ),
+    MetricDoc::count(
+        "rows-read",
+        "rows scanned by the last statement, overall or per client",
+        "the last statement scanned {count} row[s]",
+    ),
+    MetricDoc::time(
+        "query-time",
+        "latency of the last statement, overall or per client",
+        "the last statement took {value}",
+    ),
+    MetricDoc::ratio(
+        "result",
+        "first value of the named client's last result; true is 1 and false is 0",
+        "{subject} got the result {value}",
+    )
+    .compared_per_cluster(),
+    MetricDoc::count(
+        "shard-reads",
+        "read requests sent to shards, overall or per client",
+        "{subject} sent {count} read[s] to shards",
+    ),
+    MetricDoc::count(
+        "scatters",
+        "statements that read from all shards, overall or per client",
+        "{count} statement[s] read from every shard",
+    ),
+    MetricDoc::count(
+        "hedges",
+        "reads also sent to a second replica, overall or per client",
+        "{count} read[s] also went to a second replica",
+    ),
+    MetricDoc::count(
+        "hedges-won",
+        "hedged reads where the second replica responded first, overall or per client",
+        "the second replica answered first on {count} read[s]",
+    ),
+    MetricDoc::count(
+        "incomplete",
+        "partial results that omit unresponsive shards, overall or per client",
+        "{count} [result was|results were] incomplete",
+    ),
+    MetricDoc::count(
+        "statement-timeouts",
+        "statements that timed out, overall or per client",
+        "{count} statement[s] timed out",
+    ),
 ];
 
 pub const CORRECT_RESULTS: &str = "correct-results";
 pub const ATOMIC_COMMITS: &str = "atomic-commits";
 pub const CLEANED_UP: &str = "cleaned-up";
 
-pub const INVARIANTS: &[KeywordDoc] =
+pub const INVARIANTS: &[InvariantDoc] =
     collect_keywords!(DATABASE_INVARIANTS, |kind| kind.invariants);
 
-const DATABASE_INVARIANTS: &[KeywordDoc] = &[
+const DATABASE_INVARIANTS: &[InvariantDoc] = &[
     workload::INVARIANTS[0],
     workload::INVARIANTS[1],
-    (
-        CORRECT_RESULTS,
-        "scripted statements read a fresh enough snapshot and match a single-node database",
-    ),
-    (
-        ATOMIC_COMMITS,
-        "shards and clients agree on each transaction's outcome, and the shards hold exactly the \
-         committed rows, without duplicate keys",
-    ),
-    (
-        CLEANED_UP,
-        "no lock, write intent or shard migration is left at the end of the run, except by work \
-         that is still advancing",
-    ),
+    InvariantDoc {
+        keyword: CORRECT_RESULTS,
+        help: "scripted statements read a fresh enough snapshot and match a single-node database",
+        held: "every result matched a single-node database",
+        violated: "a statement returned a wrong result",
+    },
+    InvariantDoc {
+        keyword: ATOMIC_COMMITS,
+        help: "shards and clients agree on each transaction's outcome, and the shards hold exactly \
+               the committed rows, without duplicate keys",
+        held: "every transaction was all or nothing",
+        violated: "the shards' data disagreed with a transaction's outcome",
+    },
+    InvariantDoc {
+        keyword: CLEANED_UP,
+        help: "no lock, write intent or shard migration is left at the end of the run, except by \
+               work that is still advancing",
+        held: "no lock, pending write or migration was left behind",
+        violated: "a lock, pending write or migration was left behind",
+    },
 ];
 
 /// All but `cleaned-up`, because a script may leave a transaction open on purpose.
 pub const IMPLICIT_INVARIANTS: &[&str] = &{
     let mut all = [CORRECT_RESULTS; INVARIANTS.len() - 1];
-    (all[1], all[2], all[3]) = (ATOMIC_COMMITS, INVARIANTS[0].0, INVARIANTS[1].0);
+    (all[1], all[2], all[3]) = (ATOMIC_COMMITS, INVARIANTS[0].keyword, INVARIANTS[1].keyword);
     let mut index = 4;
     while index < all.len() {
-        all[index] = INVARIANTS[index + 1].0;
+        all[index] = INVARIANTS[index + 1].keyword;
         index += 1;
     }
     all

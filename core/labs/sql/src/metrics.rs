@@ -22,6 +22,7 @@ use crate::{Message, Spec};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
+use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_runtime::lab::hooks::Transmission;
@@ -317,7 +318,7 @@ impl MetricsCollector for SqlMetrics {
         match keyword {
             "failed" => self.first_failure_seq,
             "statement-timeouts" => self.first_timeout_seq,
-            _ if STATEMENT_METRICS.iter().any(|(it, _)| *it == keyword) => {
+            _ if contains_keyword(STATEMENT_METRICS, keyword) => {
                 self.completed.iter().rfind(|it| it.outcome.is_from_client()).map(|it| it.seq)
             }
             _ => None,

@@ -21,8 +21,7 @@ type StorageCheckInput<'p> = CheckInput<'p, NoMonitor, EngineMetrics>;
 
 impl StorageInvariant {
     fn is_durability(self) -> bool {
-        let (keyword, _) = INVARIANTS[self.0];
-        keyword == CRASH_SAFE
+        INVARIANTS[self.0].keyword == CRASH_SAFE
     }
 
     fn violations(self, input: StorageCheckInput<'_>) -> Violations {
@@ -32,7 +31,7 @@ impl StorageInvariant {
 
 impl Invariant<Process> for StorageInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
-        INVARIANTS.iter().position(|(name, _)| *name == keyword).map(Self)
+        INVARIANTS.iter().position(|invariant| invariant.keyword == keyword).map(Self)
     }
 
     fn is_checked_at_end(self) -> bool {

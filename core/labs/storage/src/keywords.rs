@@ -1,6 +1,6 @@
 //! Scenario keywords of this lab, with their help texts.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 
 pub const STATEMENTS: &[KeywordDoc] =
     &[("engine", "a single-node storage engine with a built-in workload, separate from sql")];
@@ -37,25 +37,63 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("checkpointed", "a B-tree checkpoint completed"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("write-amplification", "bytes written to disk per byte written by the workload"),
-    ("read-amplification", "mean number of blocks or pages accessed per point read"),
-    ("space-amplification", "bytes on disk per byte of live data"),
-    ("cache-hits", "hit rate of the block cache or buffer pool"),
-    ("stalls", "number of write stalls"),
-    ("stalled-time", "total duration of write stalls"),
-    ("write-p99", "99th percentile write latency; histogram buckets overestimate by up to 3.1%"),
-    ("slowest-write", "maximum write latency"),
-    ("compaction-debt", "bytes by which LSM levels exceed their target sizes"),
-    ("retained-versions", "number of stored MVCC versions"),
-    ("lost-writes", "acknowledged writes missing after crash recovery"),
-    (
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::ratio(
+        "write-amplification",
+        "bytes written to disk per byte written by the workload",
+        "{subject} wrote {value} byte[s] to disk per byte of input",
+    ),
+    MetricDoc::ratio(
+        "read-amplification",
+        "mean number of blocks or pages accessed per point read",
+        "{subject} accessed {value} block[s] per read",
+    ),
+    MetricDoc::ratio(
+        "space-amplification",
+        "bytes on disk per byte of live data",
+        "{subject} used {value} byte[s] of disk per byte of live data",
+    ),
+    MetricDoc::fraction(
+        "cache-hits",
+        "hit rate of the block cache or buffer pool",
+        "the cache hit rate was {value}",
+    )
+    .compared_per_cluster(),
+    MetricDoc::count("stalls", "number of write stalls", "{subject} had {count} write stall[s]"),
+    MetricDoc::time(
+        "stalled-time",
+        "total duration of write stalls",
+        "writes stalled for {value} in total",
+    ),
+    MetricDoc::time(
+        "write-p99",
+        "99th percentile write latency; histogram buckets overestimate by up to 3.1%",
+        "the p99 write latency was {value}",
+    )
+    .with_latency_per_mille(990),
+    MetricDoc::time("slowest-write", "maximum write latency", "the slowest write took {value}")
+        .with_latency_per_mille(1_000),
+    MetricDoc::bytes(
+        "compaction-debt",
+        "bytes by which LSM levels exceed their target sizes",
+        "compaction was {value} behind",
+    ),
+    MetricDoc::count(
+        "retained-versions",
+        "number of stored MVCC versions",
+        "{subject} kept {count} version[s]",
+    ),
+    MetricDoc::count(
+        "lost-writes",
+        "acknowledged writes missing after crash recovery",
+        "{subject} lost {count} acknowledged write[s]",
+    ),
+    MetricDoc::count(
         "wrong-reads",
         "reads that missed a previously acknowledged write or deviated from their snapshot",
+        "{count} read[s] returned a wrong value",
     ),
 ];
-
-pub const DURATION_METRICS: &[&str] = &["stalled-time", "write-p99", "slowest-write"];
 
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "read-p99"];
@@ -64,13 +102,20 @@ pub const CRASH_SAFE: &str = "crash-safe";
 
 pub const CORRECT_READS: &str = "correct-reads";
 
-pub const INVARIANTS: &[KeywordDoc] = &[
-    (CRASH_SAFE, "acknowledged writes survive a crash"),
-    (
-        CORRECT_READS,
-        "a read returns the last write acknowledged before it began, or a newer one; snapshot \
-         reads are repeatable",
-    ),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: CRASH_SAFE,
+        help: "acknowledged writes survive a crash",
+        held: "no acknowledged write was lost in a crash",
+        violated: "a crash destroyed acknowledged data ({value})",
+    },
+    InvariantDoc {
+        keyword: CORRECT_READS,
+        help: "a read returns the last write acknowledged before it began, or a newer one; \
+               snapshot reads are repeatable",
+        held: "every read returned the right value",
+        violated: "the engine returned wrong data ({value})",
+    },
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-reads";

@@ -6,6 +6,7 @@
 use super::message::{CompletedStorageOp, EngineEvent};
 use super::reference_model::{ReadCheck, ReferenceModel};
 use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
@@ -340,9 +341,7 @@ impl MetricsCollector for EngineMetrics {
         match name {
             "lost-writes" => self.lost_writes.first_event_seq,
             "wrong-reads" => self.wrong_reads.first_event_seq,
-            _ => self
-                .last_event_seq
-                .filter(|_| super::keywords::METRICS.iter().any(|(it, _)| *it == name)),
+            _ => self.last_event_seq.filter(|_| contains_keyword(super::keywords::METRICS, name)),
         }
     }
 }

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 #[must_use]
 pub fn parse(text: &str) -> (&str, String) {
     let is_step =
-        |cell: &str| COMMANDS.iter().any(|(keyword, _)| cell.split(' ').next() == Some(keyword));
+        |cell: &str| COMMANDS.iter().any(|command| cell.split(' ').next() == Some(command.keyword));
     let mut lines =
         text.lines().filter(|line| line.bytes().any(|it| it.is_ascii_alphanumeric())).peekable();
     let initial_rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));

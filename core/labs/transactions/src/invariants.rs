@@ -29,8 +29,7 @@ type Observed<'p> = CheckInput<'p, NoMonitor, DatabaseMetrics>;
 
 impl DatabaseInvariant {
     fn scenario_keyword(self) -> &'static str {
-        let (keyword, _help) = INVARIANTS[self.0];
-        keyword
+        INVARIANTS[self.0].keyword
     }
 
     /// Whether this is the durability invariant; all others are isolation levels.
@@ -128,7 +127,7 @@ fn count_committed_steps(history: &History, is_selected: fn(&StepOutcome) -> boo
 
 impl Invariant<Process> for DatabaseInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
-        INVARIANTS.iter().position(|(name, _)| *name == keyword).map(Self)
+        INVARIANTS.iter().position(|invariant| invariant.keyword == keyword).map(Self)
     }
 
     fn is_checked_at_end(self) -> bool {

@@ -1,9 +1,10 @@
 //! Scenario keywords of the transactions lab.
 //!
-//! A help text may end in a colon and an example, where `t1:` names the session that runs a
-//! command. G0, G1 and G-single are anomalies as named by Adya (1999).
+//! In the example of a command, `t1:` names the session that runs it. G0, G1 and G-single are
+//! anomalies as named by Adya (1999).
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
@@ -26,21 +27,26 @@ pub const OPTIONS: &[KeywordDoc] = &[
 
 pub const EXAMPLES: &[KeywordDoc] = &[("database", "database a: repeatable-read, x = 10, y = 20")];
 
-pub const COMMANDS: &[KeywordDoc] = &[
-    (
+pub const COMMANDS: &[CommandDoc] = &[
+    command_doc!(
         "begin",
-        "begins a transaction, optionally with an isolation level, read only, deferrable, or as \
-         of a commit or time: t1: begin serializable",
+        "begins a transaction, optionally with an isolation level, read only, deferrable, or as of \
+         a commit or time",
+        "t1: begin serializable"
     ),
-    ("read", "reads rows, optionally locking them for update: t1: read x y"),
-    ("write", "updates existing rows: t1: write x = x + 5"),
-    ("insert", "inserts a row: t1: insert z = 30"),
-    ("remove", "deletes rows: t1: remove where value = 20"),
-    ("commit", "commits the session's transaction: t1: commit"),
-    ("abort", "rolls back the session's transaction: t1: abort"),
-    ("savepoint", "sets a savepoint: t1: savepoint a"),
-    ("rollback", "rolls back to a savepoint, or the whole transaction: t1: rollback to a"),
-    ("release", "releases a savepoint and keeps the work done since: t1: release a"),
+    command_doc!("read", "reads rows, optionally locking them for update", "t1: read x y"),
+    command_doc!("write", "updates existing rows", "t1: write x = x + 5"),
+    command_doc!("insert", "inserts a row", "t1: insert z = 30"),
+    command_doc!("remove", "deletes rows", "t1: remove where value = 20"),
+    command_doc!("commit", "commits the session's transaction", "t1: commit"),
+    command_doc!("abort", "rolls back the session's transaction", "t1: abort"),
+    command_doc!("savepoint", "sets a savepoint", "t1: savepoint a"),
+    command_doc!(
+        "rollback",
+        "rolls back to a savepoint, or the whole transaction",
+        "t1: rollback to a"
+    ),
+    command_doc!("release", "releases a savepoint and keeps the work done since", "t1: release a"),
 ];
 
 /// Events that `when` can wait for.
@@ -50,28 +56,72 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("aborted", "a transaction was aborted"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
+pub const METRICS: &[MetricDoc] = &[
     shared_keywords::COMMITS,
-    ("aborts", "aborted transactions, in total or for one session"),
-    ("forced-aborts", "transactions aborted by the database, in total or for one session"),
-    (
+    MetricDoc::count(
+        "aborts",
+        "aborted transactions, in total or for one session",
+        "{count} transaction[s] aborted",
+    ),
+    MetricDoc::count(
+        "forced-aborts",
+        "transactions aborted by the database, in total or for one session",
+        "the database aborted {count} transaction[s]",
+    ),
+    MetricDoc::count(
         "lock-waits",
         "scripted statements that blocked on another transaction, in total or for one session",
+        "{count} statement[s] waited for another transaction",
     ),
-    ("anomalies", "distinct kinds of isolation anomaly in the history"),
-    ("total", "the sum of all committed row values, which transfers should preserve"),
-    (
+    MetricDoc::count(
+        "anomalies",
+        "distinct kinds of isolation anomaly in the history",
+        "{subject} showed {count} [kind|kinds] of anomaly",
+    )
+    .with_sentence_at("0", "{subject} showed no anomalies"),
+    MetricDoc::count(
+        "total",
+        "the sum of all committed row values, which transfers should preserve",
+        "the rows added up to {value}",
+    ),
+    MetricDoc::count(
         "drift",
         "the difference between the actual and expected sum of all rows; reveals lost updates",
-    ),
+        "the sum of all rows was off by {value}",
+    )
+    .with_sentence_at("0", "the sum of all rows was correct"),
     shared_keywords::ABORT_RATE,
     shared_keywords::UNKNOWN_COMMITS,
-    ("unfinished-transactions", "client transactions in progress, or with an unknown outcome"),
-    ("starved-transactions", "transactions, finished or not, whose client waited a second or more"),
-    ("tracked-reads", "reads tracked by serializable snapshot isolation (SSI) during the workload"),
-    ("wasted", "the fraction of client statements spent on aborted or timed-out attempts"),
-    ("value", "the committed value of the row named in parentheses"),
-    ("last-read", "the value that a session last read from a row: last-read(t1.x)"),
+    MetricDoc::count(
+        "unfinished-transactions",
+        "client transactions in progress, or with an unknown outcome",
+        "{count} [transaction was|transactions were] left unfinished",
+    ),
+    MetricDoc::count(
+        "starved-transactions",
+        "transactions, finished or not, whose client waited a second or more",
+        "{count} transaction[s] took a second or more",
+    ),
+    MetricDoc::count(
+        "tracked-reads",
+        "reads tracked by serializable snapshot isolation (SSI) during the workload",
+        "{subject} tracked {count} read[s] to detect conflicts",
+    ),
+    MetricDoc::fraction(
+        "wasted",
+        "the fraction of client statements spent on aborted or timed-out attempts",
+        "{subject} wasted {value} of the statements on failed attempts",
+    ),
+    MetricDoc::count(
+        "value",
+        "the committed value of the row named in parentheses",
+        "the committed value of {subject} was {value}",
+    ),
+    MetricDoc::count(
+        "last-read",
+        "the value that a session last read from a row: last-read(t1.x)",
+        "{subject} last read {row} as {value}",
+    ),
 ];
 
 /// Generic client metrics that workloads also report.
@@ -82,32 +132,69 @@ pub const DURABILITY_INVARIANT: &str = "recovered";
 
 pub const STRICT_SERIALIZABLE: &str = "strict-serializable";
 
-pub const INVARIANTS: &[KeywordDoc] = &[
-    ("read-uncommitted", "no dirty writes (G0)"),
-    (
-        "read-committed",
-        "no dirty writes, aborted or intermediate reads, or circular information flow (G0, G1)",
-    ),
-    ("cursor-stability", "read committed, and no lost updates"),
-    (
-        "monotonic-view",
-        "read committed, and no statement misses a transaction that an earlier statement observed",
-    ),
-    ("monotonic-snapshot-read", "monotonic view, and each statement reads from a single snapshot"),
-    (
-        "consistent-view",
-        "no lost updates, and no transaction observes only part of another (G-single)",
-    ),
-    (DURABILITY_INVARIANT, "committed writes survive a restart or failover"),
-    (
-        "snapshot-isolation",
-        "consistent view, and all transactions observe commits in the same order",
-    ),
-    (
-        "serializable",
-        "the history is equivalent to a serial execution of its committed transactions",
-    ),
-    (STRICT_SERIALIZABLE, "serializable, in an order that respects real time"),
+pub const INVARIANTS: &[InvariantDoc] = &[
+    InvariantDoc {
+        keyword: "read-uncommitted",
+        help: "no dirty writes (G0)",
+        held: "no transaction overwrote uncommitted data",
+        violated: "a transaction overwrote uncommitted data",
+    },
+    InvariantDoc {
+        keyword: "read-committed",
+        help: "no dirty writes, aborted or intermediate reads, or circular information flow (G0, \
+               G1)",
+        held: "transactions used only committed data",
+        violated: "a transaction used uncommitted data ({value})",
+    },
+    InvariantDoc {
+        keyword: "cursor-stability",
+        help: "read committed, and no lost updates",
+        held: "no update was lost",
+        violated: "transactions interfered with each other ({value})",
+    },
+    InvariantDoc {
+        keyword: "monotonic-view",
+        help: "read committed, and no statement misses a transaction that an earlier statement \
+               observed",
+        held: "no transaction lost sight of a commit that it had seen",
+        violated: "a transaction's view was not monotonic ({value})",
+    },
+    InvariantDoc {
+        keyword: "monotonic-snapshot-read",
+        help: "monotonic view, and each statement reads from a single snapshot",
+        held: "each statement read from one snapshot",
+        violated: "a statement did not read from a consistent snapshot ({value})",
+    },
+    InvariantDoc {
+        keyword: "consistent-view",
+        help: "no lost updates, and no transaction observes only part of another (G-single)",
+        held: "every transaction saw a consistent state",
+        violated: "a transaction worked from an inconsistent view ({value})",
+    },
+    InvariantDoc {
+        keyword: DURABILITY_INVARIANT,
+        help: "committed writes survive a restart or failover",
+        held: "every committed write survived recovery",
+        violated: "a committed write was lost in recovery",
+    },
+    InvariantDoc {
+        keyword: "snapshot-isolation",
+        help: "consistent view, and all transactions observe commits in the same order",
+        held: "snapshot isolation held",
+        violated: "snapshot isolation was broken ({value})",
+    },
+    InvariantDoc {
+        keyword: "serializable",
+        help: "the history is equivalent to a serial execution of its committed transactions",
+        held: "transactions behaved as if run one at a time",
+        violated: "transactions were not serializable ({value})",
+    },
+    InvariantDoc {
+        keyword: STRICT_SERIALIZABLE,
+        help: "serializable, in an order that respects real time",
+        held: "transactions behaved as if run one at a time, in real-time order",
+        violated: "transactions fit no serial order that respects real time",
+    },
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect serializable";

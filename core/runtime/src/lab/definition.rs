@@ -18,7 +18,7 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_base::{MessageClass, NodeId, NodeTable, Time};
 use shardlab_sim::Fault;
 
@@ -153,24 +153,20 @@ pub struct LabInfo {
     pub read_modes: &'static [KeywordDoc],
     /// Modes that a scripted client operation can select with a `by` clause.
     pub operation_modes: &'static [KeywordDoc],
-    /// Lab-specific commands. Each description ends with a colon and an example.
-    pub commands: &'static [KeywordDoc],
+    /// Lab-specific commands.
+    pub commands: &'static [CommandDoc],
     /// The keywords that may follow a command, for completion.
     pub command_options: &'static [(&'static str, &'static [KeywordDoc])],
     /// Events that `when` can wait for.
     pub events: &'static [KeywordDoc],
     /// Invariants that `expect` can assert.
-    pub invariants: &'static [KeywordDoc],
+    pub invariants: &'static [InvariantDoc],
     /// The invariants that are checked even if no `expect` mentions them.
     pub implicit_invariants: &'static [&'static str],
     /// The invariant that is the conjunction of all the others; empty if there is none.
     pub combined_invariant: &'static str,
     /// Metrics that `expect` can compare.
-    pub metrics: &'static [KeywordDoc],
-    /// The metrics that are durations.
-    pub duration_metrics: &'static [&'static str],
-    /// The metrics that are meaningless without client operations.
-    pub operation_metrics: &'static [&'static str],
+    pub metrics: &'static [MetricDoc],
     /// An `expect` line to suggest when a scenario has none.
     pub suggested_expectation: &'static str,
     /// Lab-specific faults that a nemesis can inject.
@@ -228,8 +224,6 @@ impl LabInfo {
         implicit_invariants: &[],
         combined_invariant: "",
         metrics: &[],
-        duration_metrics: &[],
-        operation_metrics: &[],
         suggested_expectation: "",
         faults: &[],
         named_nodes: &[],
@@ -260,6 +254,6 @@ impl LabInfo {
     pub fn conjuncts(&self, invariant: &str) -> impl Iterator<Item = &'static str> + use<> {
         let combined = self.combined_invariant;
         let all = if invariant == combined { self.invariants } else { &[] };
-        all.iter().map(|(name, _)| *name).filter(move |name| *name != combined)
+        all.iter().map(|conjunct| conjunct.keyword).filter(move |name| *name != combined)
     }
 }

@@ -18,7 +18,9 @@ use alloc::vec::Vec;
 use core::fmt;
 use shardlab_base::Time;
 use shardlab_base::number::Number;
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader, ReferenceSection};
+use shardlab_base::text::{
+    KeywordDoc, KeywordEntry, ParseResult, Reader, ReferenceSection, contains_keyword,
+};
 use smallvec::SmallVec;
 
 /// Parses the rest of a statement, given its keyword.
@@ -95,10 +97,6 @@ impl PartialEq for Registration {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Registry(&'static [&'static Registration]);
 
-fn defines(keywords: &[KeywordDoc], keyword: &str) -> bool {
-    keywords.iter().any(|(known, _)| *known == keyword)
-}
-
 impl Registry {
     /// Creates a registry from the `LAB` statics of lab crates. Declare it as a `static` too.
     #[must_use]
@@ -120,12 +118,12 @@ impl Registry {
     }
 
     /// Like [`Self::keywords`], but yields a keyword that several labs share only once.
-    pub(crate) fn distinct_keywords(
+    pub(crate) fn distinct_keywords<T: KeywordEntry + 'static>(
         self,
-        list: fn(&LabInfo) -> &'static [KeywordDoc],
-    ) -> impl Iterator<Item = KeywordDoc> + Clone {
+        list: fn(&LabInfo) -> &'static [T],
+    ) -> impl Iterator<Item = T> + Clone {
         let mut seen = BTreeSet::new();
-        self.keywords(list).filter(move |(keyword, _)| seen.insert(*keyword))
+        self.keywords(list).filter(move |entry| seen.insert(entry.keyword()))
     }
 
     /// The keyword and description of every planted bug.
@@ -160,7 +158,7 @@ impl Registry {
 
     /// The first lab that defines a metric.
     pub(crate) fn metric_owner(self, keyword: &str) -> Option<&'static LabInfo> {
-        self.iter().map(|lab| lab.info).find(|info| defines(info.metrics, keyword))
+        self.iter().map(|lab| lab.info).find(|info| contains_keyword(info.metrics, keyword))
     }
 
     /// Aggregates a metric over the clusters of the first lab that reports it.
@@ -188,8 +186,8 @@ impl Registry {
     ) -> ParseResult<Option<(&'static str, Vec<String>, LabCommand)>> {
         let next = reader.peek_text();
         let candidates = self.iter().filter_map(|lab| {
-            let (keyword, _) = lab.info.commands.iter().find(|(keyword, _)| *keyword == next)?;
-            Some((lab, *keyword))
+            let command = lab.info.commands.iter().find(|command| command.keyword == next)?;
+            Some((lab, command.keyword))
         });
         let Some((lab, keyword)) = candidates.min_by_key(|(lab, _)| !is_addressed(lab)) else {
             return Ok(None);
@@ -202,7 +200,8 @@ impl Registry {
     /// Parses the mode that follows `by` in a client operation.
     pub(crate) fn parse_mode(self, reader: &mut Reader<'_, '_>) -> ParseResult<OperationMode> {
         let next = reader.peek_text();
-        if let Some(lab) = self.iter().find(|lab| defines(lab.info.operation_modes, next)) {
+        if let Some(lab) = self.iter().find(|lab| contains_keyword(lab.info.operation_modes, next))
+        {
             return (lab.parse_mode)(reader);
         }
         let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.operation_modes).collect();

@@ -1,28 +1,46 @@
 //! Keywords that several labs list in their tables.
 
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::{KeywordDoc, MetricDoc};
 
-pub const COMMITS: KeywordDoc = ("commits", "committed transactions, in total or for one session");
-pub const ABORT_RATE: KeywordDoc =
-    ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit");
-pub const UNKNOWN_COMMITS: KeywordDoc =
-    ("unknown-commits", "commit requests whose outcome the client never learned");
-pub const DEADLOCKS: KeywordDoc = ("deadlocks", "deadlocks among transactions on shards");
-pub const ELECTIONS: KeywordDoc = ("elections", "elections won");
+pub const COMMITS: MetricDoc = MetricDoc::count(
+    "commits",
+    "committed transactions, in total or for one session",
+    "{subject} committed {count} transaction[s]",
+);
+pub const ABORT_RATE: MetricDoc = MetricDoc::fraction(
+    "abort-rate",
+    "the fraction of client attempts that aborted, or timed out before commit",
+    "{value} of the attempts aborted",
+);
+pub const UNKNOWN_COMMITS: MetricDoc = MetricDoc::count(
+    "unknown-commits",
+    "commit requests whose outcome the client never learned",
+    "{count} commit[s] had an outcome unknown to the client",
+);
+pub const DEADLOCKS: MetricDoc = MetricDoc::count(
+    "deadlocks",
+    "deadlocks among transactions on shards",
+    "{subject} ran into {count} deadlock[s]",
+);
+pub const ELECTIONS: MetricDoc =
+    MetricDoc::count("elections", "elections won", "{count} [election was|elections were] won")
+        .with_example("< 3");
 pub const LEADER: KeywordDoc = ("leader", "a node becomes leader");
 
-/// Concatenates constant keyword tables into a `&'static [KeywordDoc]`.
+/// Concatenates constant keyword tables of the same type into one static slice.
 #[macro_export]
 macro_rules! concat_keywords {
     ($($table:expr),+ $(,)?) => {
-        &$crate::lab::shared_keywords::concat::<{ 0 $(+ <[_]>::len($table))+ }>(&[$($table),+])
+        &$crate::lab::shared_keywords::concat::<_, { 0 $(+ <[_]>::len($table))+ }>(&[$($table),+])
     };
 }
 
-/// Implements [`concat_keywords`]. `N` is the total length of the tables.
+/// Implements [`concat_keywords`]. `N` is the total length of the tables, of which the first
+/// must not be empty.
 #[must_use]
-pub const fn concat<const N: usize>(mut tables: &[&[KeywordDoc]]) -> [KeywordDoc; N] {
-    let mut all = [("", ""); N];
+pub const fn concat<T: Copy, const N: usize>(mut tables: &[&[T]]) -> [T; N] {
+    // Any entry serves as the initial value, because all are overwritten.
+    let mut all = [tables[0][0]; N];
     let mut unfilled = all.as_mut_slice();
     while let [table, rest @ ..] = tables {
         let (target, tail) = unfilled.split_at_mut(table.len());

@@ -21,7 +21,7 @@ use crate::lab::{Bug, LabCommand, OperationMode};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::contains_keyword;
 use shardlab_base::{DelayDistribution, Duration, Time};
 use shardlab_placement::prune::Condition;
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
@@ -196,10 +196,6 @@ impl Scenario {
         }
         keywords
     }
-}
-
-fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
-    keywords.iter().any(|(known, _)| *known == keyword)
 }
 
 /// Default delay between session steps.

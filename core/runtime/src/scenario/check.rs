@@ -21,7 +21,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::Reader;
-use shardlab_base::text::{Diagnostic, nearest};
+use shardlab_base::text::{Diagnostic, contains_keyword, nearest};
 use shardlab_storage::Key;
 
 /// Limit on generated client and object names, which bounds the cost of name resolution.
@@ -484,9 +484,9 @@ fn warn_inapplicable_invariant(
         None => {
             let clusters = targets().filter_map(|cluster| scenario.clusters.get(cluster));
             let mut invariants = clusters.flat_map(|cluster| cluster.lab_spec.lab().invariants);
-            let similar = invariants.find(|(keyword, _)| keyword.starts_with(invariant));
+            let similar = invariants.find(|known| known.keyword.starts_with(invariant));
             let similar = similar
-                .map_or_else(String::new, |(keyword, _)| format!("; did you mean `{keyword}`?"));
+                .map_or_else(String::new, |known| format!("; did you mean `{}`?", known.keyword));
             format!(
                 "invariant `{invariant}` does not apply to this kind of cluster, so the \
                  expectation will fail{similar}"
@@ -508,8 +508,8 @@ fn warn_inapplicable_metric(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let defining_lab = scenario.labs.metric_owner(keyword);
-    let depends_on_cluster_kind = defining_lab.is_some()
-        || client::keywords::METRICS.iter().any(|(known, _)| *known == keyword);
+    let depends_on_cluster_kind =
+        defining_lab.is_some() || contains_keyword(client::keywords::METRICS, keyword);
     let targets = || {
         let clusters = scenario.cluster_names().enumerate();
         clusters

@@ -13,6 +13,7 @@ use super::parse::{MAX_SOURCE_BYTES, parse};
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::KeywordEntry;
 use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::parse_range;
 use shardlab_base::text::token::{TokenKind, VERBATIM_KEYWORDS, tokenize};
@@ -160,8 +161,8 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
                 .all(|word| QUANTIFIERS.iter().any(|(quantifier, _)| quantifier == word)) =>
         {
             offer(QUANTIFIERS);
-            offer(&Vec::from_iter(invariants(labs)));
-            offer(&Vec::from_iter(metrics(labs)));
+            offer(&Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc)));
+            offer(&Vec::from_iter(metrics(labs).map(KeywordEntry::keyword_doc)));
         }
         // Some metrics continue with another word, as in `staleness max`.
         ["expect", .., metric] if metric_suffixes(labs, metric_name(metric)).next().is_some() => {
@@ -201,7 +202,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             commands.retain(|command| {
                 scenario.clusters.iter().any(|it| it.lab_spec.lab().commands.contains(command))
             });
-            offer(&commands);
+            offer(&Vec::from_iter(commands.into_iter().map(KeywordEntry::keyword_doc)));
         }
         ["when"] => {
             offer_names(&mut candidates);

@@ -10,11 +10,12 @@ use super::aliases;
 use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
-use super::keywords::{invariants, is_duration, metric_suffixes, metrics};
+use super::keywords::{find_invariant, invariants, is_duration, metric_suffixes, metrics};
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::KeywordEntry;
 use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader, parse_range};
 use shardlab_base::text::token::Token;
@@ -41,7 +42,7 @@ pub(super) fn parse_expectation(
     };
     let (word, subject) = split_keyword_and_subject(first.raw);
     let word = aliases::resolve(aliases::INVARIANTS, word);
-    let is_invariant = invariants(labs).any(|(keyword, _)| keyword == word);
+    let is_invariant = find_invariant(labs, word).is_some();
     // A keyword that names both an invariant and a metric means the metric if it is compared.
     let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
     let assertion = if is_invariant && !has_comparison {
@@ -199,28 +200,32 @@ pub(super) fn parse_metric(
         let word = String::from(aliases::resolve(aliases::METRICS, &name));
         return Ok(MetricName { keyword: word, subject });
     }
-    if invariants(labs)
-        .any(|(invariant, _)| invariant == aliases::resolve(aliases::INVARIANTS, &name))
-    {
+    if find_invariant(labs, aliases::resolve(aliases::INVARIANTS, &name)).is_some() {
         return reader.fail(format!(
             "expected a metric, found invariant `{name}`; write `expect {name}` without a \
              comparison"
         ));
     }
     let without_subject = Token { raw: word, ..token };
-    let known: Vec<_> = metrics(labs).chain(invariants(labs)).collect();
+    let mut known = Vec::from_iter(metrics(labs).map(KeywordEntry::keyword_doc));
+    known.extend(invariants(labs).map(KeywordEntry::keyword_doc));
     reader.fail_unknown_keyword("metric", without_subject, &known)
 }
 
+/// Every word that names a metric, including legacy aliases.
+fn metric_names(labs: Registry) -> impl Iterator<Item = &'static str> {
+    let legacy_names = aliases::METRICS.iter().map(|(alias, _)| *alias);
+    metrics(labs).map(|metric| metric.keyword).chain(legacy_names)
+}
+
 fn is_metric(labs: Registry, word: &str) -> bool {
-    metrics(labs).chain(aliases::METRICS.iter().copied()).any(|(known, _)| known == word)
+    metric_names(labs).any(|name| name == word)
 }
 
 /// Whether further words can extend `prefix` to a metric name or alias.
 fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
-    metrics(labs)
-        .chain(aliases::METRICS.iter().copied())
-        .any(|(name, _)| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
+    metric_names(labs)
+        .any(|name| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
 }
 
 /// Splits `moved(b)` into keyword and subject.

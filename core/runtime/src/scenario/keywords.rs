@@ -1,9 +1,9 @@
 //! Keywords and their descriptions, shared by the parser, completion and the reference.
 //!
-//! Each entry is a `(keyword, description)` pair; a description may end with a colon and either an
-//! example or the statement's options, which tables such as `DISK_OPTIONS` explain. A *lab* is one
-//! kind of simulated system, such as Raft. Labs add their own keywords through the `Registry`. The
-//! *nemesis* injects random faults. A *planted bug* is a deliberate protocol error that the
+//! A `KeywordDoc` is a `(keyword, description)` pair; a description may end with a colon and either
+//! an example or the statement's options, which tables such as `DISK_OPTIONS` explain. A *lab* is
+//! one kind of simulated system, such as Raft. Labs add their own keywords through the `Registry`.
+//! The *nemesis* injects random faults. A *planted bug* is a deliberate protocol error that the
 //! checkers should detect. The *controller* is the node that assigns data to the others.
 
 pub use crate::lab::strategy::STRATEGIES;
@@ -11,6 +11,8 @@ pub use shardlab_base::text::KeywordDoc;
 
 use crate::client;
 use crate::lab::Registry;
+use shardlab_base::number::DisplayUnit;
+use shardlab_base::text::{InvariantDoc, KeywordEntry, Listing, MetricDoc};
 
 const SETUP_KEYWORDS: &[KeywordDoc] = &[
     ("title", "the scenario's title"),
@@ -99,8 +101,8 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
 ];
 
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
-    let lab_keywords =
-        labs.keywords(|lab| lab.cluster_keywords).chain(labs.distinct_keywords(|lab| lab.commands));
+    let commands = labs.distinct_keywords(|lab| lab.commands).map(KeywordEntry::keyword_doc);
+    let lab_keywords = labs.keywords(|lab| lab.cluster_keywords).chain(commands);
     SETUP_KEYWORDS
         .iter()
         .copied()
@@ -201,26 +203,89 @@ pub fn events(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
 }
 
 /// Metrics available for any cluster or node.
-const NODE_METRICS: &[KeywordDoc] = &[
-    ("touched", "data partitions read by the query of the last `explain` statement"),
-    ("keys", "acknowledged keys in a cluster, or keys stored on a node"),
-    ("share", "fraction of all keys stored on a node; summed over a set of nodes"),
-    ("queue", "peak length of a node's message processing queue"),
-    ("disk-queue", "peak number of outstanding disk writes on a node"),
-    ("nic-queue", "peak length of a bandwidth-limited NIC's send queue"),
-    ("busy", "processing utilization of a node, or of a cluster's busiest node"),
-    ("messages", "messages sent"),
-    ("sent-bytes", "bytes sent"),
-    ("lost-messages", "messages that never arrived"),
+const NODE_METRICS: &[MetricDoc] = &[
+    MetricDoc::count(
+        "touched",
+        "data partitions read by the query of the last `explain` statement",
+        "the query read {count} partition[s]",
+    )
+    .with_example("= 1"),
+    MetricDoc::count(
+        "keys",
+        "acknowledged keys in a cluster, or keys stored on a node",
+        "{subject} held {count} key[s]",
+    )
+    .with_example("> 1000"),
+    MetricDoc::fraction(
+        "share",
+        "fraction of all keys stored on a node; summed over a set of nodes",
+        "{subject} held {value} of the keys",
+    )
+    .with_example("< 30%")
+    .with_listing(Listing::Never),
+    MetricDoc::count(
+        "queue",
+        "peak length of a node's message processing queue",
+        "the processing queue peaked at {value} message[s]",
+    )
+    .with_example("< 100"),
+    MetricDoc::count(
+        "disk-queue",
+        "peak number of outstanding disk writes on a node",
+        "the disk queue peaked at {value} write[s]",
+    )
+    .with_example("< 100")
+    .with_listing(Listing::Never),
+    MetricDoc::count(
+        "nic-queue",
+        "peak length of a bandwidth-limited NIC's send queue",
+        "the send queue peaked at {value} message[s]",
+    )
+    .with_example("< 100")
+    .with_listing(Listing::Never),
+    MetricDoc::fraction(
+        "busy",
+        "processing utilization of a node, or of a cluster's busiest node",
+        "processor utilization reached {value}",
+    )
+    .with_example("< 80%"),
+    MetricDoc::count("messages", "messages sent", "{subject} sent {count} message[s]")
+        .with_example("< 5000"),
+    MetricDoc::bytes("sent-bytes", "bytes sent", "{subject} sent {value}").with_example("< 5MB"),
+    MetricDoc::count(
+        "lost-messages",
+        "messages that never arrived",
+        "the network lost {count} message[s]",
+    ),
 ];
 
-pub fn metrics(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
-    let shared = client::keywords::METRICS.iter().chain(NODE_METRICS).chain(super::table::METRICS);
-    labs.distinct_keywords(|lab| lab.metrics).chain(shared.copied())
+/// The metrics that belong to no lab.
+fn shared_metrics() -> impl Iterator<Item = &'static MetricDoc> + Clone {
+    client::keywords::METRICS.iter().chain(NODE_METRICS).chain(super::table::METRICS)
 }
 
-pub fn invariants(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
+/// Every metric once, in the order of the reference.
+pub fn metrics(labs: Registry) -> impl Iterator<Item = MetricDoc> + Clone {
+    labs.distinct_keywords(|lab| lab.metrics).chain(shared_metrics().copied())
+}
+
+/// Looks a metric up by its canonical keyword. Unlike [`metrics`], this does not allocate, so it
+/// can be used while expectations are evaluated.
+#[must_use]
+pub fn find_metric(labs: Registry, keyword: &str) -> Option<&'static MetricDoc> {
+    let lab_metrics = labs.iter().flat_map(|lab| lab.info.metrics);
+    lab_metrics.chain(shared_metrics()).find(|metric| metric.keyword == keyword)
+}
+
+/// Every invariant, in the order of the reference.
+pub fn invariants(labs: Registry) -> impl Iterator<Item = InvariantDoc> + Clone {
     client::keywords::INVARIANTS.iter().copied().chain(labs.keywords(|lab| lab.invariants))
+}
+
+/// Looks an invariant up by its canonical keyword.
+#[must_use]
+pub fn find_invariant(labs: Registry, keyword: &str) -> Option<InvariantDoc> {
+    invariants(labs).find(|invariant| invariant.keyword == keyword)
 }
 
 /// Modifiers that may follow `expect`.
@@ -233,15 +298,14 @@ pub const QUANTIFIERS: &[KeywordDoc] = &[
 
 /// Whether a metric is a duration.
 #[must_use]
-pub fn is_duration(labs: Registry, metric: &str) -> bool {
-    client::keywords::DURATION_METRICS.contains(&metric)
-        || labs.keywords(|lab| lab.duration_metrics).any(|word| word == metric)
+pub fn is_duration(labs: Registry, keyword: &str) -> bool {
+    find_metric(labs, keyword).is_some_and(|metric| metric.unit == DisplayUnit::Time)
 }
 
 /// Suffixes that extend a metric name: `staleness p99` means `staleness-p99`.
 pub fn metric_suffixes(labs: Registry, prefix: &str) -> impl Iterator<Item = KeywordDoc> + '_ {
-    let suffix_of = move |(metric, description): KeywordDoc| -> Option<KeywordDoc> {
-        Some((metric.strip_prefix(prefix)?.strip_prefix('-')?, description))
+    let suffix_of = move |metric: MetricDoc| -> Option<KeywordDoc> {
+        Some((metric.keyword.strip_prefix(prefix)?.strip_prefix('-')?, metric.help))
     };
     metrics(labs).filter_map(suffix_of)
 }

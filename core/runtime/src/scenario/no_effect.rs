@@ -16,7 +16,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::Reader;
-use shardlab_base::text::{Diagnostic, Line};
+use shardlab_base::text::{Diagnostic, Line, contains_keyword};
 use shardlab_placement::Strategy;
 
 pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
@@ -81,9 +81,9 @@ fn skipped_cluster_warning(scenario: &Scenario, command: &Command) -> Option<Str
     let Command::Lab(TargetedCommand { cluster: None, keyword, command, .. }) = command else {
         return None;
     };
-    let ClusterSpec { name, .. } = scenario.clusters.iter().find(|it| {
-        !it.lab_spec.accepts_command(command)
-            && it.lab_spec.lab().commands.iter().any(|(known, _)| known == keyword)
+    let ClusterSpec { name, .. } = scenario.clusters.iter().find(|cluster| {
+        !cluster.lab_spec.accepts_command(command)
+            && contains_keyword(cluster.lab_spec.lab().commands, keyword)
     })?;
     Some(format!(
         "statement has no effect on `{name}`; name the cluster, as in `{name}: {keyword}`"

@@ -7,15 +7,14 @@
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
-    invariants, is_duration, metrics, statement_keywords,
+    invariants, metrics, statement_keywords,
 };
-use crate::client::keywords::PERCENTILES;
 use crate::lab::Registry;
 use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{ReferenceEntry, ReferenceSection};
+use shardlab_base::text::{CommandDoc, KeywordEntry, MetricDoc, ReferenceEntry, ReferenceSection};
 
 /// A statement keyword and a scenario line that uses it.
 type KeywordExample = (&'static str, &'static str);
@@ -127,55 +126,8 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     ),
 ];
 
-/// The comparison that follows each metric in its `expect` example. Durations use `< 200ms`, and
-/// other unlisted metrics use `= 0`.
-const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
-    ("moved", "in 18%..22%"),
-    ("moved-keys", "< 2000"),
-    ("moved-bytes", "< 1MB"),
-    ("copied", "< 5000"),
-    ("balance", "< 1.2"),
-    ("load-cv", "< 0.1"),
-    ("expected-moved", "in 18%..22%"),
-    ("fan-out", "< 3"),
-    ("memory", "< 10kB"),
-    ("arc", "< 30%"),
-    ("receiving-nodes", "> 1"),
-    ("hottest", "< 1%"),
-    ("distinct", "> 1000"),
-    ("touched", "= 1"),
-    ("edits", "= 1"),
-    ("keys", "> 1000"),
-    ("bytes", "< 10MB"),
-    ("share", "< 30%"),
-    ("operations", "> 100"),
-    ("available", "> 99%"),
-    ("messages-per-read", "< 4"),
-    ("throughput", "> 50"),
-    ("queue", "< 100"),
-    ("disk-queue", "< 100"),
-    ("nic-queue", "< 100"),
-    ("busy", "< 80%"),
-    ("messages", "< 5000"),
-    ("sent-bytes", "< 5MB"),
-    ("elections", "< 3"),
-    ("terms", "< 5"),
-    ("committed", "> 100"),
-    ("log", "< 100"),
-    ("snapshots", "> 1"),
-    ("joins", "= 1"),
-    ("leaves", "= 1"),
-    ("ids", "> 1000"),
-    ("traceable", "> 99%"),
-    ("leaves-touched", "< 20"),
-    ("fill", "> 60%"),
-    ("read-before", "< 10MB"),
-    ("read-after", "< 1MB"),
-    ("read-share", "< 30%"),
-    ("stored-before", "< 10GB"),
-    ("stored-after", "< 10GB"),
-    ("rightmost-inserts", "> 90%"),
-];
+/// Follows the help text of a metric that is read from a histogram, whose buckets round values up.
+const HISTOGRAM_NOTE: &str = "; histogram estimate, up to 3.1% too high";
 
 /// All chapters in reading order.
 #[must_use]
@@ -186,11 +138,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
             .concat();
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
-    let mut add_chapter =
-        |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
-            chapters.push(ReferenceSection::new(title, keywords, example));
-        };
-    add_chapter("Client operations", OPERATIONS, &|(keyword, _)| {
+    chapters.push(ReferenceSection::new("Client operations", OPERATIONS, |(keyword, _)| {
         let arguments = match keyword {
             "put" => " 1",
             "cas" => " 1 2",
@@ -199,12 +147,9 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
             _ => "",
         };
         format!("at 1s    c1: {keyword} x{arguments}")
-    });
-    let commands = Vec::from_iter(labs.distinct_keywords(|lab| lab.commands));
-    add_chapter("Lab-specific commands", &commands, &|(keyword, description)| {
-        // A description ends with its example, after `: `.
-        format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
-    });
+    }));
+    let commands = labs.distinct_keywords(|lab| lab.commands).map(command_entry);
+    chapters.push(ReferenceSection { title: "Lab-specific commands", entries: commands.collect() });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
     chapters.extend(labs.reference_sections());
     let mut add_chapter =
@@ -230,18 +175,10 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     add_chapter("Trigger events", &Vec::from_iter(events(labs)), &|(keyword, _)| {
         format!("when {keyword}  caption \"{keyword}\"")
     });
-    add_chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
-        format!("expect   {keyword}")
-    });
-    // For a latency percentile, prefer the more detailed description in `PERCENTILES`.
-    let with_percentile_description = |entry: KeywordDoc| -> KeywordDoc {
-        let detailed = PERCENTILES.iter().find(|(keyword, _)| *keyword == entry.0);
-        *detailed.unwrap_or(&entry)
-    };
-    let metrics: Vec<KeywordDoc> = metrics(labs).map(with_percentile_description).collect();
-    add_chapter("Metrics", &metrics, &|(keyword, _)| {
-        format!("expect   {keyword} {}", example_comparison(labs, keyword))
-    });
+    let invariants = Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc));
+    add_chapter("Invariants", &invariants, &|(keyword, _)| format!("expect   {keyword}"));
+    let entries = metrics(labs).map(metric_entry).collect();
+    chapters.push(ReferenceSection { title: "Metrics", entries });
     chapters
 }
 
@@ -255,7 +192,7 @@ pub fn search_reference(labs: Registry, query: &str) -> Vec<ReferenceSection> {
         if !matches_query(chapter.title) {
             let entry_matches = |entry: &ReferenceEntry| {
                 matches_query(entry.keyword)
-                    || matches_query(entry.description)
+                    || matches_query(&entry.description)
                     || matches_query(&entry.example)
             };
             chapter.entries.retain(entry_matches);
@@ -274,7 +211,7 @@ fn statement_chapter(
         let (_, description) = statement_keywords(labs)
             .find(|(candidate, _)| candidate == keyword)
             .unwrap_or_default();
-        ReferenceEntry { keyword, description, example: (*line).to_owned() }
+        ReferenceEntry { keyword, description: description.into(), example: (*line).to_owned() }
     };
     ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }
 }
@@ -285,12 +222,19 @@ fn option_example(keyword: &'static str, description: &'static str) -> &'static 
     if example.starts_with(keyword) { example } else { keyword }
 }
 
-fn example_comparison(labs: Registry, metric: &str) -> &'static str {
-    if is_duration(labs, metric) {
-        return "< 200ms";
+fn command_entry(command: CommandDoc) -> ReferenceEntry {
+    ReferenceEntry {
+        keyword: command.keyword,
+        description: command.description.into(),
+        example: format!("at 1s    {}", command.example),
     }
-    EXAMPLE_COMPARISONS
-        .iter()
-        .find(|(keyword, _)| *keyword == metric)
-        .map_or("= 0", |(_, comparison)| *comparison)
+}
+
+fn metric_entry(metric: MetricDoc) -> ReferenceEntry {
+    let note = if metric.is_histogram_estimate { HISTOGRAM_NOTE } else { "" };
+    ReferenceEntry {
+        keyword: metric.keyword,
+        description: format!("{}{note}", metric.help),
+        example: format!("expect   {} {}", metric.keyword, metric.example),
+    }
 }

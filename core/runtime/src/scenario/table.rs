@@ -7,19 +7,43 @@ use super::ast::Scenario;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::text::Diagnostic;
-use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
+use shardlab_base::text::{Diagnostic, MetricDoc};
 use shardlab_placement::column::{AccessPattern, Query, Table};
 
-pub const METRICS: &[KeywordDoc] = &[
-    ("read-before", "bytes read per query before vertical partitioning"),
-    ("read-after", "bytes read per query after vertical partitioning"),
-    ("read-share", "bytes read after vertical partitioning, as a fraction of those read before"),
-    ("stored-before", "size of a table's pages before vertical partitioning"),
-    ("stored-after", "size of a table's pages after vertical partitioning"),
+pub const METRICS: &[MetricDoc] = &[
+    MetricDoc::bytes(
+        "read-before",
+        "bytes read per query before vertical partitioning",
+        "a query read {value} before the table was split",
+    )
+    .with_example("< 10MB"),
+    MetricDoc::bytes(
+        "read-after",
+        "bytes read per query after vertical partitioning",
+        "a query read {value} after the table was split",
+    )
+    .with_example("< 1MB"),
+    MetricDoc::fraction(
+        "read-share",
+        "bytes read after vertical partitioning, as a fraction of those read before",
+        "queries read {value} as much data after the table was split",
+    )
+    .with_example("< 30%"),
+    MetricDoc::bytes(
+        "stored-before",
+        "size of a table's pages before vertical partitioning",
+        "the table took {value} before it was split",
+    )
+    .with_example("< 10GB"),
+    MetricDoc::bytes(
+        "stored-after",
+        "size of a table's pages after vertical partitioning",
+        "the table took {value} after it was split",
+    )
+    .with_example("< 10GB"),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]

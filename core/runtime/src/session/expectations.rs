@@ -34,6 +34,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use assertion::{ResolvedInvariant, evaluate, format_measurement, metric_vacuous_reason, operands};
+use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, Time};
 use shardlab_check::{PropertyMonitor, TemporalOperator};
 use verdict::VerdictInput;
@@ -420,8 +421,9 @@ fn temporal_operator(
 #[must_use]
 pub fn requires_operations(labs: Registry, assertion: &Assertion) -> bool {
     let is_operation_metric = |keyword: &str| {
-        client::keywords::METRICS.iter().any(|(known, _)| *known == keyword)
-            || labs.keywords(|lab| lab.operation_metrics).any(|metric| metric == keyword)
+        contains_keyword(client::keywords::METRICS, keyword)
+            || scenario::keywords::find_metric(labs, keyword)
+                .is_some_and(|metric| metric.requires_operations)
     };
     match assertion {
         // Not every invariant needs operations: `durable`, for example, also checks preloaded keys.

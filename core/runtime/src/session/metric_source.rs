@@ -24,7 +24,7 @@ use shardlab_base::NodeTable;
 use shardlab_base::number::{
     MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::contains_keyword;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
 
@@ -45,10 +45,6 @@ pub struct MetricSource<'r> {
     pub world: &'r World<Process>,
     pub scenario: &'r Scenario,
     pub now: Time,
-}
-
-fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
-    keywords.iter().any(|(known, _)| *known == keyword)
 }
 
 #[must_use]

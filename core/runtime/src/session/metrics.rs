@@ -10,12 +10,12 @@
 use super::metric_source;
 use super::run::Run;
 use super::{MetricView, SeriesView, Session};
-use crate::client;
 use crate::metric::series::SERIES_BUCKETS;
 use crate::scenario::{self, Assertion, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use shardlab_base::text::{Listing, MetricDoc};
 
 impl MetricView {
     /// The metric's name in scenario syntax, such as `moved(b)`.
@@ -49,11 +49,9 @@ impl Session {
         let scenario = &self.script.scenario;
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
-        for (keyword, description) in scenario::keywords::metrics(scenario.labs) {
-            // These are hidden from the list, but a scenario can still refer to them. `share`, the
-            // fraction of a cluster's keys, is informative only for a single node, and the queue
-            // metrics would clutter every scenario.
-            if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
+        for definition in scenario::keywords::metrics(scenario.labs) {
+            let MetricDoc { keyword, help: description, listing, .. } = definition;
+            if listing == Listing::Never {
                 continue;
             }
             if metric_source::is_table_metric(keyword) {
@@ -84,7 +82,7 @@ impl Session {
                 let subject = is_multi_cluster.then(|| spec.name.clone());
                 let metric = MetricName { keyword: keyword.to_string(), subject: subject.clone() };
                 let Some(number) = source.evaluate(&metric) else { continue };
-                if number.millionths == 0 && client::keywords::HIDDEN_IF_ZERO.contains(&keyword) {
+                if number.millionths == 0 && listing == Listing::UnlessZero {
                     continue;
                 }
                 views.push(MetricView {

@@ -88,8 +88,10 @@ fn aliases_do_not_shadow_keywords() {
     assert_disjoint(aliases::FAULTS, keywords::NEMESIS_FAULTS.to_vec());
     assert_disjoint(aliases::BUGS, LABS.bugs().collect());
     assert_disjoint(aliases::TRIGGERS, keywords::events(LABS).collect());
-    assert_disjoint(aliases::INVARIANTS, keywords::invariants(LABS).collect());
-    assert_disjoint(aliases::METRICS, keywords::metrics(LABS).collect());
+    let invariants = keywords::invariants(LABS).map(|entry| (entry.keyword, entry.help));
+    assert_disjoint(aliases::INVARIANTS, invariants.collect());
+    let metrics = keywords::metrics(LABS).map(|entry| (entry.keyword, entry.help));
+    assert_disjoint(aliases::METRICS, metrics.collect());
 }
 
 #[test]

@@ -51,15 +51,13 @@ fn percentiles_document_their_rounding_error() {
             .expect("metric should be documented")
             .description
     };
-    for (keyword, short_description) in metrics(LABS) {
+    for metric in metrics(LABS) {
+        let keyword = metric.keyword;
         // Percentiles and maxima come from histogram buckets, which round values up.
         let is_bucketed =
             keyword.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
         assert_eq!(description_of(keyword).contains("up to 3.1%"), is_bucketed, "{keyword}");
-        assert!(
-            !is_bucketed || description_of(keyword).starts_with(short_description),
-            "{keyword}"
-        );
+        assert!(!is_bucketed || description_of(keyword).starts_with(metric.help), "{keyword}");
     }
 }
 

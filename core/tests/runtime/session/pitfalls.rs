@@ -268,7 +268,7 @@ fn metric_without_samples_is_untested() {
     ];
     for cluster in ["raft 3 nodes", "ring 3 nodes", "quorum 3 nodes, 3 replicas"] {
         let mut untested_metric_count = 0;
-        for (metric, _) in &Vec::from_iter(metrics(LABS)) {
+        for metric in &Vec::from_iter(metrics(LABS).map(|metric| metric.keyword)) {
             let text = format!(
                 "{cluster}\nend 2s\nexpect {metric} = 0\nexpect not {metric} = 0\n\
                  expect always {metric} = 0\nexpect sometimes {metric} = 0\n"

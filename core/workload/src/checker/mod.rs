@@ -31,7 +31,8 @@ impl TrafficInvariant {
 
     #[must_use]
     pub fn from_keyword(name: &str) -> Option<Self> {
-        let index = crate::keywords::INVARIANTS.iter().position(|(keyword, _)| *keyword == name)?;
+        let index =
+            crate::keywords::INVARIANTS.iter().position(|invariant| invariant.keyword == name)?;
         Some(Self::ALL[index])
     }
 

@@ -72,7 +72,9 @@ fn throughput_excludes_idle_time() {
     assert!((470.0..530.0).contains(&run.metric("throughput")));
     assert!(run.metric("longest-commit-gap") < 0.05 && run.metric("p99") < 0.01);
     assert_eq!(run.metric("starved-clients") + run.metric("unfinished-requests"), 0.0);
-    for keyword in keywords::METRICS.iter().map(|it| &it.0).chain(keywords::CLIENT_METRICS) {
+    for keyword in
+        keywords::METRICS.iter().map(|metric| &metric.keyword).chain(keywords::CLIENT_METRICS)
+    {
         assert!(run.metrics.get(keyword, run.now).is_some(), "{keyword}");
     }
 }

@@ -81,7 +81,7 @@ fn rows(session: &Session) -> Vec<Row> {
             values.iter().map(|it| it.map(cell)).collect()
         };
         let description =
-            keywords::metrics(scenario.labs).find(|it| it.0 == keyword).map_or("", |it| it.1);
+            keywords::find_metric(scenario.labs, keyword).map_or("", |metric| metric.help);
         let label =
             Vec::from_iter(object.into_iter().chain([keyword])).join(": ").replace('-', " ");
         rows.push(Row { label: label.clone(), description, cells: cells(&|it| it.format()) });

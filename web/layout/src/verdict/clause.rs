@@ -1,7 +1,8 @@
-//! Fills in the templates of metrics and invariants.
+//! Fills in the templates of metrics and invariants, whose syntax
+//! [`shardlab_base::text::metric`] describes.
 
 use super::subject::is_numbered;
-use super::{Operand, invariants, metrics};
+use super::{Definition, Operand};
 
 /// A longer finding would bury the sentence that it supports.
 const MAX_FINDING_CHARS: usize = 40;
@@ -18,26 +19,20 @@ impl Clause {
     }
 
     pub(super) fn invariant(operand: &Operand<'_>, holds: bool, finding: &str) -> Self {
-        let fallback = if holds { "“{keyword}” held" } else { "“{keyword}” was violated" };
-        let template = invariants::template(operand.keyword, holds).unwrap_or(fallback);
+        let (held, violated) = match operand.definition {
+            Some(Definition::Invariant(invariant)) => (invariant.held, invariant.violated),
+            _ => ("“{keyword}” held", "“{keyword}” was violated"),
+        };
+        let template = if holds { held } else { violated };
         let fits = (1..=MAX_FINDING_CHARS).contains(&finding.chars().count());
         let template = if fits { template } else { template.trim_end_matches(" ({value})") };
         Self::fill(template, operand, finding)
     }
 
     pub(super) fn metric(operand: &Operand<'_>, value: &str) -> Self {
-        let template = match (operand.keyword, value) {
-            ("inconsistent-time", "0 ms") => "{subject} never showed a wrong total",
-            ("balance", "1") => "the keys were spread evenly",
-            ("staleness-max", "0 ms") => "no read was out of date",
-            ("feed-lag-now", "0 ms") => "the change feed had caught up",
-            ("moved", _) if exceeds_whole(value) => {
-                "{subject} moved {value} of the keys, counting repeated moves"
-            }
-            ("drift", "0") => "the sum of all rows was correct",
-            ("anomalies", "0") => "{subject} showed no anomalies",
-            ("unavailable", "0") => "no key became unavailable",
-            (keyword, _) => metrics::template(keyword).unwrap_or("“{keyword}” was {value}"),
+        let template = match operand.definition {
+            Some(Definition::Metric(metric)) => metric.sentence_for(value),
+            _ => "“{keyword}” was {value}",
         };
         Self::fill(template, operand, without_rate(value))
     }
@@ -65,7 +60,7 @@ impl Clause {
         first.suffix(&rest)
     }
 
-    fn fill(template: &str, Operand { keyword, subject }: &Operand<'_>, value: &str) -> Self {
+    fn fill(template: &str, Operand { keyword, subject, .. }: &Operand<'_>, value: &str) -> Self {
         let scope = if template.contains("{subject}") {
             subject.cluster.clone().filter(|_| subject.object.is_some())
         } else {
@@ -100,10 +95,6 @@ impl Clause {
         }
         text + "."
     }
-}
-
-fn exceeds_whole(percentage: &str) -> bool {
-    percentage.trim_end_matches(" %").parse::<u32>().is_ok_and(|percent| percent > 100)
 }
 
 /// Templates spell out "per second".

@@ -1,15 +1,16 @@
 //! Turns the result of an `expect` statement into a sentence: "Modulo moved 80 % of the keys."
 //!
 //! A sentence reports what happened in the run. It mentions what was expected only after a failure.
+//! Its core is a template from the [`Definition`] of the metric or invariant, and this module adds
+//! the subject, the quantifier and the unmet bound.
 
 mod clause;
-pub mod invariants;
-pub mod metrics;
 pub mod subject;
 #[cfg(test)]
 mod tests;
 
 use clause::Clause;
+use shardlab_base::text::{InvariantDoc, MetricDoc};
 use subject::Subject;
 
 /// An expectation and its result.
@@ -31,7 +32,16 @@ pub struct Check<'a> {
 #[derive(Clone, Debug)]
 pub struct Operand<'a> {
     pub keyword: &'a str,
+    /// `None` if no lab defines the keyword, in which case the sentence merely quotes it.
+    pub definition: Option<Definition>,
     pub subject: Subject,
+}
+
+/// The source of an operand's templates.
+#[derive(Clone, Copy, Debug)]
+pub enum Definition {
+    Metric(&'static MetricDoc),
+    Invariant(InvariantDoc),
 }
 
 #[derive(Clone, Debug)]

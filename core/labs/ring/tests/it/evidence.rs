@@ -76,8 +76,8 @@ const RUNS: &[EmptiestRun<'_>] = &[
 
 #[test]
 fn no_invariant_holds_without_evidence() {
-    for (keyword, _) in INVARIANTS {
-        assert!(RUNS.iter().any(|run| run.invariant == *keyword), "`{keyword}` has no entry");
+    for keyword in INVARIANTS.iter().map(|invariant| invariant.keyword) {
+        assert!(RUNS.iter().any(|run| run.invariant == keyword), "`{keyword}` has no entry");
     }
     assert_all_need_evidence(LABS, RUNS);
 }

@@ -17,10 +17,10 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, ParseResult, Reader};
+use shardlab_base::{Time, command_doc};
 use shardlab_runtime::lab::EventMeta;
 
 /// The price of a route that no `egress` names. Prices are in millionths of a dollar per gigabyte.
@@ -29,14 +29,22 @@ pub const DEFAULT_PRICE: u64 = 20_000;
 const INVARIANT: &str = "correct-charges";
 
 pub(super) const KIND: PartKind = PartKind {
-    command: ("egress", "set the prices of data that leaves a region: egress east, to west 0.05"),
+    command: command_doc!(
+        "egress",
+        "set the prices of data that leaves a region",
+        "egress east, to west 0.05"
+    ),
     title: "Transfer prices",
     example: "egress east, to west 0.05",
     requires: "",
     options: &[("to", "a destination and its dollars per GB, by default 0.02: to west 0.05")],
     metrics: &[],
-    duration_metrics: &[],
-    invariants: &[(INVARIANT, "data that leaves a region is charged at the declared price")],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "data that leaves a region is charged at the declared price",
+        held: "transfers cost the declared prices",
+        violated: "a transfer had the wrong price",
+    }],
     events: &[],
     parse,
 };

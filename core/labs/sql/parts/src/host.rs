@@ -125,7 +125,7 @@ impl Host {
             self.start(deployment, ctx);
             if ctx.id() == self.config.clients {
                 self.with_part(part, ctx, |state, _| state.on_recovery());
-                if UNRECOVERABLE.contains(&deployment.kind().command.0) {
+                if UNRECOVERABLE.contains(&deployment.kind().command.keyword) {
                     self.lost_part = Some(Rc::clone(deployment));
                 }
             }

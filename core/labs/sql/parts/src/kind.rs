@@ -8,14 +8,16 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader, ReferenceSection};
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader, ReferenceSection,
+};
 
 type Parser = fn(Rc<str>, &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>>;
 
 /// Describes the command `keyword name, option value, flag`, for the parser, reference and builder.
 #[derive(Clone, Copy, Debug)]
 pub struct PartKind {
-    pub command: KeywordDoc,
+    pub command: CommandDoc,
     /// The heading in the builder and on the stage, such as "Write buffer".
     pub title: &'static str,
     /// The shortest valid command, for the table `posts (id, author, likes, created_at)`.
@@ -24,11 +26,9 @@ pub struct PartKind {
     pub requires: &'static str,
     /// An option with a value ends its description in an example, as in "entry lifetime: ttl 1s".
     pub options: &'static [KeywordDoc],
-    pub metrics: &'static [KeywordDoc],
-    /// The keywords of the `metrics` that are durations.
-    pub duration_metrics: &'static [&'static str],
+    pub metrics: &'static [MetricDoc],
     /// Checked in every run that deploys the part.
-    pub invariants: &'static [KeywordDoc],
+    pub invariants: &'static [InvariantDoc],
     /// The kinds of trace event that serve as triggers and timeline markers.
     pub events: &'static [KeywordDoc],
     /// Parses the options. It receives the part's name, and a reader at the comma after that name.
@@ -36,7 +36,7 @@ pub struct PartKind {
 }
 
 impl PartKind {
-    /// Splits a keyword's description into its prose and its example. Without an example, the
+    /// Splits an option's description into its prose and its example. Without an example, the
     /// keyword itself serves as one.
     #[must_use]
     pub fn split_doc(doc @ (_, description): KeywordDoc) -> (&'static str, &'static str) {
@@ -88,7 +88,7 @@ pub struct Deployment {
 impl Deployment {
     /// Parses the text after `keyword`, if that names a kind of part.
     pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<Option<Self>> {
-        let Some(layer) = KINDS.iter().position(|it| it.command.0 == keyword) else {
+        let Some(layer) = KINDS.iter().position(|kind| kind.command.keyword == keyword) else {
             return Ok(None);
         };
         let tokens = reader.line().tokens[reader.position()..].iter().map(|it| it.raw);
@@ -100,13 +100,13 @@ impl Deployment {
     }
 
     pub(super) fn is(&self, keyword: &str, name: &str) -> bool {
-        self.kind().command.0 == keyword && *self.name == *name
+        self.kind().command.keyword == keyword && *self.name == *name
     }
 
     /// For a part that finishes the workload's writes later, the metric that counts its remaining
     /// work.
     pub fn backlog_metric(&self) -> Option<&'static str> {
-        match self.kind().command.0 {
+        match self.kind().command.keyword {
             "buffer" => Some("unflushed-writes"),
             "consumer" | "standby" => Some("consumer-backlog"),
             "saga" => Some("sagas-open"),
@@ -116,12 +116,12 @@ impl Deployment {
 
     /// Whether the part may still complete the workload's tables after the traffic has stopped.
     pub fn has_background_work(&self) -> bool {
-        self.backlog_metric().is_some() || self.kind().command.0 == "migrate-column"
+        self.backlog_metric().is_some() || self.kind().command.keyword == "migrate-column"
     }
 
     /// The keyword and the name, as in `cache posts`.
     pub fn label(&self) -> String {
-        alloc::format!("{} {}", self.kind().command.0, self.name)
+        alloc::format!("{} {}", self.kind().command.keyword, self.name)
     }
 
     /// Explains why the two parts cannot be combined, if either of them objects.

@@ -16,15 +16,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::Number;
-use shardlab_base::text::{ParseResult, Reader};
-use shardlab_base::{Duration, Time};
+use shardlab_base::text::{MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, Time, command_doc};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::parse::scanner::{Syntax, scan};
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "users",
-        "send the workload's statements through the gateways of a region: users visitors, in east",
+        "send the workload's statements through the gateways of a region",
+        "users visitors, in east"
     ),
     title: "Users in a region",
     example: "users visitors, in east",
@@ -34,8 +35,11 @@ pub(super) const KIND: PartKind = PartKind {
         ("stay", "time spent in each region: stay 5s"),
         ("matching", "only the statements that contain this text: matching \"posts\""),
     ],
-    metrics: &[("user-requests", "statements sent by users in a region")],
-    duration_metrics: &[],
+    metrics: &[MetricDoc::count(
+        "user-requests",
+        "statements sent by users in a region",
+        "users sent {count} statement[s]",
+    )],
     invariants: &[],
     events: &[],
     parse,

@@ -112,12 +112,13 @@ impl Advisor<'_> {
         options: &str,
         trade_off: &'static str,
     ) -> Option<Cure> {
-        let kind = KINDS.iter().find(|it| it.command.0.eq_ignore_ascii_case(label))?;
+        let kind = KINDS.iter().find(|kind| kind.command.keyword.eq_ignore_ascii_case(label))?;
         let is_new = self
             .parts
             .iter()
             .all(|(it, _)| it.kind().command != kind.command || *it.name != *table);
-        let command = self.cluster.scoped_command(&format!("{} {table}{options}", kind.command.0));
+        let command =
+            self.cluster.scoped_command(&format!("{} {table}{options}", kind.command.keyword));
         (is_new && identifier(table) == table).then(|| Cure {
             label,
             trade_off,

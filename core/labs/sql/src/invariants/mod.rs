@@ -226,7 +226,7 @@ impl Checkers {
             SqlEvent::Deployed(deployment) if deployment.has_background_work() => {
                 self.workload.on_background_work();
             }
-            SqlEvent::Deployed(deployment) if deployment.kind().command.0 == "cache" => {
+            SqlEvent::Deployed(deployment) if deployment.kind().command.keyword == "cache" => {
                 self.workload.on_cache(&deployment.name);
             }
             SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),

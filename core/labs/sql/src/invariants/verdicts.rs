@@ -203,7 +203,7 @@ impl Invariant<Process> for SqlInvariant {
             keywords::ATOMIC_COMMITS => Some(Self::AtomicCommits),
             keywords::CLEANED_UP => Some(Self::CleanedUp),
             _ => TrafficInvariant::from_keyword(word).map(Self::Workload).or_else(|| {
-                let mut known = keywords::INVARIANTS.iter().map(|(keyword, _)| *keyword);
+                let mut known = keywords::INVARIANTS.iter().map(|invariant| invariant.keyword);
                 known.find(|keyword| *keyword == word).map(Self::Part)
             }),
         }
@@ -248,7 +248,7 @@ impl Invariant<Process> for SqlInvariant {
     fn is_applicable(self, cluster: Observed<'_, Process>) -> bool {
         let Self::Part(keyword) = self else { return true };
         let kinds = cluster.metrics.parts.iter().map(|(deployment, _)| deployment.kind());
-        kinds.flat_map(|kind| kind.invariants).any(|(known, _)| *known == keyword)
+        kinds.flat_map(|kind| kind.invariants).any(|invariant| invariant.keyword == keyword)
     }
 
     /// Describes the clusters that violate the invariant, or else all to which it applies.

@@ -363,12 +363,16 @@ impl VerdictInput<'_> {
 }
 
 fn keyword_description(labs: Registry, assertion: &Assertion) -> &'static str {
-    let matches = |(known, _): &(&str, &str)| *known == assertion_keyword(assertion);
-    let description = match assertion {
-        Assertion::Invariant(..) => scenario::keywords::invariants(labs).find(matches),
-        Assertion::Metric { .. } => scenario::keywords::metrics(labs).find(matches),
+    let keyword = assertion_keyword(assertion);
+    let help = match assertion {
+        Assertion::Invariant(..) => {
+            scenario::keywords::find_invariant(labs, keyword).map(|invariant| invariant.help)
+        }
+        Assertion::Metric { .. } => {
+            scenario::keywords::find_metric(labs, keyword).map(|metric| metric.help)
+        }
     };
-    description.map_or("", |(_, description)| description)
+    help.unwrap_or_default()
 }
 
 fn assertion_keyword(assertion: &Assertion) -> &str {

@@ -6,20 +6,18 @@
 
 use super::MetricSource;
 use crate::scenario::MetricName;
+use crate::scenario::keywords::find_metric;
 use crate::session::name::resolve_prefix;
 use alloc::format;
 use alloc::string::String;
-
-/// The metrics whose largest value would hide the cluster that did worst, even without a subject.
-const PER_CLUSTER_METRICS: [&str; 4] =
-    ["result", "cache-hits", "cache-hit-rate", "memory-hit-rate"];
 
 impl MetricSource<'_> {
     /// Whether each cluster may have a value of its own. This is true of any metric of an object
     /// other than a node, such as a row or a SQL client, unless its name already selects a cluster.
     pub(in crate::session) fn is_per_cluster(&self, name: &MetricName) -> bool {
         match name.subject.as_deref() {
-            None => PER_CLUSTER_METRICS.contains(&name.keyword.as_str()),
+            None => find_metric(self.scenario.labs, &name.keyword)
+                .is_some_and(|metric| metric.is_compared_per_cluster),
             Some(subject) => {
                 let (_, short_name) = resolve_prefix(self.scenario, subject);
                 let has_cluster_prefix = short_name != subject;

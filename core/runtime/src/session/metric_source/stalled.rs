@@ -8,6 +8,7 @@ use super::MetricSource;
 use crate::client::metrics::is_read_metric;
 use crate::metric::{Backlog, QueryResult};
 use crate::scenario::MetricName;
+use crate::scenario::keywords::find_metric;
 use crate::session::name::resolve_prefix;
 use alloc::vec::Vec;
 use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, to_millionths};
@@ -16,18 +17,6 @@ use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, to_millionths};
 struct Scope<'n> {
     clusters: Vec<usize>,
     object: Option<&'n str>,
-}
-
-/// The quantile, in thousandths, that a latency metric reports.
-fn latency_quantile(keyword: &str) -> Option<u64> {
-    match keyword {
-        "p50" | "read-p50" => Some(500),
-        // Strictly, one open request leaves a mean unbounded. It gets the tolerance of `p99`.
-        "latency" | "lock-time" | "p99" | "read-p99" | "write-p99" | "worst-p99" => Some(990),
-        "p999" | "read-p999" => Some(999),
-        "slowest-write" => Some(1_000),
-        _ => None,
-    }
 }
 
 impl MetricSource<'_> {
@@ -41,8 +30,10 @@ impl MetricSource<'_> {
         if name.keyword == "available" {
             return Some(self.lowest_availability(name).unwrap_or(value));
         }
+        let per_mille = find_metric(self.scenario.labs, &name.keyword)
+            .and_then(|metric| metric.latency_per_mille);
         // The latency of several clusters is that of the slowest, so each is judged separately.
-        let is_unbounded = latency_quantile(&name.keyword).is_some_and(|per_mille| {
+        let is_unbounded = per_mille.is_some_and(|per_mille| {
             self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
         });
         Some(if is_unbounded || self.omits_most_operations(name) { MAX_MILLIONTHS } else { value })

@@ -2,9 +2,11 @@
 
 use serde::Serialize;
 use shardlab_layout::verdict::subject::Clusters;
-use shardlab_layout::verdict::{Check, Condition, Operand, Quantifier, Status};
+use shardlab_layout::verdict::{Check, Condition, Definition, Operand, Quantifier, Status};
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::keywords::{find_invariant, find_metric};
 use shardlab_runtime::scenario::{
-    Assertion, Comparison, Expectation, Expected, TemporalQuantifier,
+    Assertion, Comparison, Expectation, Expected, MetricName, TemporalQuantifier,
 };
 use shardlab_ui::player::session::{Outcome, Session, Verdict, VerdictBasis};
 use shardlab_ui::player::stage_mode::is_design;
@@ -55,7 +57,7 @@ pub fn findings(session: &Session) -> Vec<Finding> {
         && verdicts.iter().all(|it| it.outcome() != Outcome::Failed);
     let finding = |(index, verdict): (usize, &Verdict)| {
         let expectation = scenario.expectations.get(index);
-        let check = check(verdict, expectation, &clusters);
+        let check = check(scenario.labs, verdict, expectation, &clusters);
         Finding {
             verdict: verdict.clone(),
             sentence: check.sentence(),
@@ -70,30 +72,37 @@ pub fn findings(session: &Session) -> Vec<Finding> {
 }
 
 fn check<'a>(
+    labs: Registry,
     verdict: &'a Verdict,
     expectation: Option<&'a Expectation>,
     clusters: &Clusters<'_>,
 ) -> Check<'a> {
-    let operand = |keyword: &'a str, subject: Option<&str>| Operand {
+    let invariant_operand = |keyword: &'a str, subject: Option<&str>| Operand {
         keyword,
+        definition: find_invariant(labs, keyword).map(Definition::Invariant),
         subject: clusters.subject(subject),
+    };
+    let metric_operand = |name: &'a MetricName| Operand {
+        keyword: &name.keyword,
+        definition: find_metric(labs, &name.keyword).map(Definition::Metric),
+        subject: clusters.subject(name.subject.as_deref()),
     };
     let (operand, condition) = match expectation.map(|it| &it.assertion) {
         Some(Assertion::Invariant(keyword, subject)) => {
-            (operand(keyword, subject.as_deref()), None)
+            (invariant_operand(keyword, subject.as_deref()), None)
         }
         Some(Assertion::Metric { metric, comparison, expected }) => {
             let other = match expected {
-                Expected::Metric(other) => Some(operand(&other.keyword, other.subject.as_deref())),
+                Expected::Metric(other) => Some(metric_operand(other)),
                 Expected::Number(_) | Expected::Range(..) => None,
             };
             let condition = Condition { relation: relation(*comparison), other };
-            (operand(&metric.keyword, metric.subject.as_deref()), Some(condition))
+            (metric_operand(metric), Some(condition))
         }
         // An implicit expectation reads `keyword` or `keyword(cluster)`.
         None => {
             let mut parts = verdict.text.split(['(', ')']);
-            (operand(parts.next().unwrap_or_default(), parts.next()), None)
+            (invariant_operand(parts.next().unwrap_or_default(), parts.next()), None)
         }
     };
     Check {

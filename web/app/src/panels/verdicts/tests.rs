@@ -1,6 +1,4 @@
 use shardlab::LABS;
-use shardlab_layout::verdict::{invariants, metrics};
-use shardlab_runtime::scenario::keywords;
 
 use super::*;
 
@@ -11,17 +9,6 @@ fn run(expectations: &[&str]) -> Vec<Finding> {
     let mut session = Session::open(LABS, &text);
     while !session.compute(u32::MAX) {}
     findings(&session)
-}
-
-#[test]
-fn every_keyword_has_a_phrase() {
-    for (keyword, _) in keywords::metrics(LABS) {
-        let template = metrics::template(keyword).unwrap_or_default();
-        assert!(template.contains("{value}") || template.contains("{count}"), "{keyword}");
-    }
-    for (keyword, _) in keywords::invariants(LABS) {
-        assert!(invariants::template(keyword, true).is_some(), "{keyword}");
-    }
 }
 
 #[test]

@@ -16,11 +16,11 @@ const KIND_MENU_ID: &str = "part-kind";
 const EXAMPLE_TABLE: &str = "posts";
 
 fn keywords() -> Vec<&'static str> {
-    KINDS.iter().map(|kind| kind.command.0).collect()
+    KINDS.iter().map(|kind| kind.command.keyword).collect()
 }
 
 fn kind_of(keyword: &str) -> Option<&'static PartKind> {
-    KINDS.iter().find(|kind| kind.command.0 == keyword)
+    KINDS.iter().find(|kind| kind.command.keyword == keyword)
 }
 
 /// Applies the edits of one section, or shows why it cannot.
@@ -83,7 +83,7 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
                 <h2>{kind.title}" "<span>{move || part.get().detail}</span></h2>
                 <Button label="Remove" class="small" data_role="part-remove" on_press=remove />
             </div>
-            <p class="part-note">{PartKind::split_doc(kind.command).0.replace('`', "")}"."</p>
+            <p class="part-note">{kind.command.help.replace('`', "")}"."</p>
             {editor.feedback()}
             <label class="builder-control part-option">
                 <span>{if is_named_after_table(kind) { "Table" } else { "Name" }}</span>
@@ -97,7 +97,7 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
 }
 
 pub(super) fn is_named_after_table(kind: &PartKind) -> bool {
-    kind.command.0 == "saga" || kind.example.split([' ', ',']).nth(1) == Some(EXAMPLE_TABLE)
+    kind.command.keyword == "saga" || kind.example.split([' ', ',']).nth(1) == Some(EXAMPLE_TABLE)
 }
 
 /// The example of a part, for the table of the scenario that has the most rows.
@@ -142,7 +142,7 @@ fn add_section(player: Player) -> AnyView {
             )
         });
     };
-    let option = move |kind: &PartKind| view! { <option value=kind.command.0 selected=kind.command.0 == keyword.get_untracked()>{kind.title}</option> };
+    let option = move |kind: &PartKind| view! { <option value=kind.command.keyword selected=kind.command.keyword == keyword.get_untracked()>{kind.title}</option> };
     view! {
         <div class="builder-section" role="group" aria-label="New part" data-section="New part">
             <div class="builder-heading"><h2>"New part"</h2><Button label="Add" class="small" data_role="part-add" on_press=add /></div>
@@ -150,7 +150,7 @@ fn add_section(player: Player) -> AnyView {
             <label class="builder-control part-option">
                 <span>"Kind"</span>
                 <select class="field" id=KIND_MENU_ID on:change=move |event| keyword.set(event_target_value(&event))>{KINDS.iter().map(option).collect_view()}</select>
-                <small>{move || kind_of(&keyword.read()).map(|it| PartKind::split_doc(it.command).0.replace('`', ""))}</small>
+                <small>{move || kind_of(&keyword.read()).map(|kind| kind.command.help.replace('`', ""))}</small>
             </label>
             <Show when=move || { clusters.read().len() > 1 }>
                 <label class="builder-control part-option">

@@ -30,7 +30,7 @@ fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
     if form::is_named_after_table(kind) && !tables.contains(&part.name) {
         return Some(format!("There is no table “{}” yet.", part.name));
     }
-    let statements = match kind.command.0 {
+    let statements = match kind.command.keyword {
         "cache" => "reads",
         "buffer" => "increments",
         _ => return None,

@@ -22,7 +22,7 @@ pub(super) struct Options {
 impl Options {
     /// The option that can repeat, followed by those that qualify each occurrence.
     fn repeated(self) -> &'static [&'static str] {
-        match self.kind.command.0 {
+        match self.kind.command.keyword {
             "saga" => &["step", "undo", "wait"],
             "consumer" => &["apply"],
             "egress" => &["to"],

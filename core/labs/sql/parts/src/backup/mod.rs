@@ -21,8 +21,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::pluralize;
-use shardlab_base::text::{ParseResult, Reader};
-use shardlab_base::{BudgetRef, Duration};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{BudgetRef, Duration, command_doc};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;
@@ -30,7 +30,11 @@ use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::Row;
 
 pub(super) const KIND: PartKind = PartKind {
-    command: ("backup", "copies a table from all shards and tests a restore: backup posts"),
+    command: command_doc!(
+        "backup",
+        "copies a table from all shards and tests a restore",
+        "backup posts"
+    ),
     title: "Backup",
     example: "backup posts",
     requires: "1 worker",
@@ -44,16 +48,33 @@ pub(super) const KIND: PartKind = PartKind {
         ),
     ],
     metrics: &[
-        ("backup-time", "duration of the longest completed backup"),
-        ("restored-rows", "rows restored from the last backup"),
-        ("restore-discrepancy", "largest absolute result of `discrepancy` on a restored backup"),
-        ("pinned-versions", "most old row versions that one backup snapshot kept from collection"),
+        MetricDoc::time(
+            "backup-time",
+            "duration of the longest completed backup",
+            "the backup took {value}",
+        ),
+        MetricDoc::count(
+            "restored-rows",
+            "rows restored from the last backup",
+            "{count} [row was|rows were] restored",
+        ),
+        MetricDoc::count(
+            "restore-discrepancy",
+            "largest absolute result of `discrepancy` on a restored backup",
+            "the restored backup was off by {value}",
+        ),
+        MetricDoc::count(
+            "pinned-versions",
+            "most old row versions that one backup snapshot kept from collection",
+            "the backup pinned {count} old row version[s]",
+        ),
     ],
-    duration_metrics: &["backup-time"],
-    invariants: &[(
-        INVARIANT,
-        "a restored backup equals the committed rows at one moment during the backup",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "a restored backup equals the committed rows at one moment during the backup",
+        held: "the backup restored one moment's state",
+        violated: "the backup restored a state that never existed",
+    }],
     events: &[("backup-completed", "a backup has read its last shard")],
     parse,
 };

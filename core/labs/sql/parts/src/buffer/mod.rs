@@ -24,16 +24,17 @@ use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 
 const MAX_CAPACITY: u64 = 100_000;
 const INVARIANT: &str = "exact-flushes";
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "buffer",
-        "combines the workload's increments of a table in a worker's memory: buffer posts",
+        "combines the workload's increments of a table in a worker's memory",
+        "buffer posts"
     ),
     title: "Write buffer",
     example: "buffer posts",
@@ -44,20 +45,39 @@ pub(super) const KIND: PartKind = PartKind {
         ("ack-after-flush", "clients wait for the flush, so a crash loses no acknowledged write"),
     ],
     metrics: &[
-        ("buffered-writes", "increments that a write buffer accepted"),
-        ("unflushed-writes", "increments that are currently only in a write buffer"),
-        (
+        MetricDoc::count(
+            "buffered-writes",
+            "increments that a write buffer accepted",
+            "the write buffer accepted {count} increment[s]",
+        ),
+        MetricDoc::count(
+            "unflushed-writes",
+            "increments that are currently only in a write buffer",
+            "{count} [increment was|increments were] left unflushed",
+        ),
+        MetricDoc::ratio(
             "writes-per-flush",
             "mean number of increments that a write buffer combined into one UPDATE",
+            "the average flush combined {value} increment[s]",
         ),
-        ("flush-delay", "longest time from buffering an increment to the end of its flush"),
-        ("lost-increments", "acknowledged increments that are neither committed nor buffered"),
+        MetricDoc::time(
+            "flush-delay",
+            "longest time from buffering an increment to the end of its flush",
+            "the slowest increment took {value} to reach the database",
+        ),
+        MetricDoc::count(
+            "lost-increments",
+            "acknowledged increments that are neither committed nor buffered",
+            "{subject} lost {count} acknowledged increment[s]",
+        ),
     ],
-    duration_metrics: &["flush-delay"],
-    invariants: &[(
-        INVARIANT,
-        "each flush commits the sum of the increments buffered since the last one, and `ack-after-flush` acknowledges no others",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "each flush commits the sum of the increments buffered since the last one, and \
+               `ack-after-flush` acknowledges no others",
+        held: "every flush wrote exactly what was buffered",
+        violated: "the write buffer miscounted ({value})",
+    }],
     events: &[],
     parse,
 };

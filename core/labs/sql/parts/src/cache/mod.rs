@@ -25,16 +25,17 @@ use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 
 const MAX_CAPACITY: u64 = 10_000;
 const INVARIANT: &str = "cache-freshness";
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "cache",
-        "serves the workload's point reads of a table from the cache nodes: cache posts",
+        "serves the workload's point reads of a table from the cache nodes",
+        "cache posts"
     ),
     title: "Cache",
     example: "cache posts",
@@ -48,19 +49,50 @@ pub(super) const KIND: PartKind = PartKind {
         ("leases", "one reader at a time may fill an entry, and invalidation revokes its lease"),
     ],
     metrics: &[
-        ("cache-hit-rate", "fraction of the cacheable reads that a cache node answered"),
-        ("cache-fetches", "database reads caused by cache misses"),
-        ("peak-fetch-rate", "highest rate of database reads caused by cache misses, over 100 ms"),
-        ("cache-evictions", "unexpired cache entries that were dropped to make room"),
-        ("stale-hits", "cache hits that lacked a committed write"),
-        ("cache-staleness", "age of the oldest committed write that a cache hit lacked"),
-        ("stale-sets", "outdated values that were cached after their invalidation"),
+        MetricDoc::fraction(
+            "cache-hit-rate",
+            "fraction of the cacheable reads that a cache node answered",
+            "the cache answered {value} of the reads",
+        )
+        .compared_per_cluster(),
+        MetricDoc::count(
+            "cache-fetches",
+            "database reads caused by cache misses",
+            "cache misses caused {count} database read[s]",
+        ),
+        MetricDoc::rate(
+            "peak-fetch-rate",
+            "highest rate of database reads caused by cache misses, over 100 ms",
+            "database reads peaked at {value}",
+        ),
+        MetricDoc::count(
+            "cache-evictions",
+            "unexpired cache entries that were dropped to make room",
+            "the cache evicted {count} [entry|entries]",
+        ),
+        MetricDoc::count(
+            "stale-hits",
+            "cache hits that lacked a committed write",
+            "{count} cache [hit was|hits were] stale",
+        ),
+        MetricDoc::time(
+            "cache-staleness",
+            "age of the oldest committed write that a cache hit lacked",
+            "the stalest cache hit was {value} out of date",
+        ),
+        MetricDoc::count(
+            "stale-sets",
+            "outdated values that were cached after their invalidation",
+            "{count} outdated [value was|values were] cached after invalidation",
+        ),
     ],
-    duration_metrics: &["cache-staleness"],
-    invariants: &[(
-        INVARIANT,
-        "no cache hit is staler than the TTL plus its fill time, and leases admit no stale set",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "no cache hit is staler than the TTL plus its fill time, and leases admit no stale \
+               set",
+        held: "cache hits were as fresh as promised",
+        violated: "the cache held staler data than it promised ({value})",
+    }],
     events: &[],
     parse,
 };

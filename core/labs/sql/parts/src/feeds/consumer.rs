@@ -27,10 +27,10 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Time, command_doc};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
@@ -54,10 +54,11 @@ const OWN_OPTIONS: &[KeywordDoc] = &[
 const OPTIONS: &[KeywordDoc] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "consumer",
-        "applies a table's change feed to other tables: consumer by_author, from posts, \
-         apply \"insert into authored select author, id from inserted\"",
+        "applies a table's change feed to other tables",
+        "consumer by_author, from posts, apply \"insert into authored select author, id from \
+         inserted\""
     ),
     title: "Change feed consumer",
     example: "consumer by_author, from posts, \
@@ -65,15 +66,28 @@ pub(crate) const KIND: PartKind = PartKind {
     requires: "1 worker",
     options: OPTIONS,
     metrics: &[
-        ("consumer-lag", "peak age of a commit that a consumer or standby had not applied"),
-        ("consumer-backlog", "row changes that consumers and standbys have yet to apply"),
-        ("changes-applied", "row changes that consumers and standbys have applied"),
+        MetricDoc::time(
+            "consumer-lag",
+            "peak age of a commit that a consumer or standby had not applied",
+            "the derived table was up to {value} behind",
+        ),
+        MetricDoc::count(
+            "consumer-backlog",
+            "row changes that consumers and standbys have yet to apply",
+            "{count} [change was|changes were] still waiting to be applied",
+        ),
+        MetricDoc::count(
+            "changes-applied",
+            "row changes that consumers and standbys have applied",
+            "the worker applied {count} change[s]",
+        ),
     ],
-    duration_metrics: &["consumer-lag"],
-    invariants: &[(
-        INVARIANT,
-        "a consumer's committed batches add up to its source table as of its cursor",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "a consumer's committed batches add up to its source table as of its cursor",
+        held: "every consumed change took effect exactly once",
+        violated: "a consumer skipped or repeated a change",
+    }],
     events: &[],
     parse: parse_consumer,
 };

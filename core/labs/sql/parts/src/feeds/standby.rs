@@ -32,8 +32,8 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
-use shardlab_base::{Duration, Time};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, Time, command_doc};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::shard::Change;
@@ -50,28 +50,38 @@ const OWN_OPTIONS: &[KeywordDoc] = &[
 const OPTIONS: &[KeywordDoc] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "standby",
-        "copies a table asynchronously, and fails over to the copy: \
-         standby spare, from posts, into posts_copy",
+        "copies a table asynchronously, and fails over to the copy",
+        "standby spare, from posts, into posts_copy"
     ),
     title: "Standby",
     example: "standby spare, from posts, into posts_copy",
     requires: "1 worker",
     options: OPTIONS,
     metrics: &[
-        ("standby-promotions", "standbys that have replaced their source"),
-        ("standby-lost-writes", "acknowledged transactions that a promoted standby lacks"),
-        (
+        MetricDoc::count(
+            "standby-promotions",
+            "standbys that have replaced their source",
+            "{count} [standby was|standbys were] promoted",
+        ),
+        MetricDoc::count(
+            "standby-lost-writes",
+            "acknowledged transactions that a promoted standby lacks",
+            "the promoted standby lacked {count} acknowledged write[s]",
+        ),
+        MetricDoc::time(
             "standby-recovery-time",
             "time from the source's last answered probe to the first write on its promoted standby",
+            "failing over to the standby took {value}",
         ),
     ],
-    duration_metrics: &["standby-recovery-time"],
-    invariants: &[(
-        INVARIANT,
-        "apart from writes after its promotion, a standby equals its source as of its cursor",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "apart from writes after its promotion, a standby equals its source as of its cursor",
+        held: "the standby was an exact copy of an earlier state",
+        violated: "the standby diverged from its source",
+    }],
     events: &[("standby-promoted", "a standby replaces its source table")],
     parse: parse_standby,
 };

@@ -24,16 +24,18 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::command_doc;
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::{Reply, Value};
 
 /// The capacity of the directory. When it is full, the user with the lowest ID is forgotten.
 const MAX_USERS: usize = 10_000;
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "follow-user",
-        "route by the home region of each user's row, and move the row after its user: follow-user posts, rehome-after 3",
+        "route by the home region of each user's row, and move the row after its user",
+        "follow-user posts, rehome-after 3"
     ),
     title: "Follow the user",
     example: "follow-user posts, rehome-after 3",
@@ -46,9 +48,17 @@ pub(super) const KIND: PartKind = PartKind {
             "consecutive requests from another region that move the row, by default never: rehome-after 3",
         ),
     ],
-    metrics: &[("rehomed-rows", "rows of users that moved to another shard")],
-    duration_metrics: &[],
-    invariants: &[("reachable-users", "a statement finds its user's row, wherever that has moved")],
+    metrics: &[MetricDoc::count(
+        "rehomed-rows",
+        "rows of users that moved to another shard",
+        "{count} row[s] moved to another region",
+    )],
+    invariants: &[InvariantDoc {
+        keyword: "reachable-users",
+        help: "a statement finds its user's row, wherever that has moved",
+        held: "every user's row was found",
+        violated: "a statement missed its user's row",
+    }],
     events: &[],
     parse,
 };

@@ -5,7 +5,8 @@
 
 use super::{HotSpec, Mode};
 use crate::PartKind;
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::command_doc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 
 const THRESHOLD: KeywordDoc = (
     "threshold",
@@ -15,25 +16,35 @@ const WINDOW: KeywordDoc = ("window", "the period over which requests are counte
 const KEY: KeywordDoc = ("key", "a key that is known to be hot, which turns detection off: key 1");
 
 pub(crate) const DETECT: PartKind = PartKind {
-    command: ("detect", "report the hot keys of a table on each shard: detect posts, threshold 5x"),
+    command: command_doc!(
+        "detect",
+        "report the hot keys of a table on each shard",
+        "detect posts, threshold 5x"
+    ),
     title: "Hot key detector",
     example: "detect posts",
     requires: "",
     options: &[THRESHOLD, WINDOW],
-    metrics: &[("hot-keys", "number of distinct keys that were reported as hot")],
-    duration_metrics: &[],
-    invariants: &[(
-        "accurate-detection",
-        "the keys reported as hot agree with exact request counts",
+    metrics: &[MetricDoc::count(
+        "hot-keys",
+        "number of distinct keys that were reported as hot",
+        "{subject} found {count} hot key[s]",
     )],
+    invariants: &[InvariantDoc {
+        keyword: "accurate-detection",
+        help: "the keys reported as hot agree with exact request counts",
+        held: "the detector agreed with exact counts",
+        violated: "the detector misjudged a key ({value})",
+    }],
     events: &[("hot-key-detected", "a key has crossed the detection threshold")],
     parse: |table, reader| HotSpec::parse(Mode::Detect, table, reader),
 };
 
 pub(crate) const SALT: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "salt",
-        "spread the increments of hot keys over sub-keys, which reads add up: salt posts, ways 8",
+        "spread the increments of hot keys over sub-keys, which reads add up",
+        "salt posts, ways 8"
     ),
     title: "Key salting",
     example: "salt posts",
@@ -46,40 +57,61 @@ pub(crate) const SALT: PartKind = PartKind {
         WINDOW,
     ],
     metrics: &[
-        ("salted-writes", "number of increments that went to a sub-key"),
-        ("merged-reads", "number of reads that added up sub-keys"),
-        ("switch-time", "the longest time from choosing a hot key until it was salted or copied"),
+        MetricDoc::count(
+            "salted-writes",
+            "number of increments that went to a sub-key",
+            "{count} increment[s] went to sub-keys",
+        ),
+        MetricDoc::count(
+            "merged-reads",
+            "number of reads that added up sub-keys",
+            "{count} read[s] had to add up sub-keys",
+        ),
+        MetricDoc::time(
+            "switch-time",
+            "the longest time from choosing a hot key until it was salted or copied",
+            "switching a hot key took {value}",
+        ),
     ],
-    duration_metrics: &["switch-time"],
-    invariants: &[(
-        "exact-counters",
-        "salting loses no acknowledged increment and applies none twice, and reads return the whole count",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: "exact-counters",
+        help: "salting loses no acknowledged increment and applies none twice, and reads return \
+               the whole count",
+        held: "salting lost no increment",
+        violated: "a salted counter was wrong ({value})",
+    }],
     events: &[("hot-key-switched", "a hot key has begun to use its sub-keys or copies")],
     parse: |table, reader| HotSpec::parse(Mode::Salt, table, reader),
 };
 
 pub(crate) const COPY: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "copy",
-        "copy the hot rows of a table to every shard, to spread their reads: copy posts, key 1",
+        "copy the hot rows of a table to every shard, to spread their reads",
+        "copy posts, key 1"
     ),
     title: "Hot row copies",
     example: "copy posts",
     requires: "",
     options: &[KEY, THRESHOLD, WINDOW],
     metrics: &[
-        ("copy-reads", "number of reads that a copy of a hot row served"),
-        (
+        MetricDoc::count(
+            "copy-reads",
+            "number of reads that a copy of a hot row served",
+            "copies served {count} read[s]",
+        ),
+        MetricDoc::count(
             "copy-writes",
             "number of row writes, over all shards, that maintained copies of hot rows",
+            "keeping the copies current took {count} row write[s]",
         ),
     ],
-    duration_metrics: &[],
-    invariants: &[(
-        "identical-copies",
-        "after every commit, the copies of a hot row equal the original",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: "identical-copies",
+        help: "after every commit, the copies of a hot row equal the original",
+        held: "every copy matched its original row",
+        violated: "a copy differed from its original row ({value})",
+    }],
     events: &[],
     parse: |table, reader| HotSpec::parse(Mode::Copy, table, reader),
 };

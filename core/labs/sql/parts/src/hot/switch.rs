@@ -115,7 +115,7 @@ impl Router {
     /// Raises an alert for the first problem that keeps the part from working.
     pub(super) fn report(&mut self, problem: &str, cx: &mut PartContext<'_>) {
         if !core::mem::replace(&mut self.has_reported, true) {
-            let keyword = self.spec.mode.kind().command.0;
+            let keyword = self.spec.mode.kind().command.keyword;
             cx.report_error(format!("`{keyword} {}` cannot work: {problem}", self.spec.table));
         }
     }

@@ -17,12 +17,16 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 use shardlab_sql::value::Row;
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: ("expire", "a worker deletes the old rows of a table: expire posts, ttl 1s"),
+    command: command_doc!(
+        "expire",
+        "a worker deletes the old rows of a table",
+        "expire posts, ttl 1s"
+    ),
     title: "Row expiry",
     example: "expire posts, ttl 1s",
     requires: "1 worker",
@@ -33,11 +37,23 @@ pub(crate) const KIND: PartKind = PartKind {
         ("poll", "interval between searches for expired rows: poll 200ms"),
     ],
     metrics: &[
-        ("expired-rows", "rows that row expiry deleted"),
-        ("expiry-lag", "longest time from a row's expiry to its deletion"),
+        MetricDoc::count(
+            "expired-rows",
+            "rows that row expiry deleted",
+            "{subject} deleted {count} expired row[s]",
+        ),
+        MetricDoc::time(
+            "expiry-lag",
+            "longest time from a row's expiry to its deletion",
+            "expired rows stayed readable for up to {value}",
+        ),
     ],
-    duration_metrics: &["expiry-lag"],
-    invariants: &[("safe-expiry", "row expiry deletes only rows that are older than their TTL")],
+    invariants: &[InvariantDoc {
+        keyword: "safe-expiry",
+        help: "row expiry deletes only rows that are older than their TTL",
+        held: "only expired rows were deleted",
+        violated: "a row was deleted before it expired ({value})",
+    }],
     events: &[],
     parse,
 };

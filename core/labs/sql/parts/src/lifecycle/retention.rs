@@ -15,13 +15,14 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "retention",
-        "a worker archives and drops old time partitions: retention posts, drop-after 3s",
+        "a worker archives and drops old time partitions",
+        "retention posts, drop-after 3s"
     ),
     title: "Partition retention",
     example: "retention posts, drop-after 3s",
@@ -36,13 +37,33 @@ pub(crate) const KIND: PartKind = PartKind {
         ("poll", "interval at which the policy is applied: poll 500ms"),
     ],
     metrics: &[
-        ("dropped-rows", "rows in the time partitions that were dropped"),
-        ("hot-bytes", "size of the rows in local partitions, under a retention policy"),
-        ("cold-bytes", "size of the rows in the cold tier, under a retention policy"),
-        ("tiered-cost", "price of both tiers at `cold-price`, relative to keeping all rows local"),
+        MetricDoc::count(
+            "dropped-rows",
+            "rows in the time partitions that were dropped",
+            "{subject} dropped partitions with {count} row[s]",
+        ),
+        MetricDoc::bytes(
+            "hot-bytes",
+            "size of the rows in local partitions, under a retention policy",
+            "{subject} kept {value} on local disks",
+        ),
+        MetricDoc::bytes(
+            "cold-bytes",
+            "size of the rows in the cold tier, under a retention policy",
+            "{subject} kept {value} in the cold tier",
+        ),
+        MetricDoc::fraction(
+            "tiered-cost",
+            "price of both tiers at `cold-price`, relative to keeping all rows local",
+            "storage cost {value} of the price without a cold tier",
+        ),
     ],
-    duration_metrics: &[],
-    invariants: &[("safe-retention", "no dropped partition held a row younger than `drop-after`")],
+    invariants: &[InvariantDoc {
+        keyword: "safe-retention",
+        help: "no dropped partition held a row younger than `drop-after`",
+        held: "only partitions past their retention were dropped",
+        violated: "rows were dropped too early ({value})",
+    }],
     events: &[],
     parse,
 };

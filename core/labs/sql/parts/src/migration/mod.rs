@@ -25,16 +25,18 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::command_doc;
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
 use shardlab_workload::{Diversion, substitute};
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "migrate-column",
-        "replaces a column under traffic, shard by shard: migrate-column posts, old likes, new \"like_count bigint\"",
+        "replaces a column under traffic, shard by shard",
+        "migrate-column posts, old likes, new \"like_count bigint\""
     ),
     title: "Schema migration",
     example: "migrate-column posts, old likes, new \"like_count bigint\"",
@@ -50,24 +52,44 @@ pub(super) const KIND: PartKind = PartKind {
         ("batch", "rows per backfill transaction: batch 100"),
     ],
     metrics: &[
-        ("schema-change-time", "duration of a column migration, or its age if it is unfinished"),
-        ("expanded-shards", "shards that have added a migration's new column"),
-        ("contracted-shards", "shards that have dropped a migration's old column"),
-        (
+        MetricDoc::time(
+            "schema-change-time",
+            "duration of a column migration, or its age if it is unfinished",
+            "the migration ran for {value}",
+        ),
+        MetricDoc::count(
+            "expanded-shards",
+            "shards that have added a migration's new column",
+            "{count} shard[s] added the new column",
+        ),
+        MetricDoc::count(
+            "contracted-shards",
+            "shards that have dropped a migration's old column",
+            "{count} shard[s] dropped the old column",
+        ),
+        MetricDoc::count(
             "backfilled-rows",
             "rows that a migration's acknowledged batches copied to the new column",
+            "the backfill copied {count} row[s]",
         ),
-        (
+        MetricDoc::count(
             "missing-column-errors",
             "application statements rejected by a shard that lacked a column",
+            "{count} statement[s] failed on a missing column",
         ),
-        ("schema-change-retries", "statements that a column migration repeated after an error"),
+        MetricDoc::count(
+            "schema-change-retries",
+            "statements that a column migration repeated after an error",
+            "the migration retried {count} statement[s]",
+        ),
     ],
-    duration_metrics: &["schema-change-time"],
-    invariants: &[(
-        INVARIANT,
-        "a migration's two columns agree in every row when reads switch and when dual writes end",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "a migration's two columns agree in every row when reads switch and when dual writes \
+               end",
+        held: "the new column matched the old one",
+        violated: "the new column had missing or outdated values",
+    }],
     events: &[
         ("expand-started", "a migration begins to add its new column to the shards"),
         ("backfill-started", "a migration begins to copy the old column to the new one"),

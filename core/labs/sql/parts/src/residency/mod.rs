@@ -22,12 +22,14 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::command_doc;
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "residency",
-        "watch disks and messages for a table's personal data outside its home region: residency posts, personal author",
+        "watch disks and messages for a table's personal data outside its home region",
+        "residency posts, personal author"
     ),
     title: "Data residency",
     example: "residency posts, personal author",
@@ -38,11 +40,23 @@ pub(super) const KIND: PartKind = PartKind {
         ("report-only", "count the violations without failing the run"),
     ],
     metrics: &[
-        ("residency-violations", "personal values seen outside their home region"),
-        ("stored-abroad", "personal values written to a disk outside their home region"),
+        MetricDoc::count(
+            "residency-violations",
+            "personal values seen outside their home region",
+            "{count} personal value[s] left the home region",
+        ),
+        MetricDoc::count(
+            "stored-abroad",
+            "personal values written to a disk outside their home region",
+            "disks abroad stored {count} personal value[s]",
+        ),
     ],
-    duration_metrics: &[],
-    invariants: &[("resident-data", "no personal value is sent or stored outside its home region")],
+    invariants: &[InvariantDoc {
+        keyword: "resident-data",
+        help: "no personal value is sent or stored outside its home region",
+        held: "personal data stayed in its region",
+        violated: "personal data left its region",
+    }],
     events: &[],
     parse,
 };

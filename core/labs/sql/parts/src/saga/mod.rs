@@ -22,8 +22,8 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::{Type, cast};
@@ -31,9 +31,10 @@ use shardlab_sql::{Dialect, Value};
 use shardlab_workload::{read_sql, split_template, substitute};
 
 pub(super) const KIND: PartKind = PartKind {
-    command: (
+    command: command_doc!(
         "saga",
-        "a worker runs steps for each row of a table with `id`, `step` and `state`: saga orders, step count \"update posts set likes = likes + 1 where id = :id\"",
+        "a worker runs steps for each row of a table with `id`, `step` and `state`",
+        "saga orders, step count \"update posts set likes = likes + 1 where id = :id\""
     ),
     title: "Saga",
     example: "saga orders, step count \"update posts set likes = likes + 1 where id = :id\"",
@@ -54,13 +55,33 @@ pub(super) const KIND: PartKind = PartKind {
         ("concurrency", "most sagas in progress at a time: concurrency 32"),
     ],
     metrics: &[
-        ("sagas-completed", "sagas that ran all their steps"),
-        ("sagas-compensated", "sagas that were rejected and have undone their steps"),
-        ("sagas-open", "sagas that have begun and not yet ended"),
-        ("saga-time", "longest duration of a saga, including unfinished ones"),
+        MetricDoc::count(
+            "sagas-completed",
+            "sagas that ran all their steps",
+            "{subject} completed {count} saga[s]",
+        ),
+        MetricDoc::count(
+            "sagas-compensated",
+            "sagas that were rejected and have undone their steps",
+            "{subject} compensated {count} saga[s]",
+        ),
+        MetricDoc::count(
+            "sagas-open",
+            "sagas that have begun and not yet ended",
+            "{subject} left {count} saga[s] unfinished",
+        ),
+        MetricDoc::time(
+            "saga-time",
+            "longest duration of a saga, including unfinished ones",
+            "the slowest saga took {value}",
+        ),
     ],
-    duration_metrics: &["saga-time"],
-    invariants: &[("atomic-sagas", "each saga step and compensation commits once, in order")],
+    invariants: &[InvariantDoc {
+        keyword: "atomic-sagas",
+        help: "each saga step and compensation commits once, in order",
+        held: "every saga step took effect once and in order",
+        violated: "a saga lost track of its steps ({value})",
+    }],
     events: &[
         ("saga-advanced", "a saga commits a step or a compensation"),
         ("saga-rejected", "a constraint rejects a saga's step"),

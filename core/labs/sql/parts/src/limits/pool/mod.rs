@@ -15,12 +15,17 @@ pub use pools::Pools;
 use super::{Limits, next_option};
 use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::command_doc;
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 
 const INVARIANT: &str = "bounded-connections";
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: ("pool", "limits the connections from each gateway to each SQL shard: pool backend"),
+    command: command_doc!(
+        "pool",
+        "limits the connections from each gateway to each SQL shard",
+        "pool backend"
+    ),
     title: "Connection pool",
     example: "pool backend",
     requires: "",
@@ -29,15 +34,28 @@ pub(crate) const KIND: PartKind = PartKind {
         ("max-connections", "connections that a shard accepts in total: max-connections 100"),
     ],
     metrics: &[
-        ("pooled-connections", "connections that all gateways have opened to all shards"),
-        ("connections-per-shard", "the most connections that gateways have opened to one shard"),
-        ("pool-wait", "longest completed wait for a pooled connection"),
+        MetricDoc::count(
+            "pooled-connections",
+            "connections that all gateways have opened to all shards",
+            "{subject} opened {count} connection[s]",
+        ),
+        MetricDoc::count(
+            "connections-per-shard",
+            "the most connections that gateways have opened to one shard",
+            "one shard held {count} connection[s]",
+        ),
+        MetricDoc::time(
+            "pool-wait",
+            "longest completed wait for a pooled connection",
+            "the longest wait for a connection was {value}",
+        ),
     ],
-    duration_metrics: &["pool-wait"],
-    invariants: &[(
-        INVARIANT,
-        "no gateway has more statements in flight to a shard than its pool has connections",
-    )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "no gateway has more statements in flight to a shard than its pool has connections",
+        held: "the pools stayed within their size",
+        violated: "a pool exceeded its size",
+    }],
     events: &[],
     parse,
 };

@@ -15,8 +15,8 @@ use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartRes
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
 use observer::{RetryEvent, RetryObserver};
-use shardlab_base::Duration;
-use shardlab_base::text::{ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::{Duration, command_doc};
 use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::Statement;
 
@@ -25,7 +25,11 @@ const INVARIANT: &str = "bounded-retries";
 const MAX_SAVED_RETRIES: u64 = 10;
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: ("retry", "repeats SQL statements that were throttled or timed out: retry driver"),
+    command: command_doc!(
+        "retry",
+        "repeats SQL statements that were throttled or timed out",
+        "retry driver"
+    ),
     title: "Retry policy",
     example: "retry driver",
     requires: "",
@@ -38,11 +42,23 @@ pub(crate) const KIND: PartKind = PartKind {
         ("budget", "most retries as a share of new statements: budget 10%"),
     ],
     metrics: &[
-        ("retry-amplification", "attempts per statement under a retry policy"),
-        ("denied-retries", "statements that failed because the retry budget was spent"),
+        MetricDoc::ratio(
+            "retry-amplification",
+            "attempts per statement under a retry policy",
+            "{subject} sent {value} attempt[s] per statement",
+        ),
+        MetricDoc::count(
+            "denied-retries",
+            "statements that failed because the retry budget was spent",
+            "the budget denied {count} [retry|retries]",
+        ),
     ],
-    duration_metrics: &[],
-    invariants: &[(INVARIANT, "retries never exceed their budget or the attempt limit")],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "retries never exceed their budget or the attempt limit",
+        held: "retries stayed within their limits",
+        violated: "retries exceeded their limits",
+    }],
     events: &[],
     parse,
 };

@@ -16,8 +16,8 @@ use super::{Limits, MILLION, next_option};
 use crate::bugs::PartBug;
 use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
-use shardlab_base::text::{ParseResult, Reader, Unit};
-use shardlab_base::{Duration, Time};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader, Unit};
+use shardlab_base::{Duration, Time, command_doc};
 
 const INVARIANT: &str = "within-capacity";
 /// Limits are per second, so every bucket holds at least this much capacity.
@@ -25,7 +25,11 @@ const MIN_BURST: Duration = Duration::seconds(1);
 const MAX_BURST: Duration = Duration::seconds(3_600);
 
 pub(crate) const KIND: PartKind = PartKind {
-    command: ("throttle", "rejects requests beyond each SQL shard's capacity: throttle quota"),
+    command: command_doc!(
+        "throttle",
+        "rejects requests beyond each SQL shard's capacity",
+        "throttle quota"
+    ),
     title: "Throttle",
     example: "throttle quota",
     requires: "",
@@ -36,12 +40,18 @@ pub(crate) const KIND: PartKind = PartKind {
         ("burst", "how much unused provisioned capacity is saved up: burst 300s"),
         ("adaptive", "a shard may use the provisioned capacity that others leave unused"),
     ],
-    metrics: &[("throttled", "statements that a throttle rejected, including retries")],
-    duration_metrics: &[],
-    invariants: &[(
-        INVARIANT,
-        "shards serve no more than their hard limits, nor than the provisioned total and its burst",
+    metrics: &[MetricDoc::count(
+        "throttled",
+        "statements that a throttle rejected, including retries",
+        "{subject} throttled {count} request[s]",
     )],
+    invariants: &[InvariantDoc {
+        keyword: INVARIANT,
+        help: "shards serve no more than their hard limits, nor than the provisioned total and its \
+               burst",
+        held: "the shards stayed within their capacity",
+        violated: "the shards exceeded their capacity",
+    }],
     events: &[],
     parse,
 };

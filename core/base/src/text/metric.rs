@@ -1,0 +1,212 @@
+//! The definition of a metric: everything about it except how its value is measured.
+//!
+//! The crate that measures a metric also lists its [`MetricDoc`]. The parser, completion, the
+//! language reference, the list of results and the page's verdicts all read that one definition.
+//!
+//! # Sentences
+//!
+//! The page reports a verdict as a sentence, which it builds from a template. For example, the
+//! template `{subject} lost {count} key[s]` becomes "The ring lost no keys." A template begins in
+//! lower case and has no full stop, because other words may be put around it.
+//!
+//! - `{subject}` is the cluster or object measured. A template without it gets a prefix, "For …,".
+//! - `{value}` is a measurement with its unit, or a bound such as "at most 3". A rate lacks its
+//!   unit, so that the template can spell out "per second".
+//! - `{count}` is the same, except that zero reads "no".
+//! - `{row}` is the row of a subject such as `t1.x`.
+//! - `key[s]` and `[entry|entries]` agree in number with the value.
+
+use super::KeywordEntry;
+use crate::number::DisplayUnit;
+
+/// A quantity that `expect` can compare, such as `lost` in `expect lost = 0`.
+///
+/// Each constructor is named after a unit, and takes the keyword, the help text and the sentence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetricDoc {
+    pub keyword: &'static str,
+    /// The parser requires a time unit in the bound of a duration, and rejects one elsewhere.
+    pub unit: DisplayUnit,
+    /// One line for completion, tooltips and the reference.
+    pub help: &'static str,
+    /// The comparison that follows the keyword in the reference's example, such as `< 200ms`.
+    pub example: &'static str,
+    /// The template of the verdict, which must contain `{value}` or `{count}`.
+    pub sentence: &'static str,
+    special_sentence: Option<SpecialSentence>,
+    pub listing: Listing,
+    /// For a latency, the quantile in thousandths that requests must not hide by being unanswered
+    /// at the end of the run. For example, `p99` has 990: if more than 1 % of the requests are
+    /// stalled, no upper bound on it is proven. Strictly, one stalled request leaves a mean
+    /// unbounded, but a mean gets the same tolerance as `p99`.
+    pub latency_per_mille: Option<u64>,
+    /// Whether the value is the upper edge of a histogram bucket, which the reference points out.
+    pub is_histogram_estimate: bool,
+    /// Whether a lab's metric is meaningless in a run without client operations. The runtime's
+    /// own client metrics all are, and leave this unset.
+    pub requires_operations: bool,
+    /// Whether every cluster must satisfy a comparison by itself, because a sum or maximum would
+    /// hide the cluster that did worst.
+    pub is_compared_per_cluster: bool,
+}
+
+/// When a metric appears among the results of a run. A scenario can refer to it in any case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listing {
+    Always,
+    UnlessZero,
+    /// For a metric that is informative only for a single node, or would clutter every run.
+    Never,
+}
+
+/// A template for the values with which a metric's usual sentence would read badly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SpecialSentence {
+    /// Applies to one value, as it is displayed.
+    At { value: &'static str, sentence: &'static str },
+    /// Applies to more than 100 %.
+    AboveWhole(&'static str),
+}
+
+impl MetricDoc {
+    const fn new(
+        unit: DisplayUnit,
+        keyword: &'static str,
+        help: &'static str,
+        sentence: &'static str,
+    ) -> Self {
+        Self {
+            keyword,
+            unit,
+            help,
+            example: "= 0",
+            sentence,
+            special_sentence: None,
+            listing: Listing::Always,
+            latency_per_mille: None,
+            is_histogram_estimate: false,
+            requires_operations: false,
+            is_compared_per_cluster: false,
+        }
+    }
+
+    #[must_use]
+    pub const fn count(keyword: &'static str, help: &'static str, sentence: &'static str) -> Self {
+        Self::new(DisplayUnit::Count, keyword, help, sentence)
+    }
+
+    /// A fraction, displayed as a percentage.
+    #[must_use]
+    pub const fn fraction(
+        keyword: &'static str,
+        help: &'static str,
+        sentence: &'static str,
+    ) -> Self {
+        Self::new(DisplayUnit::Percent, keyword, help, sentence)
+    }
+
+    /// A plain number that need not be whole, such as a mean.
+    #[must_use]
+    pub const fn ratio(keyword: &'static str, help: &'static str, sentence: &'static str) -> Self {
+        Self::new(DisplayUnit::Ratio, keyword, help, sentence)
+    }
+
+    #[must_use]
+    pub const fn time(keyword: &'static str, help: &'static str, sentence: &'static str) -> Self {
+        Self::new(DisplayUnit::Time, keyword, help, sentence).with_example("< 200ms")
+    }
+
+    #[must_use]
+    pub const fn bytes(keyword: &'static str, help: &'static str, sentence: &'static str) -> Self {
+        Self::new(DisplayUnit::Bytes, keyword, help, sentence)
+    }
+
+    /// A number of events per second.
+    #[must_use]
+    pub const fn rate(keyword: &'static str, help: &'static str, sentence: &'static str) -> Self {
+        Self::new(DisplayUnit::Rate, keyword, help, sentence)
+    }
+
+    /// Replaces the default example, which is `< 200ms` for a duration and otherwise `= 0`.
+    #[must_use]
+    pub const fn with_example(self, example: &'static str) -> Self {
+        Self { example, ..self }
+    }
+
+    /// Uses another template when the value is displayed as `value`, such as `0 ms`. A metric has
+    /// at most one such exception.
+    #[must_use]
+    pub const fn with_sentence_at(self, value: &'static str, sentence: &'static str) -> Self {
+        Self { special_sentence: Some(SpecialSentence::At { value, sentence }), ..self }
+    }
+
+    /// Uses another template when a fraction exceeds 100 %.
+    #[must_use]
+    pub const fn with_sentence_above_whole(self, sentence: &'static str) -> Self {
+        Self { special_sentence: Some(SpecialSentence::AboveWhole(sentence)), ..self }
+    }
+
+    #[must_use]
+    pub const fn with_listing(self, listing: Listing) -> Self {
+        Self { listing, ..self }
+    }
+
+    #[must_use]
+    pub const fn with_latency_per_mille(self, per_mille: u64) -> Self {
+        Self { latency_per_mille: Some(per_mille), ..self }
+    }
+
+    #[must_use]
+    pub const fn estimated_by_histogram(self) -> Self {
+        Self { is_histogram_estimate: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn requiring_operations(self) -> Self {
+        Self { requires_operations: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn compared_per_cluster(self) -> Self {
+        Self { is_compared_per_cluster: true, ..self }
+    }
+
+    /// The template that suits a displayed measurement, such as `12 %`, or a bound in words.
+    #[must_use]
+    pub fn sentence_for(&self, displayed: &str) -> &'static str {
+        match self.special_sentence {
+            Some(SpecialSentence::At { value, sentence }) if value == displayed => sentence,
+            Some(SpecialSentence::AboveWhole(sentence)) if exceeds_whole(displayed) => sentence,
+            _ => self.sentence,
+        }
+    }
+}
+
+impl KeywordEntry for MetricDoc {
+    #[inline]
+    fn keyword(&self) -> &'static str {
+        self.keyword
+    }
+
+    fn description(&self) -> &'static str {
+        self.help
+    }
+}
+
+fn exceeds_whole(percentage: &str) -> bool {
+    percentage.trim_end_matches(" %").parse::<u32>().is_ok_and(|percent| percent > 100)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_special_sentence_applies_only_to_its_values() {
+        let metric = MetricDoc::fraction("moved", "help", "usual");
+        let at_zero = metric.with_sentence_at("0 %", "none");
+        assert_eq!(["0 %", "10 %"].map(|value| at_zero.sentence_for(value)), ["none", "usual"]);
+        let above = metric.with_sentence_above_whole("over");
+        assert_eq!(["100 %", "101 %"].map(|value| above.sentence_for(value)), ["usual", "over"]);
+    }
+}
