@@ -6,7 +6,7 @@
 use super::Shards;
 use crate::Result;
 use shardlab_advisor::simulate::describe_failure;
-use shardlab_sql::bind::{Binder, Scope};
+use shardlab_sql::bind::{Binder, DmlTarget, Scope};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::distributed_planner::{Planner, StageKind};
 use shardlab_sql::operator::Comparison;
@@ -242,7 +242,7 @@ fn bind_write(
         }
         _ => return Ok(Vec::new()),
     };
-    let (plan, scope) = binder.bind_dml_target(table, alias.as_ref(), from)?;
+    let DmlTarget { plan, scope } = binder.bind_dml_target(table, alias.as_ref(), from)?;
     let filter = filter.as_ref().map(|it| binder.bind_predicate(it, &scope)).transpose()?;
     let values = bind_values(binder, assignments.iter().map(|it| &it.1), &scope);
     Ok(vec![push_down_filters(plan, Vec::from_iter(filter)), values])

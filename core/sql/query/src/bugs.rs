@@ -1,6 +1,7 @@
-//! Planted bugs in the transaction protocol, which a checker must detect.
+//! Planted bugs: deliberate errors that a scenario can switch on, to show that a checker detects
+//! them. They are defined in this crate because they travel to the shards in `Settings`.
 
-/// All are off by default.
+/// One switch for each planted bug. All are off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PlantedBugs {
     /// Reads do not wait for prepared transactions that may commit below their snapshot.

@@ -1,4 +1,8 @@
-//! Definitions of tables, views and indexes.
+//! The catalog: the definitions of tables, indexes, views and the other schema objects.
+//!
+//! The binder resolves names against a [`Catalog`], and DDL edits a copy of it. A shard has no
+//! catalog, so a [`Table`] holds everything that is needed to validate and index a row. The crate's
+//! documentation defines terms such as *position*, *row ID* and *backing table*.
 
 use crate::Settings;
 use crate::clock::StoredExpr;
@@ -22,21 +26,24 @@ use shardlab_sql_syntax::statement::{IndexScope, ReferentialAction};
 use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Type, Value};
 
+/// One version of the schema. The last four fields are not part of the schema: the gateway sets
+/// them to give the binder the context of the statement that it is planning.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     /// The timestamp of the latest schema change.
     pub version: Timestamp,
+    /// The initial number of shards, and the splits that have added shards since.
     pub layout: Layout,
     /// Enum types and domains.
     pub types: BTreeMap<String, Rc<UserType>>,
-    /// Change feeds by name. That of an asynchronous index has the name of the index.
+    /// Change feeds by name. The feed of an asynchronous index has the name of the index.
     pub feeds: BTreeMap<String, Feed>,
     pub tables: BTreeMap<String, Rc<Table>>,
     pub sequences: BTreeMap<String, Rc<Sequence>>,
     pub views: BTreeMap<String, Rc<View>>,
     /// CTEs of the INSERT, UPDATE or DELETE whose names the binder is currently resolving.
     pub statement_ctes: Vec<Cte>,
-    /// Set only while the gateway plans a statement.
+    /// The results of the substatements that have run, and the request for the next one.
     pub substatements: crate::bind::Substatements,
     /// The variables of the session whose statement is being planned, unless it is DDL.
     pub variables: Option<Rc<crate::variables::Variables>>,
@@ -44,6 +51,7 @@ pub struct Catalog {
     pub own_temporaries: Option<Vec<Timestamp>>,
 }
 
+/// The definition of a table, or of the backing table of a global index.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Table {
     pub name: String,
@@ -55,7 +63,9 @@ pub struct Table {
     pub sharding: Sharding,
     /// Whether the table was created without SHARD BY.
     pub has_default_sharding: bool,
+    /// Set if each shard divides its rows into equal ranges of one column.
     pub time_partitions: Option<TimePartitions>,
+    /// PostgreSQL's declarative partitions. The tree is empty if the table is not partitioned.
     pub partitions: Rc<PartitionTree>,
     /// The partition by which a statement refers to the table. Always `None` in the catalog.
     pub target_partition: Option<String>,
@@ -68,28 +78,34 @@ pub struct Table {
     pub created_at: Timestamp,
 }
 
+/// A CHECK constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Check {
     pub name: String,
+    /// The condition as SQL, for error messages.
     pub text: String,
     /// Only FALSE violates the constraint; NULL passes.
     pub condition: StoredExpr,
 }
 
+/// The definition of a change feed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Feed {
     pub table: String,
-    /// The initial cursor.
+    /// The timestamp from which a reader of the feed starts.
     pub created_at: Timestamp,
+    /// Whether the feed was created implicitly, to maintain an asynchronous global index.
     pub is_for_index: bool,
 }
 
+/// A foreign key, which is stored with the referencing (child) table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKeyConstraint {
     pub name: String,
+    /// Positions of the referencing columns.
     pub columns: Vec<usize>,
-    /// The referenced table.
     pub referenced_table: String,
+    /// Positions in the referenced table, in the order of `columns`.
     pub referenced_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
@@ -98,13 +114,16 @@ pub struct ForeignKeyConstraint {
     pub created_at: Timestamp,
 }
 
+/// The definition of a table's column.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Column {
     pub name: String,
     pub data_type: Type,
+    /// The enum, domain or precision that narrows `data_type`.
     pub refinement: Refinement,
     pub not_null: bool,
     pub default: StoredExpr,
+    /// The default as it was written, so that a statement can bind it again for each row.
     pub default_source: Option<Rc<Expr>>,
     /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`.
     pub is_identity: bool,
@@ -115,6 +134,7 @@ pub struct Column {
 }
 
 impl Column {
+    /// A nullable column without a default.
     pub fn new(name: &str, DeclaredType { data_type, refinement }: DeclaredType) -> Self {
         Self {
             name: name.into(),
@@ -139,6 +159,7 @@ impl Column {
     }
 }
 
+/// The definition of an index, which may also enforce a PRIMARY KEY or UNIQUE constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Index {
     pub name: String,
@@ -162,33 +183,37 @@ pub struct Index {
 }
 
 impl Index {
+    /// The ending of the name that PostgreSQL would generate for the index, as in `users_pkey`.
     pub fn name_suffix(&self) -> &'static str {
-        match (self.primary, self.is_constraint) {
-            (true, _) => "pkey",
-            (_, true) => "key",
-            _ => "idx",
+        if self.primary {
+            "pkey"
+        } else if self.is_constraint {
+            "key"
+        } else {
+            "idx"
         }
     }
 
-    /// Evaluates `key_exprs`, unless the predicate excludes `row`.
+    /// Evaluates `key_exprs`. Returns `None` if there are none, or if the predicate excludes `row`.
     pub(crate) fn computed_key(&self, row: &[Value]) -> SqlResult<Option<Vec<Value>>> {
-        if !self.predicate.as_ref().map_or(Ok(true), |it| it.matches_row(row))?
-            || self.key_exprs.is_empty()
-        {
+        let is_included = match &self.predicate {
+            Some(predicate) => predicate.matches_row(row)?,
+            None => true,
+        };
+        if !is_included || self.key_exprs.is_empty() {
             return Ok(None);
         }
         let meter = Settings::default().meter();
-        self.key_exprs
-            .iter()
-            .map(|it| Executor::scalar(Dialect::Postgres, &meter).evaluate(it, row).map(Some))
-            .collect()
+        let executor = Executor::scalar(Dialect::Postgres, &meter);
+        let key = self.key_exprs.iter().map(|expr| executor.evaluate(expr, row));
+        key.collect::<SqlResult<_>>().map(Some)
     }
 
     /// Whether `row` satisfies the partial index predicate, if any. Evaluation errors can count as
     /// false because a write or CREATE INDEX that would cause one fails beforehand.
     #[must_use]
     pub fn includes_row(&self, row: &[Value]) -> bool {
-        self.predicate.as_ref().is_none_or(|it| it.matches_row(row).unwrap_or(false))
+        self.predicate.as_ref().is_none_or(|predicate| predicate.matches_row(row).unwrap_or(false))
     }
 
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict.
@@ -200,7 +225,7 @@ impl Index {
         let is_indexed = self.includes_row(row);
         self.columns
             .iter()
-            .map(|i| if is_indexed { row[*i].clone() } else { Value::Null })
+            .map(|position| if is_indexed { row[*position].clone() } else { Value::Null })
             .collect()
     }
 
@@ -209,8 +234,8 @@ impl Index {
     pub fn references_column(&self, column: usize) -> bool {
         self.columns.contains(&column)
             || self.included.contains(&column)
-            || self.key_exprs.iter().any(|it| references(it, column))
-            || self.predicate.as_ref().is_some_and(|it| it.columns.contains(&column))
+            || self.key_exprs.iter().any(|expr| references(expr, column))
+            || self.predicate.as_ref().is_some_and(|predicate| predicate.columns.contains(&column))
     }
 
     /// Whether the index enforces uniqueness over the whole table.
@@ -222,16 +247,20 @@ impl Index {
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
     /// row ID, with all other columns NULL. `None` if no lookup could match the row.
     pub fn global_entry(&self, table: &Table, row: &Row) -> Option<Row> {
-        let value = |(position, value): (usize, &Value)| {
+        if row[*self.columns.first()?].is_null() || !self.includes_row(row) {
+            return None;
+        }
+        let stored_value = |(position, value): (usize, &Value)| {
+            let is_row_id = position == table.columns.len();
             let is_stored =
                 self.references_column(position) || table.sharding.columns.contains(&position);
-            if is_stored || position == table.columns.len() { value.clone() } else { Value::Null }
+            if is_stored || is_row_id { value.clone() } else { Value::Null }
         };
-        (!row[*self.columns.first()?].is_null() && self.includes_row(row))
-            .then(|| row.iter().enumerate().map(value).collect())
+        Some(row.iter().enumerate().map(stored_value).collect())
     }
 }
 
+/// A named query, which the binder inlines wherever a statement refers to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct View {
     /// Column aliases; may be empty.
@@ -248,6 +277,7 @@ impl Table {
         matches!(self.sharding.rule, ShardingRule::Reference)
     }
 
+    /// The shards that store `row`, out of `shards`: all for a reference table, and otherwise one.
     pub fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
         let shard = self.sharding.shard(row, shards);
         if self.is_reference() { 0..shards } else { shard..shard + 1 }
@@ -255,21 +285,23 @@ impl Table {
 
     /// The backing tables of the global indexes.
     pub fn index_tables(&self) -> impl Iterator<Item = &Rc<Self>> {
-        self.indexes.iter().filter_map(|it| it.backing_table.as_ref())
+        self.indexes.iter().filter_map(|index| index.backing_table.as_ref())
     }
 
     #[must_use]
     pub fn column_position(&self, name: &str) -> Option<usize> {
-        self.columns.iter().position(|it| it.name == name)
+        self.columns.iter().position(|column| column.name == name)
     }
 
+    /// The names of the columns at the given positions, separated by commas.
     #[must_use]
     pub fn format_column_names(&self, columns: &[usize]) -> String {
-        let names = columns.iter().filter_map(|i| Some(self.columns.get(*i)?.name.as_str()));
+        let names =
+            columns.iter().filter_map(|position| Some(self.columns.get(*position)?.name.as_str()));
         names.collect::<Vec<_>>().join(", ")
     }
 
-    /// For example `LIST (region), then HASH (id)`.
+    /// The sharding for display, such as `LIST (region), then HASH (id)`.
     #[must_use]
     pub fn describe_sharding(&self) -> String {
         let Sharding { columns, rule } = &self.sharding;
@@ -289,7 +321,8 @@ impl Table {
 
     /// Formats an index key as PostgreSQL does in errors, such as `(a, b)=(1, 2)`.
     fn format_key(&self, index: &Index, key: &[Value]) -> String {
-        let values: Vec<String> = key.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+        let values: Vec<String> =
+            key.iter().map(|value| value.to_text(Dialect::Postgres)).collect();
         format!("({})=({})", self.format_column_names(&index.columns), values.join(", "))
     }
 
@@ -317,8 +350,11 @@ impl Table {
 
     /// Fails if `index` is unique and two rows share a key without NULLs.
     pub fn check_unique(&self, index: &Index, rows: &[Row]) -> SqlResult<()> {
+        if !index.unique {
+            return Ok(());
+        }
         let mut keys = KeyInterner::default();
-        for row in rows.iter().filter(|_| index.unique) {
+        for row in rows {
             let key = index.key(row);
             if key.iter().any(Value::is_null) {
                 continue;
@@ -333,7 +369,7 @@ impl Table {
 
     /// Whether a foreign key of this table references `parent`.
     pub fn references(&self, parent: &str) -> bool {
-        self.foreign_keys.iter().any(|it| it.referenced_table == parent)
+        self.foreign_keys.iter().any(|key| key.referenced_table == parent)
     }
 
     /// Whether the expression of a generated column reads the column at `position`.
@@ -344,21 +380,35 @@ impl Table {
     }
 
     pub fn has_generated_columns(&self) -> bool {
-        self.columns.iter().any(|it| it.generated.is_some())
+        self.columns.iter().any(|column| column.generated.is_some())
     }
 
     /// Whether any global index has a backing table.
     #[must_use]
     pub fn has_index_tables(&self) -> bool {
-        self.indexes.iter().any(|it| it.backing_table.is_some())
+        self.indexes.iter().any(|index| index.backing_table.is_some())
     }
 
     /// Whether `column` alone is a unique key.
     #[must_use]
     pub fn is_unique_column(&self, column: usize) -> bool {
         self.rowid_alias == Some(column)
-            || self.indexes.iter().any(|it| it.is_unique_key() && it.columns == [column])
+            || self.indexes.iter().any(|index| index.is_unique_key() && index.columns == [column])
     }
+}
+
+/// A column, together with the definition of its table.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TableColumn {
+    pub table: Rc<Table>,
+    pub position: usize,
+}
+
+/// A foreign key, together with the table that declares it.
+#[derive(Clone, Copy, Debug)]
+pub struct ChildKey<'c> {
+    pub child: &'c Rc<Table>,
+    pub key: &'c ForeignKeyConstraint,
 }
 
 impl Catalog {
@@ -372,20 +422,21 @@ impl Catalog {
         self.tables.values().flat_map(|table| [table].into_iter().chain(table.index_tables()))
     }
 
-    /// Completes a schema change: drops the feeds of dropped objects, and adds those of new indexes.
+    /// Completes a schema change: drops the feeds of dropped objects, and adds those of new
+    /// indexes.
     pub fn set_version(&mut self, version: Timestamp) {
         self.version = version;
-        let old: BTreeMap<String, Feed> = self
+        // The feeds of indexes are all removed and added again. One that existed keeps its start.
+        let removed: BTreeMap<String, Feed> = self
             .feeds
             .extract_if(.., |_, feed| feed.is_for_index || !self.tables.contains_key(&feed.table))
             .collect();
+        let needs_feed = |index: &&Index| {
+            index.scope == IndexScope::GlobalAsync && index.backing_table.is_some()
+        };
         for table in self.tables.values() {
-            for index in table
-                .indexes
-                .iter()
-                .filter(|it| it.scope == IndexScope::GlobalAsync && it.backing_table.is_some())
-            {
-                let created_at = old.get(&index.name).map_or(version, |feed| feed.created_at);
+            for index in table.indexes.iter().filter(needs_feed) {
+                let created_at = removed.get(&index.name).map_or(version, |feed| feed.created_at);
                 self.feeds.insert(
                     index.name.clone(),
                     Feed { table: table.name.clone(), created_at, is_for_index: true },
@@ -396,31 +447,26 @@ impl Catalog {
 
     #[must_use]
     pub fn table_of_index(&self, index: &str) -> Option<&Rc<Table>> {
-        self.tables.values().find(|table| table.indexes.iter().any(|it| it.name == index))
+        self.tables.values().find(|table| table.indexes.iter().any(|own| own.name == index))
     }
 
     #[must_use]
     pub fn index(&self, name: &str) -> Option<&Index> {
-        self.tables.values().flat_map(|it| &it.indexes).find(|it| it.name == name)
+        self.tables.values().flat_map(|table| &table.indexes).find(|index| index.name == name)
     }
 
+    /// The names of the tables and views.
     pub fn relation_names(&self) -> impl Iterator<Item = &str> {
         self.tables.keys().chain(self.views.keys()).map(String::as_str)
     }
-}
 
-/// A table and the position of one of its columns.
-pub type TableColumn = (Rc<Table>, usize);
-
-impl Catalog {
-    /// Returns the foreign keys that reference `table`, with their child tables.
-    pub fn referencing<'c>(
-        &'c self,
-        table: &'c str,
-    ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
-        let foreign_keys =
-            self.tables.values().flat_map(|it| it.foreign_keys.iter().map(move |key| (it, key)));
-        foreign_keys.filter(move |(_, key)| key.referenced_table == table)
+    /// The foreign keys that reference `table`.
+    pub fn referencing<'c>(&'c self, table: &'c str) -> impl Iterator<Item = ChildKey<'c>> {
+        let foreign_keys = self
+            .tables
+            .values()
+            .flat_map(|child| child.foreign_keys.iter().map(move |key| ChildKey { child, key }));
+        foreign_keys.filter(move |child_key| child_key.key.referenced_table == table)
     }
 
     /// Whether the table is the parent or child of any foreign key.

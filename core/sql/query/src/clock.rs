@@ -15,12 +15,13 @@ use shardlab_base::Time;
 use shardlab_sql_value::{SqlResult, Value};
 
 const MICROS_PER_DAY: u64 = 86_400_000_000;
-/// 2026-01-01, counted from 2000-01-01 like every timestamp.
+/// 2026-01-01, which is 9,497 days after 2000-01-01, the epoch of all timestamps.
 const BASE_MICROS: u64 = 9_497 * MICROS_PER_DAY;
 /// Keeps the timestamp in range under any clock fault.
 const MAX_WALL_MICROS: u64 = 1_000_000 * MICROS_PER_DAY;
 
-/// Stand for the `readings` in a `StoredExpr`, which has no enclosing query.
+/// The column references that stand for the two clock readings in a [`StoredExpr`]. They have the
+/// form of references to an enclosing query, which is unambiguous because there is none.
 pub const CLOCK_SLOTS: [ColumnSlot; 2] =
     [ColumnSlot::Outer { depth: 0, offset: 0 }, ColumnSlot::Outer { depth: 0, offset: 1 }];
 
@@ -39,6 +40,7 @@ pub fn timestamp_at(wall: Time) -> Value {
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoredExpr {
     pub expr: PhysicalExpr,
+    /// Whether `expr` may contain [`CLOCK_SLOTS`].
     reads_clock: bool,
 }
 
@@ -47,7 +49,9 @@ impl StoredExpr {
         Self { expr: Expr::Literal(value), reads_clock: false }
     }
 
-    /// `clock_position` is the first of the input columns that stand for the `readings`, if any.
+    /// Wraps a compiled expression. If it reads the clock, it does so through two extra input
+    /// columns, the first of which is at `clock_position`. Those become [`CLOCK_SLOTS`], so that
+    /// they do not depend on the width of the table.
     pub(crate) fn new(mut expr: PhysicalExpr, clock_position: Option<usize>) -> SqlResult<Self> {
         if let Some(first) = clock_position {
             let slots = [first, first + 1].map(ColumnSlot::Local);
@@ -69,6 +73,7 @@ impl StoredExpr {
     }
 }
 
+/// Replaces each of two column references with the corresponding expression.
 struct Substitution {
     slots: [ColumnSlot; 2],
     replacements: [PhysicalExpr; 2],
@@ -76,8 +81,8 @@ struct Substitution {
 
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for Substitution {
     fn column(&mut self, slot: &ColumnSlot) -> SqlResult<PhysicalExpr> {
-        let pos = self.slots.iter().position(|it| it == slot);
-        Ok(pos.map_or(Expr::Column(*slot), |pos| self.replacements[pos].clone()))
+        let index = self.slots.iter().position(|replaced| replaced == slot);
+        Ok(index.map_or(Expr::Column(*slot), |index| self.replacements[index].clone()))
     }
 
     fn query(&mut self, query: &SubPlan) -> SqlResult<SubPlan> {

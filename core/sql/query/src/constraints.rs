@@ -1,4 +1,8 @@
-//! Type coercion and the constraints that can be checked on a single row.
+//! Builds the rows that statements write: converts values to the types of their columns, and checks
+//! the constraints that concern a single row. [`Table::coerce_and_validate`] is the entry point.
+//!
+//! Uniqueness and foreign keys need other rows, so the gateway and the shards check those. The
+//! crate's documentation defines *position* and *row ID*.
 
 use crate::Settings;
 use crate::catalog::{Check, Column, Index, Table};
@@ -42,6 +46,7 @@ impl Table {
         self.coerce_and_validate(new, settings, memory)
     }
 
+    /// The error for a value that is not an integer in the column that aliases the row ID.
     pub fn invalid_row_id(&self, column: usize) -> SqlError {
         SqlError::new(
             SqlState::DatatypeMismatch,
@@ -49,13 +54,14 @@ impl Table {
         )
     }
 
+    /// Fails if the table has time partitions and none of them accepts `row`.
     fn check_has_partition(&self, row: &[Value]) -> SqlResult<()> {
-        let Some(partitions) = self.time_partitions.filter(|it| it.partition_of(row).is_none())
-        else {
+        let Some(partitions) = self.time_partitions else { return Ok(()) };
+        if partitions.partition_of(row).is_some() {
             return Ok(());
-        };
+        }
         let [start, end] =
-            [partitions.start, partitions.end].map(|it| partitions.format_position(it));
+            [partitions.start, partitions.end].map(|bound| partitions.format_position(bound));
         let message = format!("no partition of relation \"{}\" found for row", self.name);
         Err(SqlError::new(SqlState::CheckViolation, message)
             .hint(format!("the partitions cover [{start}, {end})")))
@@ -73,7 +79,9 @@ impl Table {
         let dialect = settings.dialect;
         let meter = settings.meter_within(memory);
         let executor = Executor::scalar(dialect, &meter);
-        for position in (0..self.columns.len()).filter(|it| self.columns[*it].generated.is_none()) {
+        // Generated columns come second, because they read the converted values of the others.
+        let is_supplied = |position: &usize| self.columns[*position].generated.is_none();
+        for position in (0..self.columns.len()).filter(is_supplied) {
             row[position] = self.coerce_value(position, &row[position], dialect)?;
             memory.charge(value_bytes(&row[position]))?;
         }
@@ -84,15 +92,20 @@ impl Table {
                 memory.charge(value_bytes(&row[position]))?;
             }
         }
+
+        // A column that aliases the row ID determines it.
         if let (Some(position), Some(last)) = (self.rowid_alias, row.len().checked_sub(1)) {
             if !matches!(row[position], Value::Integer(_)) {
                 return Err(self.invalid_row_id(position));
             }
             row[last] = row[position].clone();
         }
+
         self.check_has_partition(&row)?;
         self.check_partition_bounds(&row, &executor)?;
-        self.checks.iter().try_for_each(|it| self.enforce_check(it, &row, settings))?;
+        self.checks.iter().try_for_each(|check| self.enforce_check(check, &row, settings))?;
+
+        // Every shard stores a copy of a reference table's row and of its index entries.
         let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
         memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
         for index in &self.indexes {
@@ -111,6 +124,7 @@ impl Table {
         Ok(WRITE_BYTES + other_values * VALUE_BYTES + values_bytes(&computed_key))
     }
 
+    /// Converts `value` as an assignment to the column at `position` does, and enforces NOT NULL.
     pub fn coerce_value(
         &self,
         position: usize,
@@ -119,6 +133,7 @@ impl Table {
     ) -> SqlResult<Value> {
         self.check_not_null(position, value)?;
         let column = &self.columns[position];
+        // NULL needs no conversion, but a domain may forbid it.
         if value.is_null() && column.refinement.user_type().is_none() {
             Ok(Value::Null)
         } else if dialect.is_sqlite() {
@@ -127,7 +142,7 @@ impl Table {
             column
                 .refinement
                 .convert(value, column.data_type, CastContext::Assignment)
-                .map_err(|it| it.with_context(&column.name))
+                .map_err(|error| error.with_context(&column.name))
         }
     }
 
@@ -150,9 +165,10 @@ impl Table {
         settings: &Settings,
     ) -> SqlResult<()> {
         let (meter, condition) = (settings.meter(), check.condition.resolve(settings)?);
-        if Executor::scalar(settings.dialect, &meter).evaluate_predicate(&condition, row)?
-            != Some(false)
-        {
+        let truth =
+            Executor::scalar(settings.dialect, &meter).evaluate_predicate(&condition, row)?;
+        // Unlike WHERE, a constraint accepts NULL.
+        if truth != Some(false) {
             return Ok(());
         }
         let message = format!(

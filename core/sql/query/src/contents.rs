@@ -1,4 +1,8 @@
 //! Enumerates the user data in plans and definitions, for checkers that trace where it goes.
+//!
+//! Data does not only live in rows. For example, an email address can also appear as a constant in
+//! a filter, a column default, a view or the bound of a shard. The functions here walk those
+//! structures and pass each such value to a [`ValueVisitor`].
 
 use crate::catalog::{Catalog, Table};
 use crate::executor::{PhysicalExpr, PhysicalPlan};
@@ -31,6 +35,7 @@ pub fn visit_expr(expr: &PhysicalExpr, visit: ValueVisitor<'_>) {
     expr.for_each_child(&mut |child| visit_expr(child, visit));
 }
 
+/// Visits the literals of a definition that is stored as a syntax tree, such as a view.
 fn visit_syntax(root: Node<'_>, visit: ValueVisitor<'_>) {
     walk(root, &mut |node| {
         if let Node::Expr(expr) = node
@@ -41,6 +46,7 @@ fn visit_syntax(root: Node<'_>, visit: ValueVisitor<'_>) {
     });
 }
 
+/// Visits the values at which a sharding rule divides the rows.
 fn visit_bounds(rule: &ShardingRule, visit: ValueVisitor<'_>) {
     match rule {
         ShardingRule::Range(bounds) | ShardingRule::List(bounds) => {
@@ -97,7 +103,7 @@ impl Catalog {
                 }
                 UserTypeKind::Domain(domain) => {
                     domain.default.iter().for_each(|expr| visit_syntax(Node::Expr(expr), visit));
-                    domain.checks.iter().for_each(|(_, expr)| visit_expr(expr, visit));
+                    domain.checks.iter().for_each(|check| visit_expr(&check.condition, visit));
                 }
             }
         }

@@ -1,11 +1,21 @@
 //! Partial index predicates, and the implication test that lets a query use such an index.
+//!
+//! A partial index holds only the rows that satisfy its predicate, so a query may use it only if
+//! the query's filter implies the predicate. Like SQLite, we test that by comparing the structure
+//! of the two conditions. The test is sound but incomplete: a missed implication costs a table
+//! scan, and never gives a wrong result.
+//!
+//! For example, an index `WHERE price IS NOT NULL` serves the filter `price > 5 AND color = 'red'`.
+//! An index `WHERE price > 0` does not, because the test knows no arithmetic.
 
+use crate::constraints::references;
 use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::optimizer::compile_scalar;
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use alloc::vec::Vec;
 use shardlab_sql_value::{Dialect, SqlResult, Value, limits};
 
+/// The WHERE clause of a partial index, compiled for the rows of its table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexPredicate {
     pub condition: PhysicalExpr,
@@ -18,27 +28,25 @@ impl IndexPredicate {
     /// Compiles `condition`; `ids` lists the table's columns in order.
     pub fn new(condition: &PlanExpr, ids: &[ColumnId], dialect: Dialect) -> SqlResult<Self> {
         let referenced = ColumnSet::from_expr(condition);
-        let columns = (0..ids.len()).filter(|i| referenced.contains(ids[*i])).collect();
+        let columns =
+            (0..ids.len()).filter(|position| referenced.contains(ids[*position])).collect();
         Ok(Self { condition: compile_scalar(condition, ids)?, columns, dialect })
     }
 
-    /// Adds a conjunct on rows of `width` columns.
+    /// The predicate `extra AND existing`, for a table with `width` columns.
     pub fn restrict(
-        this: Option<Self>,
+        existing: Option<Self>,
         extra: PhysicalExpr,
         width: usize,
         dialect: Dialect,
     ) -> Self {
-        let condition = Expr::And([extra].into_iter().chain(this.map(|it| it.condition)).collect());
-        Self {
-            columns: (0..width)
-                .filter(|it| crate::constraints::references(&condition, *it))
-                .collect(),
-            condition,
-            dialect,
-        }
+        let existing = existing.map(|predicate| predicate.condition);
+        let condition = Expr::And([extra].into_iter().chain(existing).collect());
+        let columns = (0..width).filter(|position| references(&condition, *position)).collect();
+        Self { condition, columns, dialect }
     }
 
+    /// Whether the predicate is true for `row`, as opposed to false or NULL.
     pub fn matches_row(&self, row: &[Value]) -> SqlResult<bool> {
         let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
         let executor = Executor {
@@ -58,14 +66,14 @@ impl IndexPredicate {
     }
 }
 
-/// Sound but incomplete, after SQLite: terms must match syntactically, and a comparison implies
-/// that its operands are not NULL.
+/// Whether `conclusion` is certainly true for every row for which `premise` is true.
 fn implies(premise: &PhysicalExpr, conclusion: &PhysicalExpr) -> bool {
     match (premise, conclusion) {
         _ if premise == conclusion => true,
-        (_, Expr::And(terms)) => terms.iter().all(|it| implies(premise, it)),
-        (Expr::And(terms), _) => terms.iter().any(|it| implies(it, conclusion)),
-        (_, Expr::Or(terms)) => terms.iter().any(|it| implies(premise, it)),
+        (_, Expr::And(terms)) => terms.iter().all(|term| implies(premise, term)),
+        (Expr::And(terms), _) => terms.iter().any(|term| implies(term, conclusion)),
+        (_, Expr::Or(terms)) => terms.iter().any(|term| implies(premise, term)),
+        // A comparison can be true only if neither operand is NULL.
         (Expr::Compare(_, operands), Expr::IsNull { operand, negated: true }) => {
             operands.0 == **operand || operands.1 == **operand
         }

@@ -1,11 +1,18 @@
-//! PostgreSQL's declarative partitioning.
+//! PostgreSQL's declarative partitioning (`PARTITION BY` and `PARTITION OF`).
 //!
-//! The root table stores and shards all rows. A partition is a named predicate: reading it filters
-//! the root, and writing to it checks the predicate.
+//! In PostgreSQL each partition is a table of its own. Here, sharding already decides where a row
+//! is stored, so the root table stores all rows and a partition is only a named predicate. Reading
+//! a partition filters the root, and writing to it checks the predicate.
+//!
+//! For example, after `CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10)` on the key `k`,
+//! `SELECT * FROM low` runs as `SELECT * FROM t WHERE k IS NOT NULL AND k >= 0 AND k < 10`.
+//!
+//! Partitions can be partitioned again, so they form a [`PartitionTree`]. A bound is tested in two
+//! ways, which must agree: `route` walks down the tree with the values of one row, and `condition`
+//! builds an expression that the planner can use as a filter.
 
 use crate::Settings;
-use crate::catalog::Column;
-use crate::catalog::Table;
+use crate::catalog::{Column, Table};
 use crate::executor::{Executor, PhysicalExpr};
 use crate::plan::{Expr, Function};
 use crate::storage::partition_hash;
@@ -21,6 +28,7 @@ use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
 /// The name of the root table within its tree.
 pub const ROOT: &str = "";
 
+/// All the partitions of one table, by name.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionTree {
     /// The keys of the root and of each partition that is itself partitioned.
@@ -28,15 +36,19 @@ pub struct PartitionTree {
     pub partitions: BTreeMap<String, Partition>,
 }
 
+/// A PARTITION BY clause: the expressions whose values choose among a relation's partitions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionKey {
     pub strategy: PartitionStrategy,
     pub exprs: Vec<PhysicalExpr>,
+    /// The type of each expression, on which its hash depends.
     pub types: Vec<Type>,
 }
 
+/// A node of the tree below the root.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Partition {
+    /// The name of the parent partition, or [`ROOT`].
     pub parent: String,
     pub bound: Bound,
     /// The partial indexes of the root that were created on this partition.
@@ -46,14 +58,21 @@ pub struct Partition {
     pub columns_without_default: Vec<String>,
 }
 
+/// The key values that a partition accepts.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Bound {
+    /// The inclusive lower and the exclusive upper bound, which are compared lexicographically.
     Range(Vec<RangeValue>, Vec<RangeValue>),
     List(Vec<Value>),
-    Hash { modulus: u64, remainder: u64 },
+    Hash {
+        modulus: u64,
+        remainder: u64,
+    },
+    /// The values that no sibling accepts.
     Default,
 }
 
+/// One column of a range bound: MINVALUE, a value or MAXVALUE, in that order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RangeValue {
     Min,
@@ -61,7 +80,16 @@ pub enum RangeValue {
     Max,
 }
 
+/// One of the two ends of a range.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Lower,
+    Upper,
+}
+
 impl Bound {
+    /// Whether the bound accepts `key`. A default bound depends on its siblings, so it accepts
+    /// nothing here.
     fn contains(&self, key: &[Value], types: &[Type]) -> bool {
         match self {
             Self::Range(from, to) => {
@@ -70,7 +98,7 @@ impl Bound {
                 };
                 !key.iter().any(Value::is_null) && reaches(from) && !reaches(to)
             }
-            Self::List(values) => key.iter().all(|it| values.contains(it)),
+            Self::List(values) => key.iter().all(|value| values.contains(value)),
             Self::Hash { modulus, remainder } => {
                 partition_hash(key.iter().zip(types.iter().copied())) % modulus == *remainder
             }
@@ -78,46 +106,55 @@ impl Bound {
         }
     }
 
-    /// Whether two partitions cannot be siblings. Of two moduli, one must divide the other.
+    /// Whether two partitions cannot be siblings, because some key could belong to both.
     pub fn conflicts_with(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Range(from, to), Self::Range(other_from, other_to)) => {
                 from < other_to && other_from < to
             }
             (Self::List(values), Self::List(others)) => {
-                values.iter().any(|it| others.binary_search(it).is_ok())
+                values.iter().any(|value| others.binary_search(value).is_ok())
             }
             (
-                &Self::Hash { modulus: a, remainder },
-                &Self::Hash { modulus: b, remainder: other },
-            ) => !a.max(b).is_multiple_of(a.min(b)) || remainder % a.min(b) == other % a.min(b),
+                &Self::Hash { modulus, remainder },
+                &Self::Hash { modulus: other_modulus, remainder: other_remainder },
+            ) => {
+                // As in PostgreSQL, the smaller modulus must divide the larger. The partitions then
+                // overlap exactly if their remainders agree modulo the smaller.
+                let (smaller, larger) = (modulus.min(other_modulus), modulus.max(other_modulus));
+                !larger.is_multiple_of(smaller) || remainder % smaller == other_remainder % smaller
+            }
             _ => self == other,
         }
     }
 
-    /// `contains` as an expression.
+    /// The test that `contains` performs, as an expression on the table's rows.
     fn condition(&self, key: &PartitionKey) -> PhysicalExpr {
         let is_null =
-            |expr: &PhysicalExpr, negated| Expr::IsNull { operand: expr.clone().into(), negated };
+            |expr: &PhysicalExpr| Expr::IsNull { operand: expr.clone().into(), negated: false };
+        let is_not_null =
+            |expr: &PhysicalExpr| Expr::IsNull { operand: expr.clone().into(), negated: true };
         match self {
             Self::Range(from, to) => {
-                let limits =
-                    [range_limit(&key.exprs, from, true), range_limit(&key.exprs, to, false)];
-                Expr::And(key.exprs.iter().map(|it| is_null(it, true)).chain(limits).collect())
+                let limits = [
+                    range_limit(&key.exprs, from, End::Lower),
+                    range_limit(&key.exprs, to, End::Upper),
+                ];
+                Expr::And(key.exprs.iter().map(is_not_null).chain(limits).collect())
             }
             Self::List(values) => {
                 let list = values.iter().cloned().map(Expr::Literal).collect();
                 let is_listed =
                     Expr::In { operand: key.exprs[0].clone().into(), list, negated: false };
                 if values.iter().any(Value::is_null) {
-                    Expr::Or(vec![is_listed, is_null(&key.exprs[0], false)])
+                    Expr::Or(vec![is_listed, is_null(&key.exprs[0])])
                 } else {
                     is_listed
                 }
             }
             Self::Hash { modulus, remainder } => {
-                let bound =
-                    [modulus, remainder].map(|it| Expr::Literal(Value::Integer(*it as i64)));
+                let bound = [modulus, remainder]
+                    .map(|number| Expr::Literal(Value::Integer(*number as i64)));
                 let keys = key.exprs.iter().zip(&key.types).flat_map(|(expr, data_type)| {
                     [expr.clone(), Expr::Literal(Value::Boolean(*data_type == Type::Uuid))]
                 });
@@ -131,20 +168,26 @@ impl Bound {
     }
 }
 
-/// The arguments are the modulus, the remainder, and each key followed by whether it is a UUID.
+/// Evaluates the call that the condition of a hash partition contains. The arguments are the
+/// modulus, the remainder, and each key followed by whether it is a UUID. That flag is needed
+/// because a UUID is hashed differently, but its value does not show its type.
 pub(crate) fn satisfies_hash_partition(args: &[Value]) -> Value {
     let [Value::Integer(modulus @ 1..), Value::Integer(remainder), keys @ ..] = args else {
         return Value::Null;
     };
-    let keys = keys
-        .chunks_exact(2)
-        .map(|it| (&it[0], if it[1] == Value::Boolean(true) { Type::Uuid } else { Type::Any }));
+    let keys = keys.chunks_exact(2).map(|pair| {
+        let is_uuid = pair[1] == Value::Boolean(true);
+        (&pair[0], if is_uuid { Type::Uuid } else { Type::Any })
+    });
     Value::Boolean(partition_hash(keys) % *modulus as u64 == *remainder as u64)
 }
 
-/// `keys >= bound` for a lower bound, and `keys < bound` for an upper one.
-fn range_limit(keys: &[PhysicalExpr], bound: &[RangeValue], is_lower: bool) -> PhysicalExpr {
+/// Builds `keys >= bound` for the lower end, and `keys < bound` for the upper end. For example,
+/// `(a, b) >= (1, 2)` becomes `a > 1 OR (a = 1 AND b >= 2)`.
+fn range_limit(keys: &[PhysicalExpr], bound: &[RangeValue], end: End) -> PhysicalExpr {
+    let is_lower = end == End::Lower;
     let RangeValue::Finite(value) = &bound[0] else {
+        // Every key is above MINVALUE and below MAXVALUE.
         return Expr::Literal(Value::Boolean((bound[0] == RangeValue::Min) == is_lower));
     };
     let compare = |op| Expr::Compare(op, (keys[0].clone(), Expr::Literal(value.clone())).into());
@@ -152,32 +195,37 @@ fn range_limit(keys: &[PhysicalExpr], bound: &[RangeValue], is_lower: bool) -> P
         return compare(if is_lower { Comparison::GreaterEqual } else { Comparison::Less });
     }
     let tie =
-        Expr::And(vec![compare(Comparison::Equal), range_limit(&keys[1..], &bound[1..], is_lower)]);
+        Expr::And(vec![compare(Comparison::Equal), range_limit(&keys[1..], &bound[1..], end)]);
     Expr::Or(vec![compare(if is_lower { Comparison::Greater } else { Comparison::Less }), tie])
 }
 
 impl PartitionTree {
+    /// The bounds of the partitions directly below `parent`, by name.
     pub fn children<'t>(
         &'t self,
         parent: &'t str,
     ) -> impl Iterator<Item = (&'t String, &'t Bound)> {
         self.partitions
             .iter()
-            .filter(move |(_, it)| it.parent == parent)
-            .map(|(name, it)| (name, &it.bound))
+            .filter(move |(_, partition)| partition.parent == parent)
+            .map(|(name, partition)| (name, &partition.bound))
     }
 
     /// The partition `name` and its ancestors below the root.
     pub fn path(&self, name: &str) -> impl Iterator<Item = &Partition> + use<'_> {
-        core::iter::successors(self.partitions.get(name), |it| self.partitions.get(&it.parent))
+        core::iter::successors(self.partitions.get(name), |partition| {
+            self.partitions.get(&partition.parent)
+        })
     }
 
+    /// Whether the index `name` was created on a partition instead of the root.
     pub fn owns_index(&self, name: &String) -> bool {
-        self.partitions.values().any(|it| it.indexes.contains(name))
+        self.partitions.values().any(|partition| partition.indexes.contains(name))
     }
 
+    /// Whether `name` is `ancestor` or one of its descendants.
     pub fn is_within(&self, name: &str, ancestor: &str) -> bool {
-        name == ancestor || self.path(name).any(|it| it.parent == ancestor)
+        name == ancestor || self.path(name).any(|partition| partition.parent == ancestor)
     }
 
     /// The deepest relation that accepts `row`. Unless that is a leaf, the row has no partition.
@@ -187,14 +235,12 @@ impl PartitionTree {
             let values = key
                 .exprs
                 .iter()
-                .map(|it| executor.evaluate(it, row))
+                .map(|expr| executor.evaluate(expr, row))
                 .collect::<SqlResult<Vec<_>>>()?;
-            let child = self.children(name).find(|(_, bound)| bound.contains(&values, &key.types));
-            let Some((child, _)) =
-                child.or_else(|| self.children(name).find(|(_, bound)| **bound == Bound::Default))
-            else {
-                break;
-            };
+            let matching =
+                self.children(name).find(|(_, bound)| bound.contains(&values, &key.types));
+            let default = || self.children(name).find(|(_, bound)| **bound == Bound::Default);
+            let Some((child, _)) = matching.or_else(default) else { break };
             name = child;
         }
         Ok(name)
@@ -207,21 +253,24 @@ impl PartitionTree {
             if *bound != Bound::Default {
                 return Some(bound.condition(key));
             }
-            let in_sibling =
-                Expr::Or(self.children(parent).map(|(_, it)| it.condition(key)).collect());
+            // A default partition takes the rows for which no sibling's condition is true.
+            let in_sibling = Expr::Or(
+                self.children(parent).map(|(_, sibling)| sibling.condition(key)).collect(),
+            );
             Some(Expr::IsTruth { operand: in_sibling.into(), truth: true, negated: true })
         });
         Expr::And(levels.collect())
     }
 
+    /// Renames a partition, and updates the references of its children.
     pub fn rename(&mut self, old: &str, new: &str) {
         let (key, partition) = (self.keys.remove(old), self.partitions.remove(old));
-        self.keys.extend(key.map(|it| (new.into(), it)));
-        self.partitions.extend(partition.map(|it| (new.into(), it)));
+        self.keys.extend(key.map(|key| (new.into(), key)));
+        self.partitions.extend(partition.map(|partition| (new.into(), partition)));
         self.partitions
             .values_mut()
-            .filter(|it| it.parent == old)
-            .for_each(|it| it.parent = new.into());
+            .filter(|child| child.parent == old)
+            .for_each(|child| child.parent = new.into());
     }
 
     /// Removes the partitions that contain one of `leaves`. The others keep their names, so that
@@ -231,12 +280,15 @@ impl PartitionTree {
         self.partitions.retain(|name, _| !leaves.iter().any(|leaf| old.is_within(leaf, name)));
     }
 
-    /// Removes the partition `name` with its descendants.
+    /// Removes the partition `name` with its descendants, and returns them.
     pub fn split_off(&mut self, name: &str) -> Self {
         let old = self.clone();
         Self {
-            keys: self.keys.extract_if(.., |it, _| old.is_within(it, name)).collect(),
-            partitions: self.partitions.extract_if(.., |it, _| old.is_within(it, name)).collect(),
+            keys: self.keys.extract_if(.., |node, _| old.is_within(node, name)).collect(),
+            partitions: self
+                .partitions
+                .extract_if(.., |node, _| old.is_within(node, name))
+                .collect(),
         }
     }
 }
@@ -267,6 +319,7 @@ impl Table {
         self.partitions.keys.get(self.tree_node())
     }
 
+    /// Fails unless `row` belongs to a leaf within the relation that the statement refers to.
     pub(crate) fn check_partition_bounds(
         &self,
         row: &[Value],
@@ -282,9 +335,7 @@ impl Table {
         };
         Err(SqlError::new(SqlState::CheckViolation, message))
     }
-}
 
-impl Table {
     /// The columns whose default in the root table does not apply to the target partition.
     pub fn columns_without_default(&self) -> &[String] {
         let name = self.target_partition.as_ref();

@@ -11,7 +11,7 @@ use shardlab_sql_value::{Dialect, SqlResult, Value};
 impl Catalog {
     /// Compiles an immutable expression over the columns of `table`, for [`Table::column_value`].
     pub fn compile_row_expr(&self, table: &Table, expr: &Expr) -> SqlResult<PhysicalExpr> {
-        Ok(Binder::new(self, &Settings::default()).bind_row_expr(table, expr)?.0)
+        Ok(Binder::new(self, &Settings::default()).bind_row_expr(table, expr)?.expr)
     }
 }
 

@@ -1,4 +1,7 @@
-//! PostgreSQL's system catalogs and columns, which are refused by name.
+//! The errors for PostgreSQL's system catalogs and system columns, which this engine does not have.
+//!
+//! When a name does not resolve, the binder asks here first. A query of `pg_class` is then reported
+//! as unsupported, instead of as a mistake in the query.
 
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::SqlError;

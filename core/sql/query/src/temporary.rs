@@ -4,6 +4,7 @@
 //! it, and is visible only to the session that ran that transaction.
 
 use crate::catalog::Catalog;
+use crate::sequence::SequenceOwner;
 use alloc::format;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::error::HIDDEN_RELATION_HINT;
@@ -21,12 +22,15 @@ impl Catalog {
             return view.temporary_id;
         }
         let sequence = self.sequences.get(name)?;
-        let belongs_to = |(owner, _): &(Timestamp, _)| {
-            self.tables.values().any(|table| table.is_temporary && table.created_at == *owner)
+        let is_in_temporary_table = |owner: &SequenceOwner| {
+            self.tables
+                .values()
+                .any(|table| table.is_temporary && table.created_at == owner.table_created_at)
         };
+        // The sequence of a temporary table's column is visible wherever that table is.
         match &sequence.owner {
-            Some(owner) if belongs_to(owner) => Some(owner.0),
-            _ => sequence.is_temporary.then_some(sequence.id.0),
+            Some(owner) if is_in_temporary_table(owner) => Some(owner.table_created_at),
+            _ => sequence.is_temporary.then_some(sequence.id.created_at),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The columns of the catalog that one shard lacks during a rolling schema change.
 //!
-//! Rows have the same layout on all shards. A column that a shard lacks keeps its slot there, like a
-//! dropped attribute in PostgreSQL, and the shard rejects every statement that names it.
+//! Rows have the same layout on all shards. A column that a shard lacks keeps its slot there, like
+//! a dropped attribute in PostgreSQL, and the shard rejects every statement that names it.
 
 use super::{ShardRequest, ShardStore};
 use alloc::format;
@@ -52,8 +52,9 @@ impl ShardStore {
         request: &ShardRequest,
     ) -> SqlResult<()> {
         for ColumnName { table, column } in self.state.absent_columns.keys() {
-            let is_match = |(it, position): &TableColumn| {
-                it.name == *table && it.column_position(column) == Some(*position)
+            let is_match = |named: &TableColumn| {
+                named.table.name == *table
+                    && named.table.column_position(column) == Some(named.position)
             };
             if named.iter().any(is_match) && accesses(request, table) {
                 let message = format!("column \"{column}\" of \"{table}\" {MISSING_ON_SHARD}");

@@ -1,15 +1,15 @@
 //! Decides whether a statement has only one correct outcome.
 //!
-//! The reference runs another plan on another copy of the rows. A statement whose outcome depends on
-//! the plan, on the order of rows or on session state may differ there without being wrong, and is
-//! left unchecked. The tests are conservative: they look at the statement's tokens, and do not ask
-//! whether the construct matters in this case. Only `write_may_vary` looks at the data.
+//! The reference runs another plan on another copy of the rows. A statement whose outcome depends
+//! on the plan, on the order of rows or on session state may differ there without being wrong, and
+//! is left unchecked. The tests are conservative: they look at the statement's tokens, and do not
+//! ask whether the construct matters in this case. Only `write_may_vary` looks at the data.
 
 use super::replay::Step;
 use super::variation::Analysis;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::bind::Binder;
+use shardlab_sql::bind::{Binder, DmlTarget};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::optimizer::is_volatile_plan;
 use shardlab_sql::parse::ast::{CteBody, Query};
@@ -89,7 +89,8 @@ impl StatementText {
     }
 
     /// Whether another correct plan could have avoided `error`, like the division by zero in
-    /// `select 1 / v from t limit 1`. A view may hide the LIMIT, the filter or the sum from the text.
+    /// `select 1 / v from t limit 1`. A view may hide the LIMIT, the filter or the sum from the
+    /// text.
     pub(super) fn may_avoid(&self, error: &SqlError, catalog: &Catalog) -> bool {
         let code = error.state.code();
         // Whether a partial sum overflows depends on the order of its terms.
@@ -187,8 +188,9 @@ impl StatementText {
     }
 }
 
-/// Whether a query reads a value that the reference cannot know, which a view may hide from its text:
-/// the result of a function like `nextval`, or the ID of a row that its own transaction inserted.
+/// Whether a query reads a value that the reference cannot know, which a view may hide from its
+/// text: the result of a function like `nextval`, or the ID of a row that its own transaction
+/// inserted.
 pub(super) fn reads_unknown_values(step: &Step, query: &Query, cluster: &Cluster) -> bool {
     let catalog = cluster.gateway().catalog().clone();
     let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
@@ -241,7 +243,7 @@ fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool>
         _ => return None,
     };
     let table = catalog.tables.get(&table.text)?;
-    let (plan, scope) = binder.bind_dml_target(table, alias.as_ref(), joined).ok()?;
+    let DmlTarget { plan, scope } = binder.bind_dml_target(table, alias.as_ref(), joined).ok()?;
     let bound = exprs.into_iter().map(|expr| binder.bind_scalar(expr, &scope).ok());
     let bound: Vec<_> = bound.collect::<Option<_>>()?;
     let mut analysis = Analysis::new(cluster, binder.columns);

@@ -1,7 +1,13 @@
 //! Binds aggregate calls.
+//!
+//! An aggregate cannot be evaluated inside an expression, because it needs an operator that sees
+//! all the rows of a group. The call is therefore moved to the `CallCollector`, and the expression
+//! keeps a new column that stands for its result. For example, `sum(x) / count(*)` becomes the
+//! quotient of two columns, which `group` later defines with an `Aggregate` operator. Equal calls
+//! share a column.
 
 use super::domain::array_of_domain;
-use super::expression::{CallCollector, ScalarContext, argument_count_error};
+use super::expression::{CallCollector, CollectedCall, ScalarContext, argument_count_error};
 use super::json::reject_json_comparison;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, PlanExpr};
@@ -11,7 +17,19 @@ use shardlab_sql_syntax::ast::FunctionCall;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{ElementType, SqlError, SqlResult, SqlState, Type, Value};
 
+/// An aggregate, specialized for the types of its arguments.
+pub(super) struct AggregateOverload {
+    pub(super) function: Aggregate,
+    pub(super) result_type: Option<Type>,
+}
+
+struct TypedCall {
+    call: AggregateCall,
+    data_type: Option<Type>,
+}
+
 impl Binder<'_> {
+    /// Adds the call to `calls.aggregates`, and returns the column of its result.
     pub(super) fn bind_aggregate(
         &mut self,
         function: Aggregate,
@@ -22,26 +40,29 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         self.check_aggregate_syntax(function, call, span)?;
-        let (bound, data_type) = self.bind_aggregate_call(function, call, span, scope, ctes)?;
+        let TypedCall { call: bound, data_type } =
+            self.bind_aggregate_call(function, call, span, scope, ctes)?;
         let (name, mut referenced) = (&call.name.text, ColumnSet::default());
-        bound.exprs().for_each(|it| referenced.add_expr(it));
+        bound.exprs().for_each(|expr| referenced.add_expr(expr));
+        // In PostgreSQL such a call would aggregate the rows of the outer query.
         if !self.dialect.is_sqlite() && scope.has_only_outer_references(&referenced) {
             let message =
                 format!("aggregate {name} over only outer query columns is not supported");
             return Err(SqlError::at(SqlState::FeatureNotSupported, span, message)
                 .hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
-        if let Some((_, id)) = calls.aggregates.iter().find(|(existing, _)| *existing == bound) {
-            return Ok(Expr::Column(*id));
+        if let Some(existing) = calls.aggregates.iter().find(|existing| existing.call == bound) {
+            return Ok(Expr::Column(existing.column));
         }
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         if let (Aggregate::ArrayAgg(_), Some(item)) = (bound.function, &bound.argument) {
             self.set_domain(id, self.domain_of(item).and_then(array_of_domain));
         }
-        calls.aggregates.push((bound, id));
+        calls.aggregates.push(CollectedCall { call: bound, column: id });
         Ok(Expr::Column(id))
     }
 
+    /// Checks the number of arguments, and the use of `*`, DISTINCT and WITHIN GROUP.
     pub(super) fn check_aggregate_syntax(
         &self,
         function: Aggregate,
@@ -55,6 +76,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::WrongObjectType, span, message));
         }
         let (min_args, max_args) = function.arity(self.dialect);
+        // The key of WITHIN GROUP counts as an argument.
         let found = call.arguments.len() + if call.within_group { call.order_by.len() } else { 0 };
         if !(min_args..=max_args).contains(&found) || call.within_group && call.order_by.len() > 1 {
             return Err(argument_count_error(name, min_args.max(1), max_args, found, span));
@@ -70,7 +92,6 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Returns the call and its result type.
     fn bind_aggregate_call(
         &mut self,
         function: Aggregate,
@@ -78,13 +99,16 @@ impl Binder<'_> {
         span: Span,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
-    ) -> SqlResult<(AggregateCall, Option<Type>)> {
+    ) -> SqlResult<TypedCall> {
         let inner = &mut CallCollector::forbidden(ScalarContext::AggregateArgument);
-        let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, inner));
+        let args = call.arguments.iter().map(|arg| self.bind_expr(arg, scope, ctes, inner));
         let mut args = args.collect::<SqlResult<Vec<_>>>()?;
-        let filter =
-            call.filter.as_ref().map(|it| self.bind_expr(it, scope, ctes, inner)).transpose()?;
-        filter.iter().try_for_each(|it| self.require_boolean(it, span))?;
+        let filter = call
+            .filter
+            .as_ref()
+            .map(|condition| self.bind_expr(condition, scope, ctes, inner))
+            .transpose()?;
+        filter.iter().try_for_each(|condition| self.require_boolean(condition, span))?;
         let mut order_by = Vec::new();
         for key in &call.order_by {
             let sort = self.sort_key(key, /* column */ 0);
@@ -94,8 +118,9 @@ impl Binder<'_> {
                 sort.nulls_first,
             ));
         }
+        // The key of WITHIN GROUP is the aggregated value, so it becomes the first argument.
         if call.within_group {
-            if args.iter().any(|it| ColumnSet::from_expr(it) != ColumnSet::default()) {
+            if args.iter().any(|arg| ColumnSet::from_expr(arg) != ColumnSet::default()) {
                 return Err(unsupported("a percentile that is not a constant").with_span(span));
             }
             args.insert(0, order_by[0].0.clone());
@@ -104,30 +129,32 @@ impl Binder<'_> {
             args.iter().try_for_each(|arg| reject_json_comparison(self.infer_type(arg)))?;
             sort_by_arguments(&mut order_by, &args, span)?;
         }
+        // Only an aggregate that buffers its input depends on the order.
         if !function.is_buffered() {
             order_by.clear();
         }
-        let (function, data_type) = self.resolve_aggregate(function, &mut args, span)?;
+        let AggregateOverload { function, result_type } =
+            self.resolve_aggregate(function, &mut args, span)?;
         let mut args = args.into_iter();
         let (argument, second_argument, distinct) = (args.next(), args.next(), call.distinct);
-        Ok((
-            AggregateCall { function, argument, second_argument, distinct, filter, order_by },
-            data_type,
-        ))
+        let call =
+            AggregateCall { function, argument, second_argument, distinct, filter, order_by };
+        Ok(TypedCall { call, data_type: result_type })
     }
 
-    /// Converts the arguments, and returns the overload for their types with its result type.
+    /// Selects the overload for the types of `args`, and converts them to its parameter types.
     pub(super) fn resolve_aggregate(
         &self,
         function: Aggregate,
         args: &mut [PlanExpr],
         span: Span,
-    ) -> SqlResult<(Aggregate, Option<Type>)> {
-        let types: Vec<_> = args.iter().map(|it| self.infer_type(it)).collect();
+    ) -> SqlResult<AggregateOverload> {
+        let types: Vec<_> = args.iter().map(|arg| self.infer_type(arg)).collect();
         let (input, second) = (types.first().copied().flatten(), types.get(1).copied().flatten());
-        let is_valid = input.is_none_or(|it| accepts(function, it));
+        let is_valid = input.is_none_or(|input| accepts(function, input));
         if !is_valid && !self.dialect.is_sqlite() {
-            let names: Vec<_> = types.iter().map(|it| it.map_or("unknown", Type::name)).collect();
+            let names: Vec<_> =
+                types.iter().map(|found| found.map_or("unknown", Type::name)).collect();
             let message =
                 format!("function {}({}) does not exist", function.name(), names.join(", "));
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
@@ -139,12 +166,14 @@ impl Binder<'_> {
             }
             Ok(())
         };
-        Ok(match function {
+        let (function, result_type) = match function {
+            // Aggregating arrays adds a dimension, which does not change the type.
             Aggregate::ArrayAgg(_) => {
                 (Aggregate::ArrayAgg(input), input.array_of().or(Some(input)))
             }
             Aggregate::Percentile { continuous, .. } => {
                 let input = if continuous && input != Type::Interval { Type::Real } else { input };
+                // An array of fractions asks for an array of percentiles.
                 let is_list = second.is_some_and(Type::is_array);
                 convert([
                     input,
@@ -165,6 +194,7 @@ impl Binder<'_> {
                 convert([input; 2])?;
                 (function, Some(input))
             }
+            // The cast to TEXT drops the trailing spaces that a BPCHAR value carries.
             Aggregate::StringAgg if types.contains(&Some(Type::Char(None))) => {
                 convert([Type::Text; 2])?;
                 (function, Some(Type::Text))
@@ -182,7 +212,8 @@ impl Binder<'_> {
                 let function = self.resolve_sum_overload(function, args.first());
                 (function, self.aggregate_type(function, args.first()))
             }
-        })
+        };
+        Ok(AggregateOverload { function, result_type })
     }
 
     fn convert_to_json(&self, args: &mut [PlanExpr], span: Span) -> SqlResult<()> {
@@ -223,6 +254,6 @@ fn sort_by_arguments(
             "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
         return Err(SqlError::at(SqlState::InvalidColumnReference, span, message));
     }
-    order_by.extend(args.iter().map(|it| (it.clone(), false, false)));
+    order_by.extend(args.iter().map(|arg| (arg.clone(), false, false)));
     Ok(())
 }

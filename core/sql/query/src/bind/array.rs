@@ -1,4 +1,11 @@
-//! Binds array constructors and subscripts.
+//! Binds array constructors and subscripts, and dispatches the other expressions on *composite*
+//! values, which are arrays and records.
+//!
+//! Each becomes a call of a `CompositeOp` whose arguments are flat. For example, `a[2]` calls
+//! `Element` with `a` and 2, and `a[2:3]` calls `Slice` with `a`, 2 and 3. The assignment
+//! `SET a[2] = x` becomes a call of `SetElement` that returns the whole new array.
+//!
+//! The general conversions `convert` and `convert_for_assignment` are also here.
 
 use super::cast::cast_expr;
 use super::expression::CallCollector;
@@ -37,8 +44,9 @@ fn array_items(expr: &ast::Expr) -> Option<&[ast::Expr]> {
     if let CompositeExpr::Array(items) = expr.as_composite()? { Some(items) } else { None }
 }
 
+/// Whether the subscripts select a slice, which they do if any of them has a colon.
 fn is_slice(subscripts: &[Subscript]) -> bool {
-    subscripts.iter().any(|it| matches!(it, Subscript::Slice(..)))
+    subscripts.iter().any(|subscript| matches!(subscript, Subscript::Slice(..)))
 }
 
 impl Binder<'_> {
@@ -51,7 +59,9 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         match expr {
-            CompositeExpr::Array(items) => self.bind_array(items, None, span, scope, ctes, calls),
+            CompositeExpr::Array(items) => {
+                self.bind_array(items, /* element_type */ None, span, scope, ctes, calls)
+            }
             CompositeExpr::ArraySubquery(query) => {
                 let plan = self.bind_single_column_query(query, span, scope, ctes)?;
                 Ok(self.collect_into_array(*plan))
@@ -62,7 +72,7 @@ impl Binder<'_> {
                     return self.bind_jsonb_subscripts(
                         args.remove(0),
                         subscripts,
-                        None,
+                        /* value */ None,
                         scope,
                         ctes,
                         calls,
@@ -75,6 +85,8 @@ impl Binder<'_> {
                 Ok(composite_call(op(element), args))
             }
             CompositeExpr::Assign { column, previous, subscripts, value } => {
+                // If the statement assigns to the column repeatedly, each assignment builds on the
+                // one before it.
                 let mut args = vec![match previous {
                     Some(previous) => self.bind_expr(previous, scope, ctes, calls)?,
                     None => Expr::Column(scope.resolve_target_column(column)?),
@@ -106,6 +118,7 @@ impl Binder<'_> {
         }
     }
 
+    /// Casts `expr` to `target` unless it has that type, and folds the result if it is constant.
     pub(super) fn convert(
         &self,
         mut expr: PlanExpr,
@@ -120,6 +133,8 @@ impl Binder<'_> {
         Ok(fold_constants(cast_expr(expr, self.catalog.declared_type(target)), self.dialect))
     }
 
+    /// Binds the operand of a cast. An array constructor takes its element type from `target`,
+    /// which makes `ARRAY[]::int[]` valid.
     pub(super) fn bind_cast_operand(
         &mut self,
         operand: &ast::Expr,
@@ -154,7 +169,7 @@ impl Binder<'_> {
                 None => self.bind_expr(item, scope, ctes, calls)?,
             });
         }
-        let is_nested = bound.iter().any(|it| self.infer_type(it).is_some_and(Type::is_array));
+        let is_nested = bound.iter().any(|item| self.infer_type(item).is_some_and(Type::is_array));
         let item_type = match element_type {
             Some(element) => element.array_of().filter(|_| is_nested).unwrap_or(element),
             None => self.common_item_type(&bound, span)?,
@@ -168,6 +183,7 @@ impl Binder<'_> {
         Ok(fold_constants(array, self.dialect))
     }
 
+    /// The type to which all items are converted. It keeps a precision only if all of them have it.
     fn common_item_type(&self, items: &[PlanExpr], span: Span) -> SqlResult<Type> {
         if items.is_empty() {
             let message = "cannot determine type of empty array";
@@ -175,13 +191,13 @@ impl Binder<'_> {
                 .hint("add a cast, as in ARRAY[]::integer[]"));
         }
         let common = self.common_type(items.iter()).unwrap_or(Type::Text);
-        let mut types = items.iter().filter_map(|it| self.infer_type(it));
-        if let Some(other) = types.find(|it| !it.is_comparable_with(common)) {
+        let mut types = items.iter().filter_map(|item| self.infer_type(item));
+        if let Some(other) = types.find(|found| !found.is_comparable_with(common)) {
             let message =
                 format!("ARRAY types {} and {} cannot be matched", common.name(), other.name());
             return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));
         }
-        let is_uniform = items.iter().all(|it| self.infer_type(it) == Some(common));
+        let is_uniform = items.iter().all(|item| self.infer_type(item) == Some(common));
         Ok(if is_uniform { common } else { common.without_precision() })
     }
 
@@ -198,6 +214,7 @@ impl Binder<'_> {
         Expr::Call(Function::Coalesce, vec![Expr::ScalarSubquery(plan.into()), empty])
     }
 
+    /// The element type of `array`. Fails if it is not an array.
     fn subscripted_type(&self, array: &PlanExpr, span: Span) -> SqlResult<Type> {
         let data_type = self.infer_type(array).unwrap_or(Type::Text);
         data_type.element().ok_or_else(|| match data_type {
@@ -212,6 +229,7 @@ impl Binder<'_> {
         })
     }
 
+    /// Returns one argument for each subscript, or two if they select a slice.
     fn bind_subscripts(
         &mut self,
         subscripts: &[Subscript],
@@ -223,6 +241,7 @@ impl Binder<'_> {
             return Err(too_many_dimensions());
         }
         let mut bind = |expr: Option<&ast::Expr>| {
+            // TRUE stands for an omitted bound, as in `[:3]`, because NULL is a possible bound.
             let Some(expr) = expr else { return Ok(Expr::Literal(Value::Boolean(true))) };
             let bound = self.bind_expr(expr, scope, ctes, calls)?;
             self.convert_for_assignment(bound, Type::Integer, "array subscript", expr.span)
@@ -243,6 +262,8 @@ impl Binder<'_> {
         Ok(args)
     }
 
+    /// Like `convert`, but allows only the casts of an assignment. `subject` names `expr` in
+    /// errors.
     pub(super) fn convert_for_assignment(
         &self,
         expr: PlanExpr,
@@ -250,7 +271,9 @@ impl Binder<'_> {
         subject: &str,
         span: Span,
     ) -> SqlResult<PlanExpr> {
-        if self.infer_type(&expr).is_some_and(|it| !it.can_cast_to(target, CastContext::Assignment))
+        if self
+            .infer_type(&expr)
+            .is_some_and(|found| !found.can_cast_to(target, CastContext::Assignment))
         {
             let message = format!("{subject} must have type {}", target.name());
             return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));

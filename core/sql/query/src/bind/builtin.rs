@@ -1,4 +1,12 @@
 //! Binds calls of the functions and operators in the `functions` registry.
+//!
+//! A call selects an overload by the types of its arguments, and casts the arguments to match.
+//!
+//! Operators need more care, because `||` and `-` exist twice. The executor evaluates them
+//! *natively*, as steps of a chain, for numbers, strings and times, and the registry overloads them
+//! for arrays and `jsonb`. A chain is therefore divided into native runs and calls. For example,
+//! with a `jsonb` value `j`, `j - 'a' - 'b'` becomes two nested calls, while `1 - 2 - 3` stays one
+//! chain.
 
 use super::Binder;
 use super::cast::strip_text_cast;
@@ -16,9 +24,11 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
 impl Binder<'_> {
     fn argument_types(&self, args: &[PlanExpr]) -> Vec<Option<Type>> {
-        args.iter().map(|it| self.infer_type(it)).collect()
+        args.iter().map(|arg| self.infer_type(arg)).collect()
     }
 
+    /// Whether a call of `name` goes to the registry. SQLite takes only `generate_series` from
+    /// there.
     pub(super) fn is_builtin(&self, name: &str) -> bool {
         (!self.dialect.is_sqlite() || name == "generate_series")
             && (functions::is_operator(name) || functions::overloads(name).next().is_some())
@@ -32,7 +42,7 @@ impl Binder<'_> {
         if !self.dialect.is_sqlite() && functions::is_postgres_function(name) {
             return unsupported(format_args!("function {name}")).with_span(*span);
         }
-        let names = Function::names().filter(|it| !functions::is_operator(it));
+        let names = Function::names().filter(|known| !functions::is_operator(known));
         SqlError::at(SqlState::UndefinedFunction, *span, format!("function {name} does not exist"))
             .hint("stored functions are not supported, and an import skips CREATE FUNCTION")
             .with_suggestion(nearest(name, names))
@@ -63,6 +73,7 @@ impl Binder<'_> {
         Ok(builtin)
     }
 
+    /// Builds the call of the overload of `name` that suits `args`.
     pub(super) fn bind_builtin(
         &self,
         name: &str,
@@ -107,8 +118,10 @@ impl Binder<'_> {
         steps: Vec<(BinaryOp, PlanExpr)>,
         span: Span,
     ) -> SqlResult<PlanExpr> {
+        // The native steps that have not been applied to `left` yet.
         let mut pending = Vec::new();
         for (op, mut right) in steps {
+            // While steps are pending, the left operand is their result and not `left`.
             let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
                 || self.has_builtin_operators(&right);
             if !is_overloaded {
@@ -128,7 +141,7 @@ impl Binder<'_> {
                     self.bind_native_chain(left, vec![(op, right)], span)?
                 }
             };
-            // The parser counted the whole chain as one level.
+            // The parser counted the whole chain as one level, but each call adds one.
             if height(&left) > limits::MAX_EXPR_DEPTH {
                 let message = format!(
                     "expression is nested more than {} levels deep",
@@ -151,7 +164,7 @@ fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {
     if functions::overloads(name).next().is_none() {
         return unsupported(format_args!("operator {name}"));
     }
-    let types: Vec<_> = types.iter().map(|it| it.map_or("unknown", Type::name)).collect();
+    let types: Vec<_> = types.iter().map(|found| found.map_or("unknown", Type::name)).collect();
     let message = match (functions::is_operator(name), &types[..]) {
         (true, [left, right]) => format!("operator does not exist: {left} {name} {right}"),
         (true, [operand]) => format!("operator does not exist: {name} {operand}"),

@@ -1,11 +1,16 @@
-//! Binds casts, assignments and the functions whose result depends on a type.
+//! Binds casts, assignments and the functions whose result depends on a type, such as `pg_typeof`
+//! and `enum_range`. Those are evaluated here, because the executor has neither static types nor
+//! the catalog.
+//!
+//! CHAR(n) values are held without their trailing spaces (see `types::padding`), so this module
+//! also inserts the calls that restore them.
 
 use super::domain::is_domain;
 use super::expression::CallCollector;
 use super::scope::ScopeRelation;
 use super::{Binder, CteScope, Scope};
 use crate::catalog::Column;
-use crate::executor::PhysicalExpr;
+use crate::executor::{PhysicalExpr, evaluate_constant};
 use crate::optimizer::{bare_literal, compile_scalar};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
 use crate::types::padding::BLANK_PAD;
@@ -17,6 +22,7 @@ use shardlab_sql_syntax::ast::{self, FunctionCall};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{Array, CastContext, SqlError, SqlResult, SqlState, Type, Value};
 
+/// A plain `Cast` if that suffices, and otherwise a `Convert`, which applies the refinement too.
 pub(super) fn cast_expr(operand: PlanExpr, target: DeclaredType) -> PlanExpr {
     match target.refinement {
         Refinement::None => Expr::Cast(operand.into(), target.data_type),
@@ -39,6 +45,7 @@ fn casts_to_domain(expr: &PlanExpr) -> bool {
 }
 
 impl Binder<'_> {
+    /// Binds an explicit cast. Fails if PostgreSQL has none between the two types.
     pub(super) fn bind_cast(
         &self,
         mut operand: PlanExpr,
@@ -113,7 +120,7 @@ impl Binder<'_> {
             .hint(format!("cast the expression, as in x::{target}")))
     }
 
-    /// Compiles a condition on VALUE.
+    /// Compiles a domain's constraint for a row whose only column is VALUE.
     pub fn bind_domain_check(mut self, check: &ast::Expr, base: Type) -> SqlResult<PhysicalExpr> {
         let columns = [self.add_column(ColumnInfo {
             name: "value".into(),
@@ -128,20 +135,21 @@ impl Binder<'_> {
             let feature = "a domain constraint that reads the clock or casts to a domain";
             return Err(unsupported(feature).with_span(check.span));
         }
-        compile_scalar(&condition, &columns).map_err(|it| it.with_span(check.span))
+        compile_scalar(&condition, &columns).map_err(|error| error.with_span(check.span))
     }
 
     /// The target of a cast in function syntax, such as `int4(x)`.
     fn function_cast_target(&self, call: &FunctionCall) -> Option<TypeName> {
         let name = &call.name.text;
-        if self.catalog.types.contains_key(name) && Function::names().all(|it| it != name) {
+        if self.catalog.types.contains_key(name) && Function::names().all(|known| known != name) {
             return Some(TypeName::Named { name: call.name.clone().into(), is_array: false });
         }
         Type::from_name(name, self.dialect)
-            .filter(|it| it.internal_name() == name)
+            .filter(|data_type| data_type.internal_name() == name)
             .map(TypeName::from)
     }
 
+    /// Whether `bind_type_function` binds this call.
     pub(super) fn is_type_function(&self, call: &FunctionCall) -> bool {
         match (call.name.text.as_str(), call.arguments.len()) {
             _ if self.dialect.is_sqlite() || call.over.is_some() => false,
@@ -163,7 +171,7 @@ impl Binder<'_> {
             let name = self.declared_type_of(&operand).map(|declared| declared.name());
             return Ok(Expr::Literal(Value::text(name.as_deref().unwrap_or("unknown"))));
         }
-        let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+        let args = call.arguments.iter().map(|arg| self.bind_expr(arg, scope, ctes, calls));
         let mut args = args.collect::<SqlResult<Vec<_>>>()?;
 
         match self.function_cast_target(call) {
@@ -171,7 +179,7 @@ impl Binder<'_> {
             None => self
                 .eval_enum_function(&call.name.text, &args)
                 .map(Expr::Literal)
-                .map_err(|it| it.with_span(span)),
+                .map_err(|error| error.with_span(span)),
         }
     }
 
@@ -179,22 +187,21 @@ impl Binder<'_> {
     fn eval_enum_function(&self, name: &str, args: &[PlanExpr]) -> SqlResult<Value> {
         let declared =
             self.catalog.declared_type(self.common_type(args.iter()).unwrap_or(Type::Text));
-        let (Type::Enum(_), Some(UserTypeKind::Enum(labels))) =
-            (declared.data_type, declared.refinement.user_type().map(|it| &it.kind))
-        else {
+        let kind = declared.refinement.user_type().map(|user_type| &user_type.kind);
+        let (Type::Enum(_), Some(UserTypeKind::Enum(labels))) = (declared.data_type, kind) else {
             return Err(SqlError::new(
                 SqlState::UndefinedFunction,
                 format!("function {name}({}) does not exist", declared.name()),
             ));
         };
-        let bound = |expr: &PlanExpr| {
+        let eval_bound = |expr: &PlanExpr| {
             let compiled = compile_scalar(expr, &[])
                 .map_err(|_| unsupported("enum_range with variable bounds"))?;
-            declared
-                .cast(&crate::executor::evaluate_constant(&compiled, self.dialect)?, self.dialect)
+            declared.cast(&evaluate_constant(&compiled, self.dialect)?, self.dialect)
         };
+        // NULL means no bound. As a lower bound it needs no special case, because it sorts first.
         let (low, high) = if let [low, high] = args {
-            (bound(low)?, bound(high)?)
+            (eval_bound(low)?, eval_bound(high)?)
         } else {
             (Value::Null, Value::Null)
         };
@@ -203,7 +210,7 @@ impl Binder<'_> {
             .iter()
             .cloned()
             .map(Value::Enum)
-            .filter(|it| *it >= low && (high.is_null() || *it <= high));
+            .filter(|value| *value >= low && (high.is_null() || *value <= high));
         let empty = || unsupported(format_args!("{name} of an enum without labels"));
         match name {
             "enum_first" => values.next().ok_or_else(empty),

@@ -1,4 +1,8 @@
 //! Binds `now()` and the catalog expressions that may contain it.
+//!
+//! In a query, the time is known and becomes a literal. A default or a CHECK constraint is bound
+//! once and evaluated much later, so there the time is bound to extra columns, which `StoredExpr`
+//! fills in for each statement (see `crate::clock`).
 
 use super::{Binder, Scope};
 use crate::clock::StoredExpr;
@@ -9,10 +13,19 @@ use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, ClockFunction};
 use shardlab_sql_value::{SqlResult, Type};
 
+/// The condition of a CHECK constraint.
+#[derive(Debug)]
+pub struct BoundCheck {
+    /// The condition as SQL, for error messages.
+    pub text: String,
+    pub condition: StoredExpr,
+}
+
 impl Binder<'_> {
     pub(super) fn bind_clock(&mut self, function: ClockFunction) -> PlanExpr {
         self.reads_clock = true;
-        let reading = self.clock[usize::from(function.is_per_statement)].clone();
+        let [txn_start, statement_start] = &self.clock;
+        let reading = if function.is_per_statement { statement_start } else { txn_start }.clone();
         if function.result == Type::TimestampTz {
             reading
         } else {
@@ -20,6 +33,8 @@ impl Binder<'_> {
         }
     }
 
+    /// Compiles a column's default. A first binding finds out whether it is a constant, which is
+    /// then evaluated at once. Any other default is bound again with the clock deferred.
     pub fn bind_default(mut self, expr: &ast::Expr) -> SqlResult<StoredExpr> {
         let is_volatile = has_volatile_call(&self.bind_scalar(expr, &Scope::default())?);
         if !self.reads_clock && !is_volatile {
@@ -27,30 +42,32 @@ impl Binder<'_> {
         }
         let clock = self.defer_clock();
         let bound = self.bind_scalar(expr, &Scope::default())?;
-        StoredExpr::new(compile_scalar(&bound, &clock)?, self.reads_clock.then_some(0))
+        // A default reads no other columns, so the clock's come first.
+        let clock_position = self.reads_clock.then_some(0);
+        StoredExpr::new(compile_scalar(&bound, &clock)?, clock_position)
     }
 
-    /// Returns the text and the compiled form of a CHECK constraint on `columns`.
+    /// Compiles a CHECK constraint for rows that consist of `columns`.
     pub fn bind_check(
         mut self,
         check: &ast::Expr,
         scope: &Scope<'_>,
         mut columns: Vec<ColumnId>,
-    ) -> SqlResult<(String, StoredExpr)> {
+    ) -> SqlResult<BoundCheck> {
         let clock_position = columns.len();
         columns.extend(self.defer_clock());
         let condition = self.bind_predicate(check, scope)?;
         let compiled =
-            compile_scalar(&condition, &columns).map_err(|it| it.with_span(check.span))?;
+            compile_scalar(&condition, &columns).map_err(|error| error.with_span(check.span))?;
         let stored = StoredExpr::new(compiled, self.reads_clock.then_some(clock_position))?;
-        Ok((format_expr(&condition, &self.columns), stored))
+        Ok(BoundCheck { text: format_expr(&condition, &self.columns), condition: stored })
     }
 
     /// Binds the clock to new columns from here on, which keeps it from being folded.
     fn defer_clock(&mut self) -> [ColumnId; 2] {
         let timestamp = self.clock[0].clone();
-        let columns =
-            ["now()", "statement_timestamp()"].map(|it| self.add_computed_column(it, &timestamp));
+        let columns = ["now()", "statement_timestamp()"]
+            .map(|name| self.add_computed_column(name, &timestamp));
         self.clock = columns.map(Expr::Column);
         columns
     }

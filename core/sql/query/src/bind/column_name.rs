@@ -17,6 +17,7 @@ impl Binder<'_> {
         name.or_else(|| self.fallback_name(expr)).unwrap_or_else(|| "?column?".into())
     }
 
+    /// The name that `expr` takes from a column, function or subquery, and passes on to casts.
     fn inherited_name<'n>(&'n self, expr: &'n Expr) -> Option<&'n str> {
         // SQLite passes no name out of these, and a new name could capture an ORDER BY key.
         let is_postgres = !self.dialect.is_sqlite();
@@ -46,6 +47,7 @@ impl Binder<'_> {
         }
     }
 
+    /// The name of an expression that inherits none.
     fn fallback_name(&self, expr: &Expr) -> Option<String> {
         match &expr.kind {
             ExprKind::Cast(_, target) => Some(target.column_name().into()),

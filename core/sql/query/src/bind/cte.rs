@@ -1,6 +1,13 @@
-//! Binds references to CTEs and views. Queries are inlined, and writes become substatements.
+//! Binds references to CTEs (the queries of a WITH clause) and to views.
+//!
+//! A query is *inlined*: each reference binds its text again, with new column IDs, as if it were a
+//! subquery in FROM. The optimizer can then move filters into it. That would be wrong for a CTE
+//! that writes or calls a volatile function, which must run exactly once, so those become
+//! substatements. For example, `WITH r AS (SELECT random()) SELECT * FROM r, r AS s` returns the
+//! same number twice.
 
 use super::from_clause::apply_column_aliases;
+use super::substatement::ReadQuery;
 use super::{Binder, BoundQuery, CteScope, Scope, SubstatementMode};
 use crate::optimizer::is_volatile_plan;
 use alloc::format;
@@ -10,35 +17,42 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
 /// The CTEs that the one at `position` sees: the earlier ones, or all under WITH RECURSIVE.
 pub(super) fn visible_ctes(ctes: &[Cte], position: usize) -> &[Cte] {
-    &ctes[..position + ctes[position..].iter().take_while(|it| it.recursive).count()]
+    let recursive_count = ctes[position..].iter().take_while(|cte| cte.recursive).count();
+    &ctes[..position + recursive_count]
 }
 
 impl Binder<'_> {
+    /// Looks for `name` in the enclosing WITH clauses from the inside out, then in that of the
+    /// enclosing INSERT, UPDATE or DELETE, and then among the views. Returns `None` if it is none
+    /// of those.
     pub(super) fn bind_cte_or_view(
         &mut self,
         name: &Ident,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<Option<BoundQuery>> {
-        let find = |ctes: &[Cte]| ctes.iter().rposition(|it| it.name.text == name.text);
-        for scope in core::iter::successors(ctes, |it| it.parent) {
-            if let Some(recursive) = scope.recursive.filter(|it| it.name == name.text) {
+        let find = |ctes: &[Cte]| ctes.iter().rposition(|cte| cte.name.text == name.text);
+        for scope in core::iter::successors(ctes, |scope| scope.parent) {
+            if let Some(recursive) = scope.recursive.filter(|cte| cte.name == name.text) {
                 return self.bind_self_reference(recursive, name.span).map(Some);
             }
             if let Some(position) = find(scope.ctes) {
-                return self.bind_nested(name.span, |it| it.bind_cte(scope, position)).map(Some);
+                return self
+                    .bind_nested(name.span, |binder| binder.bind_cte(scope, position))
+                    .map(Some);
             }
         }
-        // A view sees none of the statement's CTEs, and a CTE sees them through `scope`.
-        let ctes =
-            &self.catalog.statement_ctes[..core::mem::take(&mut self.visible_statement_ctes)];
+        // The statement's CTEs are hidden while the body is bound: a view sees none of them, and a
+        // CTE sees the earlier ones through `scope`.
+        let visible_count = core::mem::take(&mut self.visible_statement_ctes);
+        let ctes = &self.catalog.statement_ctes[..visible_count];
         let scope = CteScope { ctes, ..CteScope::default() };
         let bound = match find(ctes) {
             Some(position) => {
-                self.bind_nested(name.span, |it| it.bind_cte(&scope, position)).map(Some)
+                self.bind_nested(name.span, |binder| binder.bind_cte(&scope, position)).map(Some)
             }
             None => self.bind_view(name),
         };
-        self.visible_statement_ctes = ctes.len();
+        self.visible_statement_ctes = visible_count;
         bound
     }
 
@@ -62,8 +76,8 @@ impl Binder<'_> {
             && is_volatile_plan(&bound.plan)
         {
             let feature = "a WITH query with a volatile function";
-            bound =
-                self.bind_read_substatement(cte.name.span, feature, start, |_| Ok((bound, None)))?;
+            let read = ReadQuery { query: bound, locking: None };
+            bound = self.bind_read_substatement(cte.name.span, feature, start, |_| Ok(read))?;
         }
         self.cte_columns.push(first_column..self.next_column_id());
         apply_column_aliases(&mut bound, &cte.column_aliases)?;
@@ -75,9 +89,9 @@ impl Binder<'_> {
         self.catalog.check_visible(name)?;
         let mut bound = self.bind_nested(name.span, |binder| {
             // The error's own span refers to the view's definition.
-            binder
-                .bind(&view.query)
-                .map_err(|it| it.with_context(&format!("view {}", name.text)).with_span(name.span))
+            binder.bind(&view.query).map_err(|error| {
+                error.with_context(&format!("view {}", name.text)).with_span(name.span)
+            })
         })?;
         apply_column_aliases(&mut bound, &view.column_aliases)?;
         Ok(Some(bound))

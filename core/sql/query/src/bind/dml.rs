@@ -1,8 +1,13 @@
-//! Binds the targets of UPDATE and DELETE, RETURNING, and ON CONFLICT DO UPDATE.
+//! Binds the parts of INSERT, UPDATE and DELETE that are not queries: the target table, RETURNING
+//! and ON CONFLICT DO UPDATE. The gateway assembles the statements themselves.
+//!
+//! The last two clauses apply to rows that the gateway already holds, so they become a
+//! [`RowProjection`] instead of a plan with a scan.
 
 use super::expression::{CallCollector, ScalarContext};
-use super::from_clause::{check_unique_aliases, inner_join};
+use super::from_clause::{BoundFrom, check_unique_aliases, inner_join};
 use super::scope::{ColumnVisibility, ScopeRelation};
+use super::select::SelectList;
 use super::{Binder, Scope};
 use crate::catalog::Table;
 use crate::executor::PhysicalExpr;
@@ -19,13 +24,20 @@ use shardlab_sql_syntax::ast::{Expr, Ident, SelectItem, TableWithJoins};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Dialect, Row, SqlResult, Type};
 
-/// A projection over materialized rows, executed as a separate query.
+/// The rows that an UPDATE or DELETE reads, and the names that its clauses can refer to.
+#[derive(Debug)]
+pub struct DmlTarget {
+    pub plan: LogicalPlan,
+    pub scope: Scope<'static>,
+}
+
+/// Expressions over rows that are already known. They are compiled for single rows if possible, and
+/// otherwise planned as a query over VALUES.
 #[derive(Clone, Debug)]
 pub struct RowProjection {
     input_columns: Vec<ColumnId>,
     exprs: Vec<PlanExpr>,
     output_columns: Vec<ColumnId>,
-    /// Output column names.
     pub output_names: Vec<String>,
     /// Set only for RETURNING.
     pub output_types: Vec<Type>,
@@ -41,8 +53,11 @@ impl RowProjection {
 
     /// Whether an assignment reads the target of an earlier one. MySQL would use the new value.
     pub fn reads_assigned_column(&self, targets: &[usize]) -> bool {
-        let targets: Vec<ColumnId> = targets.iter().map(|it| self.input_columns[*it]).collect();
-        (0..targets.len()).any(|i| ColumnSet::from_expr(&self.exprs[i]).contains_any(&targets[..i]))
+        let targets: Vec<ColumnId> =
+            targets.iter().map(|position| self.input_columns[*position]).collect();
+        let reads_earlier_target =
+            |index: usize| ColumnSet::from_expr(&self.exprs[index]).contains_any(&targets[..index]);
+        (0..targets.len()).any(reads_earlier_target)
     }
 
     /// Plans the projection over `rows`.
@@ -89,17 +104,17 @@ impl Binder<'_> {
         table: &Rc<Table>,
         alias: Option<&Ident>,
         from: &[TableWithJoins],
-    ) -> SqlResult<(LogicalPlan, Scope<'static>)> {
+    ) -> SqlResult<DmlTarget> {
         let plan = self.bind_scan(table)?;
         let mut scope = Scope::for_table(table, alias, &plan.columns);
         if from.is_empty() {
-            return Ok((plan, scope));
+            return Ok(DmlTarget { plan, scope });
         }
-        let (from_plan, mut relations) =
+        let BoundFrom { plan: from_plan, mut relations } =
             self.bind_from(from, &Scope::default(), /* ctes */ None)?;
         scope.relations.append(&mut relations);
         check_unique_aliases(&scope.relations, from)?;
-        Ok((inner_join(vec![plan, from_plan], /* on */ Vec::new()), scope))
+        Ok(DmlTarget { plan: inner_join(vec![plan, from_plan], /* on */ Vec::new()), scope })
     }
 
     /// Returns `None` if there is no RETURNING clause.
@@ -114,23 +129,26 @@ impl Binder<'_> {
         }
         // Aggregate and window calls are errors here.
         let mut calls = CallCollector::forbidden(ScalarContext::Returning);
-        let (outputs, names) = self.bind_select_items(
+        let SelectList { outputs, names } = self.bind_select_items(
             items,
             scope,
             /* ctes */ None,
             &mut calls,
             Span::default(),
         )?;
-        let output_types =
-            outputs.iter().map(|(expr, _)| self.infer_type(expr).unwrap_or(Type::Text)).collect();
-        let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
+        let output_types = outputs
+            .iter()
+            .map(|output| self.infer_type(&output.expr).unwrap_or(Type::Text))
+            .collect();
+        let exprs = outputs.into_iter().map(|output| output.expr).collect();
         let projection =
             RowProjection::new(self.columns.clone(), input_columns.to_vec(), exprs, names);
         Ok(Some(Rc::new(RowProjection { output_types, ..projection })))
     }
 
-    /// The input is the existing row, its row ID, then the `excluded` row. The output is the
-    /// assigned values, then the result of `filter`, if any.
+    /// Binds ON CONFLICT DO UPDATE. The input is the existing row, its row ID, then the row that
+    /// was to be inserted, which is called `excluded` unless MySQL's `new_row_name` is given. The
+    /// output is the assigned values, then the result of `filter`, if any.
     pub fn bind_do_update(
         mut self,
         table: &Rc<Table>,
@@ -144,9 +162,9 @@ impl Binder<'_> {
         let mut excluded_columns = self.bind_scan(table)?.columns;
         // A scan's last column is the row ID, which the `excluded` row lacks.
         excluded_columns.pop();
-        let names = table.columns.iter().map(|it| it.name.as_str());
+        let names = table.columns.iter().map(|column| column.name.as_str());
         let mut excluded = ScopeRelation::new(
-            Some(new_row_name.map_or("excluded", |it| &it.text).into()),
+            Some(new_row_name.map_or("excluded", |name| &name.text).into()),
             names,
             &excluded_columns,
         );
@@ -155,7 +173,7 @@ impl Binder<'_> {
             excluded
                 .columns
                 .iter_mut()
-                .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
+                .for_each(|column| column.visibility = ColumnVisibility::QualifiedOnly);
         }
         scope.relations.push(excluded);
         input_columns.append(&mut excluded_columns);
@@ -166,8 +184,7 @@ impl Binder<'_> {
         }
         if let Some(filter) = filter {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
-            let condition = self.bind_expr(filter, &scope, /* ctes */ None, calls)?;
-            self.require_boolean(&condition, filter.span)?;
+            let condition = self.bind_condition(filter, &scope, /* ctes */ None, calls)?;
             exprs.push(BoundExpr::IsTruth {
                 operand: condition.into(),
                 truth: true,

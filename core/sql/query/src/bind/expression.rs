@@ -1,10 +1,18 @@
-//! Binds scalar expressions and aggregate calls.
+//! Binds scalar expressions.
 //!
-//! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
+//! `bind_expr` works bottom-up. It binds the operands, coerces them to the types that the operator
+//! needs, builds the node and folds it if it is constant. For example, in `id = '4' + 1` the
+//! untyped `'4'` takes the type of 1, the sum is folded, and the planner sees `id = 5`.
+//!
+//! Calls of aggregates, window functions and set-returning functions do not stay in the expression.
+//! They go to a `CallCollector`, which also knows whether the current clause allows them. See the
+//! parent module for the parameters `scope`, `ctes` and `calls`.
 
 use super::domain::is_domain;
+use super::grouping_sets::GroupingCall;
 use super::json::reject_json_comparison;
 use super::set_function::SetCall;
+use super::subquery::{as_row, select_columns};
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
 use crate::plan::{
@@ -15,8 +23,10 @@ use crate::types::padding::observes_padding;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::{self, ExprKind, FunctionCall, Ident, Query, WindowSpec};
-use shardlab_sql_value::error::Span;
+use shardlab_sql_syntax::ast::{
+    self, ExprKind, FunctionCall, Ident, LikeOptions, Query, WindowSpec,
+};
+use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
@@ -54,22 +64,30 @@ impl ScalarContext {
     }
 }
 
-/// Collects the aggregate and window calls found while binding a clause.
+/// A call that was moved out of an expression, and the column that stands for its result.
+#[derive(Debug)]
+pub(super) struct CollectedCall<C> {
+    pub(super) call: C,
+    pub(super) column: ColumnId,
+}
+
+/// Collects the calls that need an operator of their own while a clause is bound.
 #[derive(Debug)]
 pub(super) struct CallCollector {
     /// `None` where aggregates are allowed.
     pub(super) forbidden_in: Option<ScalarContext>,
-    pub(super) groupings: Vec<super::grouping_sets::GroupingCall>,
-    /// Each call with its output column.
-    pub(super) aggregates: Vec<(AggregateCall, ColumnId)>,
+    pub(super) groupings: Vec<GroupingCall>,
+    pub(super) aggregates: Vec<CollectedCall<AggregateCall>>,
     /// `None` where window functions are forbidden.
-    pub(super) windows: Option<Vec<(WindowCall, ColumnId)>>,
+    pub(super) windows: Option<Vec<CollectedCall<WindowCall>>>,
     /// `None` where set-returning functions are forbidden.
     pub(super) set_calls: Option<Vec<SetCall>>,
+    /// The definitions of the WINDOW clause, by name.
     pub(super) named_windows: Vec<(Ident, WindowSpec)>,
 }
 
 impl CallCollector {
+    /// A collector for a select list, which accepts every kind of call.
     pub(super) fn allowed(named_windows: &[(Ident, WindowSpec)]) -> Self {
         let named_windows = named_windows.to_vec();
         Self {
@@ -82,6 +100,7 @@ impl CallCollector {
         }
     }
 
+    /// A collector that accepts no calls.
     pub(super) fn forbidden(context: ScalarContext) -> Self {
         Self {
             forbidden_in: Some(context),
@@ -106,13 +125,30 @@ impl Binder<'_> {
         let placeholder_count = self.placeholders.len();
         let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
         let bound = self.extract_set_call(bound, expr.span, calls)?;
+        // A placeholder has no real value, and folding would lose the chance to infer its type.
         if self.placeholders.len() > placeholder_count {
             return Ok(bound);
         }
         Ok(self.fold_keeping_type(bound))
     }
 
-    /// A literal alone would take its type from the context, or from its magnitude.
+    /// Binds an expression that must be boolean.
+    pub(super) fn bind_condition(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let condition = self.bind_expr(expr, scope, ctes, calls)?;
+        self.require_boolean(&condition, expr.span)?;
+        Ok(condition)
+    }
+
+    /// Folds a constant expression. The result gets a cast where a literal alone would have another
+    /// type, because that would come from its context or its magnitude. For example,
+    /// `1::bigint + 1` becomes `2::bigint`. A cast to a domain is not folded, since the domain
+    /// would be lost.
     fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
         if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_domain(target)) {
             return expr;
@@ -143,6 +179,7 @@ impl Binder<'_> {
         self.bind_expr(expr, scope, ctes, calls).map(Box::new)
     }
 
+    /// Binds one node of the syntax tree. Its operands are folded, but the node itself is not.
     pub(super) fn bind_unfolded(
         &mut self,
         expr: &ast::Expr,
@@ -161,25 +198,16 @@ impl Binder<'_> {
             ExprKind::Column { table, name } => {
                 self.bind_column_or_row(table.as_ref(), name, scope)
             }
-            ExprKind::Chain(first, rest)
-                if matches!(
-                    (&first.kind, &rest[..]),
-                    (
-                        ExprKind::Row(_),
-                        [(BinaryOp::Compare(_), ast::Expr { kind: ExprKind::Subquery(_), .. })]
-                    )
-                ) =>
-            {
-                let rest = [(rest[0].0, super::subquery::as_row(&rest[0].1, first))];
+            ExprKind::Chain(first, rest) if compares_row_with_subquery(first, rest) => {
+                let (op, subquery) = &rest[0];
+                let rest = [(*op, as_row(subquery, first))];
                 self.bind_chain(first, &rest, span, scope, ctes, calls)
             }
             ExprKind::Chain(first, rest) => self.bind_chain(first, rest, span, scope, ctes, calls),
             ExprKind::And(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::And),
             ExprKind::Or(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::Or),
             ExprKind::Not(operand) => {
-                let condition = self.bind_boxed(operand, scope, ctes, calls)?;
-                self.require_boolean(&condition, operand.span)?;
-                Ok(Expr::Not(condition))
+                Ok(Expr::Not(self.bind_condition(operand, scope, ctes, calls)?.into()))
             }
             ExprKind::Negate(operand) => {
                 let bound = self.bind_boxed(operand, scope, ctes, calls)?;
@@ -214,15 +242,17 @@ impl Binder<'_> {
                 Ok(Expr::IsTruth { operand, truth: *truth, negated: *negated })
             }
             ExprKind::IsDistinct { operands, negated } => {
-                let mut lhs = self.bind_expr(&operands.0, scope, ctes, calls)?;
-                let mut rhs = self.bind_expr(&operands.1, scope, ctes, calls)?;
+                let (lhs, rhs) = &**operands;
+                let mut lhs = self.bind_expr(lhs, scope, ctes, calls)?;
+                let mut rhs = self.bind_expr(rhs, scope, ctes, calls)?;
                 self.coerce_comparison(&mut lhs, &mut rhs, span)?;
                 Ok(Expr::IsDistinct { operands: (lhs, rhs).into(), negated: *negated })
             }
             ExprKind::Between { operands, negated } => {
-                let value = self.bind_expr(&operands.0, scope, ctes, calls)?;
-                let low = self.bind_expr(&operands.1, scope, ctes, calls)?;
-                let high = self.bind_expr(&operands.2, scope, ctes, calls)?;
+                let (value, low, high) = &**operands;
+                let value = self.bind_expr(value, scope, ctes, calls)?;
+                let low = self.bind_expr(low, scope, ctes, calls)?;
+                let high = self.bind_expr(high, scope, ctes, calls)?;
                 self.bind_between([value, low, high], *negated, span)
             }
             ExprKind::Composite(expr) => self.bind_composite(expr, span, scope, ctes, calls),
@@ -257,30 +287,17 @@ impl Binder<'_> {
                 self.bind_in_subquery(operand, query, *negated, scope, ctes, calls)
             }
             ExprKind::InKeys(operands, keys) => {
-                let operands = operands.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+                let operands =
+                    operands.iter().map(|operand| self.bind_expr(operand, scope, ctes, calls));
                 let operands = operands.collect::<SqlResult<_>>()?;
                 self.bind_key_list(operands, keys, span)
             }
             ExprKind::Like(operands, options) => {
-                let text = self.bind_expr(&operands.0, scope, ctes, calls)?;
-                let pattern = self.bind_expr(&operands.1, scope, ctes, calls)?;
-                let escape = operands.2.as_ref();
-                let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
-                let data_type = [&text, &pattern]
-                    .into_iter()
-                    .filter_map(|it| self.infer_type(it))
-                    .find(|it| !it.is_string());
-                if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
-                    if data_type == Type::Bytes {
-                        return Err(
-                            shardlab_sql_value::error::unsupported("LIKE on bytea").with_span(span)
-                        );
-                    }
-                    let message =
-                        format!("operator does not exist: {} LIKE text", data_type.name());
-                    return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
-                }
-                Ok(Expr::Like((self.padded(text), pattern, escape).into(), *options))
+                let (text, pattern, escape) = &**operands;
+                let text = self.bind_expr(text, scope, ctes, calls)?;
+                let pattern = self.bind_expr(pattern, scope, ctes, calls)?;
+                let escape = escape.as_ref().map(|expr| self.bind_expr(expr, scope, ctes, calls));
+                self.bind_like(text, pattern, escape.transpose()?, *options, span)
             }
             ExprKind::Case { operand, arms, else_result } => {
                 self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
@@ -306,13 +323,35 @@ impl Binder<'_> {
                 self.count_table_ref()?;
                 let plan = self.bind_row_subquery(query, *width, span, scope, ctes)?;
                 let columns = alloc::vec![plan.columns[*position]];
-                Ok(Expr::ScalarSubquery(super::subquery::select_columns(plan, columns).into()))
+                Ok(Expr::ScalarSubquery(select_columns(plan, columns).into()))
             }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
                 Ok(Expr::Exists(push_down_filters(plan, /* extra conditions */ Vec::new()).into()))
             }
         }
+    }
+
+    fn bind_like(
+        &self,
+        text: PlanExpr,
+        pattern: PlanExpr,
+        escape: Option<PlanExpr>,
+        options: LikeOptions,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let types = [self.infer_type(&text), self.infer_type(&pattern)];
+        let non_string = types.into_iter().flatten().find(|found| !found.is_string());
+        if !self.dialect.is_sqlite()
+            && let Some(data_type) = non_string
+        {
+            if data_type == Type::Bytes {
+                return Err(unsupported("LIKE on bytea").with_span(span));
+            }
+            let message = format!("operator does not exist: {} LIKE text", data_type.name());
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+        }
+        Ok(Expr::Like((self.padded(text), pattern, escape).into(), options))
     }
 
     pub(super) fn bind_single_column_query(
@@ -322,7 +361,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<Box<LogicalPlan>> {
-        self.bind_row_subquery(query, 1, span, scope, ctes).map(Box::new)
+        self.bind_row_subquery(query, /* width */ 1, span, scope, ctes).map(Box::new)
     }
 
     /// Binds a row comparison, such as `(a, b) < (1, 2)`, after its expansion into scalar ones.
@@ -350,13 +389,7 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<Vec<PlanExpr>> {
-        let mut conditions = Vec::with_capacity(parts.len());
-        for part in parts {
-            let condition = self.bind_expr(part, scope, ctes, calls)?;
-            self.require_boolean(&condition, part.span)?;
-            conditions.push(condition);
-        }
-        Ok(conditions)
+        parts.iter().map(|part| self.bind_condition(part, scope, ctes, calls)).collect()
     }
 
     /// Binds left-associative operators of equal precedence, such as `a + b - c`.
@@ -370,7 +403,7 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         if let [(BinaryOp::Compare(comparison), right)] = rest
-            && [first, right].iter().all(|it| matches!(it.kind, ExprKind::Row(_)))
+            && [first, right].iter().all(|side| matches!(side.kind, ExprKind::Row(_)))
         {
             let expanded = row_comparison::expand_comparison(*comparison, first, right, span)?;
             return self.bind_row_comparison(&expanded, scope, ctes, calls);
@@ -388,7 +421,8 @@ impl Binder<'_> {
         self.bind_overloaded_chain(left, chain, span)
     }
 
-    /// Type-checks a chain of the operators that `binary_op` evaluates.
+    /// Type-checks a chain of the operators that the executor evaluates itself, as opposed to those
+    /// in the registry of functions.
     pub(super) fn bind_native_chain(
         &self,
         mut left: PlanExpr,
@@ -401,10 +435,11 @@ impl Binder<'_> {
         if !self.dialect.is_sqlite() && self.is_temporal_chain(&left, &chain) {
             return self.bind_temporal_chain(left, chain, span);
         }
-        if let (Some((BinaryOp::Concat, operand)), false) =
-            (chain.first(), self.dialect.is_sqlite())
+        // `||` converts one operand to text, but not both.
+        if !self.dialect.is_sqlite()
+            && let Some((BinaryOp::Concat, operand)) = chain.first()
             && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
-            && ![lhs, rhs].iter().any(|it| it.is_string() || *it == Type::Bytes)
+            && ![lhs, rhs].iter().any(|side| side.is_string() || *side == Type::Bytes)
         {
             let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
@@ -473,7 +508,8 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        let mut operand = operand.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
+        let mut operand =
+            operand.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
         let mut pairs = Vec::with_capacity(arms.len());
         for (when, then) in arms {
             let mut condition = self.bind_expr(when, scope, ctes, calls)?;
@@ -484,7 +520,7 @@ impl Binder<'_> {
             pairs.push((condition, self.bind_expr(then, scope, ctes, calls)?));
         }
         let mut else_result =
-            else_result.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
+            else_result.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
         if let Some(span) = arms.first().map(|(_, result)| result.span) {
             let results = pairs.iter_mut().map(|(_, result)| result);
             // As in PostgreSQL, ELSE comes first, which decides between the string types.
@@ -495,6 +531,8 @@ impl Binder<'_> {
         Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
     }
 
+    /// Binds a call of a session function, a window function, a scalar function or an aggregate,
+    /// which are tried in that order.
     fn bind_call(
         &mut self,
         call: &FunctionCall,
@@ -510,62 +548,15 @@ impl Binder<'_> {
         if let Some(over) = &call.over {
             return self.bind_window_call(call, over, span, scope, ctes, calls);
         }
-        let arg_count = call.arguments.len();
-        let native = Function::from_name(&name.text, arg_count, self.dialect);
-        if native.is_some() || self.is_builtin(&name.text) {
-            if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
-                let message = format!(
-                    "DISTINCT, ORDER BY or FILTER specified, but {} is not an aggregate function",
-                    name.text
-                );
-                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
-            }
-            let mut args = Vec::with_capacity(arg_count);
-            for argument in &call.arguments {
-                let argument = self.bind_expr(argument, scope, ctes, calls)?;
-                args.push(if observes_padding(&name.text) {
-                    self.padded(argument)
-                } else {
-                    argument
-                });
-            }
-            let native = native.filter(|_| !self.has_overload(&name.text, &args));
-            let Some((function, min_args, max_args)) = native else {
-                return self.bind_builtin(&name.text, args, span);
-            };
-            if arg_count < min_args || arg_count > max_args || call.star {
-                return Err(argument_count_error(&name.text, min_args, max_args, arg_count, span));
-            }
-            match (function, &mut args[..]) {
-                (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
-                    self.coerce_nullif(lhs, rhs, span)?;
-                }
-                (Function::Abs, [operand]) => {
-                    self.check_operand("function abs", operand, Type::is_number, span)?;
-                    if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
-                        *operand = self.convert(operand.clone(), Type::Real, span)?;
-                    }
-                }
-                (Function::Coalesce | Function::Least | Function::Greatest, args) => {
-                    self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
-                    if function != Function::Coalesce {
-                        reject_json_comparison(self.common_type(args.iter()))?;
-                    }
-                }
-                _ => {}
-            }
-            // `abs` overflows on the most negative value of an integer type.
-            let is_abs = function == Function::Abs;
-            let call = Expr::Call(function, args);
-            return Ok(if is_abs { self.range_checked(call) } else { call });
+        let is_native =
+            Function::from_name(&name.text, call.arguments.len(), self.dialect).is_some();
+        if is_native || self.is_builtin(&name.text) {
+            return self.bind_scalar_call(call, span, scope, ctes, calls);
         }
         let Some(function) = Aggregate::from_name(&name.text, self.dialect) else {
             if WindowFunction::from_name(&name.text).is_some() {
                 if call.within_group {
-                    return Err(shardlab_sql_value::error::unsupported(
-                        "a hypothetical-set aggregate",
-                    )
-                    .with_span(span));
+                    return Err(unsupported("a hypothetical-set aggregate").with_span(span));
                 }
                 let message = format!("window function {} requires an OVER clause", name.text);
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
@@ -576,6 +567,76 @@ impl Binder<'_> {
         let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
         calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
     }
+
+    /// Binds a call of a function in the registry or, failing that, of a *native* one, which is a
+    /// variant of `Function`.
+    fn bind_scalar_call(
+        &mut self,
+        call: &FunctionCall,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let (name, arg_count) = (&call.name.text, call.arguments.len());
+        if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
+            let message = format!(
+                "DISTINCT, ORDER BY or FILTER specified, but {name} is not an aggregate function"
+            );
+            return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+        }
+        let mut args = Vec::with_capacity(arg_count);
+        for argument in &call.arguments {
+            let argument = self.bind_expr(argument, scope, ctes, calls)?;
+            args.push(if observes_padding(name) { self.padded(argument) } else { argument });
+        }
+        let native = Function::from_name(name, arg_count, self.dialect);
+        let native = native.filter(|_| !self.has_overload(name, &args));
+        let Some((function, min_args, max_args)) = native else {
+            return self.bind_builtin(name, args, span);
+        };
+        if arg_count < min_args || arg_count > max_args || call.star {
+            return Err(argument_count_error(name, min_args, max_args, arg_count, span));
+        }
+        self.coerce_native_arguments(function, &mut args, span)?;
+        // `abs` overflows on the most negative value of an integer type.
+        let is_abs = function == Function::Abs;
+        let call = Expr::Call(function, args);
+        Ok(if is_abs { self.range_checked(call) } else { call })
+    }
+
+    fn coerce_native_arguments(
+        &self,
+        function: Function,
+        args: &mut [PlanExpr],
+        span: Span,
+    ) -> SqlResult<()> {
+        match (function, args) {
+            (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
+                self.coerce_nullif(lhs, rhs, span)?;
+            }
+            (Function::Abs, [operand]) => {
+                self.check_operand("function abs", operand, Type::is_number, span)?;
+                if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
+                    *operand = self.convert(operand.clone(), Type::Real, span)?;
+                }
+            }
+            (Function::Coalesce | Function::Least | Function::Greatest, args) => {
+                self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
+                if function != Function::Coalesce {
+                    reject_json_comparison(self.common_type(args.iter()))?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// Whether the chain has the form `(a, b) < (SELECT …)`.
+fn compares_row_with_subquery(first: &ast::Expr, rest: &[(BinaryOp, ast::Expr)]) -> bool {
+    let [(BinaryOp::Compare(_), right)] = rest else { return false };
+    matches!(first.kind, ExprKind::Row(_)) && matches!(right.kind, ExprKind::Subquery(_))
 }
 
 pub(super) fn argument_count_error(

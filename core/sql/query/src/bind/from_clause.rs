@@ -1,13 +1,19 @@
 //! Binds the FROM clause: tables, views, CTEs, subqueries and joins.
+//!
+//! Each item yields a plan and the relations that it brings into scope. Inner joins are flattened
+//! into one operator with many inputs, so that the planner is free to order them. For example,
+//! `FROM a, b JOIN c ON b.x = c.x` becomes one join of three scans with one condition.
+//!
+//! A *lateral* item may refer to the items before it, and must then run once for each of their
+//! rows. It is bound with those items in scope, and becomes the right side of a `Lateral` operator
+//! only if its plan really uses one of their columns.
 
 use super::expression::{CallCollector, ScalarContext};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
-use super::{Binder, BoundQuery, CteScope, Scope};
-use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState};
-
+use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::plan::{
-    ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan, OuterJoin, PlanExpr,
+    ColumnId, ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan,
+    OuterJoin, PlanExpr,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,10 +21,22 @@ use alloc::{format, vec};
 use shardlab_sql_syntax::ast::{
     Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
 };
+use shardlab_sql_value::error::Span;
 use shardlab_sql_value::operator::Comparison;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// A plan and the relations that it brings into scope.
-pub(super) type BoundFrom = (LogicalPlan, Vec<ScopeRelation>);
+pub(super) struct BoundFrom {
+    pub(super) plan: LogicalPlan,
+    pub(super) relations: Vec<ScopeRelation>,
+}
+
+/// A column that USING or NATURAL names, which both sides of the join have.
+struct UsingColumn {
+    name: String,
+    left: ColumnId,
+    right: ColumnId,
+}
 
 impl Binder<'_> {
     /// Cross-joins the FROM items. An empty list yields one row without columns.
@@ -32,24 +50,24 @@ impl Binder<'_> {
         for source in sources {
             let scope =
                 Scope { relations: core::mem::take(&mut visible), parent: Some(outer_scope) };
-            let (plan, mut relations) =
+            let BoundFrom { plan, mut relations } =
                 self.bind_table_with_joins(source, &mut plans, &scope, outer_scope, ctes)?;
             plans.push(plan);
             visible = scope.relations;
             visible.append(&mut relations);
         }
         check_unique_aliases(&visible, sources)?;
-        if plans.is_empty() {
-            return Ok((
-                LogicalPlan { operation: LogicalOp::Values(vec![Vec::new()]), columns: Vec::new() },
-                visible,
-            ));
-        }
-        Ok((inner_join(plans, Vec::new()), visible))
+        let plan = if plans.is_empty() {
+            LogicalPlan { operation: LogicalOp::Values(vec![Vec::new()]), columns: Vec::new() }
+        } else {
+            inner_join(plans, Vec::new())
+        };
+        Ok(BoundFrom { plan, relations: visible })
     }
 
-    /// `preceding_plans` and `lateral_scope` describe the preceding FROM items. A lateral reference
-    /// to them moves `preceding_plans` into the result.
+    /// Binds one item of the FROM list with its JOINs, from left to right. `preceding_plans` and
+    /// `lateral_scope` describe the preceding items. A lateral reference to them moves
+    /// `preceding_plans` into the result.
     fn bind_table_with_joins(
         &mut self,
         from: &TableWithJoins,
@@ -58,14 +76,13 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
-        // `left` and `right` are (plan, relations in scope) pairs.
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
         // Whether `left` has absorbed `preceding_plans`, the earlier items of the FROM list.
         let mut includes_preceding_items = false;
-        if may_be_lateral(&from.first) && references_any(&left.0, preceding_plans) {
-            left.0 = lateral_join(
+        if may_be_lateral(&from.first) && references_any(&left.plan, preceding_plans) {
+            left.plan = lateral_join(
                 inner_join(core::mem::take(preceding_plans), Vec::new()),
-                left.0,
+                left.plan,
                 Vec::new(),
                 /* preserve_unmatched */ false,
             );
@@ -89,15 +106,15 @@ impl Binder<'_> {
                 continue;
             }
             let mut sources = lateral_scope.relations.clone();
-            sources.extend(left.1.iter().cloned());
+            sources.extend(left.relations.iter().cloned());
             let scope = Scope { relations: sources, parent: Some(outer_scope) };
             let right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
-            if references_any(&right.0, preceding_plans) {
-                preceding_plans.push(left.0);
-                left.0 = inner_join(core::mem::take(preceding_plans), Vec::new());
+            if references_any(&right.plan, preceding_plans) {
+                preceding_plans.push(left.plan);
+                left.plan = inner_join(core::mem::take(preceding_plans), Vec::new());
                 includes_preceding_items = true;
             }
-            let is_lateral = references_any(&right.0, core::slice::from_ref(&left.0));
+            let is_lateral = references_any(&right.plan, core::slice::from_ref(&left.plan));
             if (is_lateral || includes_preceding_items) && !allows_lateral {
                 return Err(lateral_join_error(join));
             }
@@ -106,16 +123,21 @@ impl Binder<'_> {
         Ok(left)
     }
 
+    /// Joins two bound sides. `is_lateral` says that `right` refers to columns of `left`.
     fn bind_join(
         &mut self,
-        (left, mut relations): BoundFrom,
-        (right, mut right_relations): BoundFrom,
+        left: BoundFrom,
+        right: BoundFrom,
         join: &Join,
         is_lateral: bool,
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
-        let using_columns = match &join.on {
+        let BoundFrom { plan: left, mut relations } = left;
+        let BoundFrom { plan: right, relations: mut right_relations } = right;
+
+        // USING and NATURAL stand for an equality of each pair of columns.
+        let using_names = match &join.on {
             JoinConstraint::Using(names) => names.clone(),
             JoinConstraint::Natural => {
                 natural_join_columns(&relations, &right_relations, join.source.span)
@@ -123,60 +145,68 @@ impl Binder<'_> {
             _ => Vec::new(),
         };
         let mut on = Vec::new();
-        let mut merged = Vec::new();
-        for name in &using_columns {
+        let mut using_columns = Vec::new();
+        for name in &using_names {
             let find = |sources: &[ScopeRelation]| {
                 Scope { relations: sources.to_vec(), parent: None }
                     .resolve(/* table */ None, name)
             };
-            let (left_column, right_column) = (find(&relations)?, find(&right_relations)?);
-            let (mut left, mut right) = (Expr::Column(left_column), Expr::Column(right_column));
+            let column = UsingColumn {
+                name: name.text.clone(),
+                left: find(&relations)?,
+                right: find(&right_relations)?,
+            };
+            let (mut left, mut right) = (Expr::Column(column.left), Expr::Column(column.right));
             self.coerce_comparison(&mut left, &mut right, name.span)?;
             on.push(Expr::Compare(Comparison::Equal, (left, right).into()));
-            merged.push((name.text.clone(), left_column, right_column));
+            using_columns.push(column);
         }
         relations.append(&mut right_relations);
         if let JoinConstraint::On(condition) = &join.on {
             let scope = Scope { relations, parent: Some(outer_scope) };
-            let bound = self.bind_expr(
-                condition,
-                &scope,
-                ctes,
-                &mut CallCollector::forbidden(ScalarContext::JoinCondition),
-            )?;
-            self.require_boolean(&bound, condition.span)?;
+            let calls = &mut CallCollector::forbidden(ScalarContext::JoinCondition);
+            let bound = self.bind_condition(condition, &scope, ctes, calls)?;
             relations = scope.relations;
             split_conjuncts(bound, &mut on);
         }
+
+        // A RIGHT JOIN pads the left side with NULLs, and a LEFT JOIN the right side.
         for (side, padded_by) in [(&left, JoinKind::Right), (&right, JoinKind::Left)] {
             if join.kind == padded_by || join.kind == JoinKind::Full {
                 side.columns.iter().for_each(|id| self.null_extended_columns.insert(*id));
             }
         }
-        let mut plan = match join.kind {
-            kind if is_lateral => lateral_join(left, right, on, kind == JoinKind::Left),
+        let preserve_unmatched = join.kind == JoinKind::Left;
+        let plan = match join.kind {
+            _ if is_lateral => lateral_join(left, right, on, preserve_unmatched),
             JoinKind::Inner => inner_join(vec![left, right], on),
             JoinKind::Left => outer_join(left, right, /* full */ false, on),
             JoinKind::Right => outer_join(right, left, /* full */ false, on),
             JoinKind::Full => outer_join(left, right, /* full */ true, on),
         };
-        if merged.is_empty() {
-            return Ok((plan, relations));
+        self.merge_using_columns(BoundFrom { plan, relations }, using_columns, join)
+    }
+
+    /// Replaces each pair of USING columns with one column, which comes first in `*`. It takes its
+    /// value from the side that is not padded with NULLs, or from either in a full join.
+    fn merge_using_columns(
+        &mut self,
+        joined: BoundFrom,
+        using_columns: Vec<UsingColumn>,
+        join: &Join,
+    ) -> SqlResult<BoundFrom> {
+        if using_columns.is_empty() {
+            return Ok(joined);
         }
-        // USING and NATURAL merge each column pair, taking the side that is not NULL-extended.
+        let BoundFrom { mut plan, mut relations } = joined;
         let mut columns = Vec::new();
-        for (name, left_column, right_column) in merged {
-            for source in &mut relations {
-                let joined_columns = source
-                    .columns
-                    .iter_mut()
-                    .filter(|it| it.id == left_column || it.id == right_column);
-                joined_columns
-                    .filter(|it| it.name == name)
-                    .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
+        for UsingColumn { name, left, right } in using_columns {
+            for column in relations.iter_mut().flat_map(|relation| &mut relation.columns) {
+                if [left, right].contains(&column.id) && column.name == name {
+                    column.visibility = ColumnVisibility::QualifiedOnly;
+                }
             }
-            let (mut left_column, mut right_column) =
-                (Expr::Column(left_column), Expr::Column(right_column));
+            let (mut left_column, mut right_column) = (Expr::Column(left), Expr::Column(right));
             self.unify_types(&mut [&mut left_column, &mut right_column], join.source.span)?;
             let merged_expr = match join.kind {
                 JoinKind::Inner | JoinKind::Left => left_column,
@@ -194,9 +224,10 @@ impl Binder<'_> {
             columns.push(ScopeColumn { name, id, visibility: ColumnVisibility::Normal });
         }
         relations.insert(0, ScopeRelation { name: None, columns });
-        Ok((plan, relations))
+        Ok(BoundFrom { plan, relations })
     }
 
+    /// Binds one relation, and records the columns that it defines for the locking clauses.
     fn bind_table_ref(
         &mut self,
         source: &TableRef,
@@ -219,28 +250,22 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
-        let alias = source.alias.as_ref().map(|it| it.text.clone());
+        let alias = source.alias.as_ref().map(|alias| alias.text.clone());
         let (bound, name) = match &source.kind {
             TableRefKind::NestedJoin(from) => {
-                let (plan, relations) = self.bind_table_with_joins(
+                let BoundFrom { plan, relations } = self.bind_table_with_joins(
                     from,
                     &mut Vec::new(),
                     lateral_scope,
                     outer_scope,
                     ctes,
                 )?;
-                return Ok((plan, apply_join_alias(relations, source)?));
+                return Ok(BoundFrom { plan, relations: apply_join_alias(relations, source)? });
             }
             TableRefKind::Subquery(query) => {
                 // Without LATERAL, only enclosing queries are in scope.
-                (
-                    self.bind_query(
-                        query,
-                        if source.lateral { lateral_scope } else { outer_scope },
-                        ctes,
-                    )?,
-                    None,
-                )
+                let scope = if source.lateral { lateral_scope } else { outer_scope };
+                (self.bind_query(query, scope, ctes)?, None)
             }
             TableRefKind::JsonRecords(call) => {
                 return self.bind_json_records(call, lateral_scope, ctes);
@@ -256,31 +281,7 @@ impl Binder<'_> {
             }
             TableRefKind::Named(name) => match self.bind_cte_or_view(name, ctes)? {
                 Some(bound) => (bound, Some(name.text.clone())),
-                None => {
-                    let Some(table) = self.catalog.table(&name.text) else {
-                        return Err(self.unknown_table_error(name));
-                    };
-                    self.catalog.check_visible(name)?;
-                    let is_same_table = |it: &ColumnInfo| {
-                        it.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
-                    };
-                    let is_repeated = self.columns.iter().any(is_same_table);
-                    let plan = self.bind_scan(&table)?;
-                    // Display names are `table.column`. Replacing the table with its alias lets
-                    // EXPLAIN distinguish scans of the same table.
-                    for (id, alias) in
-                        plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_repeated)
-                    {
-                        let display_name = &mut self.columns[*id as usize].name;
-                        *display_name = format!("{alias}{}", &display_name[table.name.len()..]);
-                    }
-                    let names =
-                        aliased_names(table.columns.iter().map(|it| it.name.as_str()), source)?;
-                    let names = names.iter().map(String::as_str);
-                    let name = alias.unwrap_or_else(|| name.text.clone());
-                    let visible = ScopeRelation::new(Some(name), names, &plan.columns);
-                    return Ok((plan, vec![visible]));
-                }
+                None => return self.bind_table(name, source),
             },
         };
         self.resolve_unknown_types(&bound.plan);
@@ -289,10 +290,41 @@ impl Binder<'_> {
         let columns = named_ids
             .map(|(name, id)| ScopeColumn { name, id: *id, visibility: ColumnVisibility::Normal })
             .collect();
-        Ok((bound.plan, vec![ScopeRelation { name: alias.or(name), columns }]))
+        let relation = ScopeRelation { name: alias.or(name), columns };
+        Ok(BoundFrom { plan: bound.plan, relations: vec![relation] })
+    }
+
+    /// Binds a scan of the table or partition `name`.
+    fn bind_table(&mut self, name: &Ident, source: &TableRef) -> SqlResult<BoundFrom> {
+        let Some(table) = self.catalog.table(&name.text) else {
+            return Err(self.unknown_table_error(name));
+        };
+        self.catalog.check_visible(name)?;
+        let is_same_table = |info: &ColumnInfo| {
+            info.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
+        };
+        let is_repeated = self.columns.iter().any(is_same_table);
+        let plan = self.bind_scan(&table)?;
+        // Display names are `table.column`. Replacing the table with its alias lets EXPLAIN
+        // distinguish scans of the same table.
+        if is_repeated && let Some(alias) = &source.alias {
+            for id in &plan.columns {
+                let display_name = &mut self.columns[*id as usize].name;
+                *display_name = format!("{}{}", alias.text, &display_name[table.name.len()..]);
+            }
+        }
+        let names = aliased_names(table.columns.iter().map(|column| column.name.as_str()), source)?;
+        let relation_name = source.alias.as_ref().unwrap_or(name).text.clone();
+        let relation = ScopeRelation::new(
+            Some(relation_name),
+            names.iter().map(String::as_str),
+            &plan.columns,
+        );
+        Ok(BoundFrom { plan, relations: vec![relation] })
     }
 }
 
+/// Renames the leading outputs of a view or CTE, as in `WITH t(a, b) AS …`.
 pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
     if let Some(extra) = names.get(bound.output_names.len()) {
         let message = format!(
@@ -315,13 +347,14 @@ fn apply_join_alias(
     let Some(alias) = &source.alias else { return Ok(relations) };
     let columns = relations
         .iter()
-        .flat_map(|it| &it.columns)
-        .filter(|it| it.visibility == ColumnVisibility::Normal);
-    let names = aliased_names(columns.clone().map(|it| it.name.as_str()), source)?;
-    let ids: Vec<_> = columns.map(|it| it.id).collect();
+        .flat_map(|relation| &relation.columns)
+        .filter(|column| column.visibility == ColumnVisibility::Normal);
+    let names = aliased_names(columns.clone().map(|column| column.name.as_str()), source)?;
+    let ids: Vec<_> = columns.map(|column| column.id).collect();
     Ok(vec![ScopeRelation::new(Some(alias.text.clone()), names.iter().map(String::as_str), &ids)])
 }
 
+/// The column names of a FROM item after its aliases are applied, as in `FROM t AS u(a, b)`.
 pub(super) fn aliased_names<'n>(
     names: impl Iterator<Item = &'n str>,
     source: &TableRef,
@@ -338,12 +371,13 @@ pub(super) fn aliased_names<'n>(
     Ok(names)
 }
 
+/// The names that both sides have, in the order of the left side.
 fn natural_join_columns(left: &[ScopeRelation], right: &[ScopeRelation], span: Span) -> Vec<Ident> {
     let visible_names = |sources: &[ScopeRelation]| -> Vec<String> {
-        let columns = sources.iter().flat_map(|it| &it.columns);
+        let columns = sources.iter().flat_map(|relation| &relation.columns);
         columns
-            .filter(|it| it.visibility == ColumnVisibility::Normal)
-            .map(|it| it.name.clone())
+            .filter(|column| column.visibility == ColumnVisibility::Normal)
+            .map(|column| column.name.clone())
             .collect()
     };
     let right = visible_names(right);
@@ -352,18 +386,18 @@ fn natural_join_columns(left: &[ScopeRelation], right: &[ScopeRelation], span: S
     names.into_iter().map(|text| Ident { text, span }).collect()
 }
 
+/// Fails if two relations have the same name.
 pub(super) fn check_unique_aliases(
     visible: &[ScopeRelation],
     sources: &[TableWithJoins],
 ) -> SqlResult<()> {
-    for (i, source) in visible.iter().enumerate() {
-        let is_duplicate =
-            visible[..i].iter().any(|it| it.name.is_some() && it.name == source.name);
-        if let (true, Some(name)) = (is_duplicate, &source.name) {
-            let table_refs = sources.iter().flat_map(|it| {
-                core::iter::once(&it.first).chain(it.joins.iter().map(|join| &join.source))
+    for (index, relation) in visible.iter().enumerate() {
+        let is_duplicate = visible[..index].iter().any(|earlier| earlier.name == relation.name);
+        if is_duplicate && let Some(name) = &relation.name {
+            let table_refs = sources.iter().flat_map(|item| {
+                core::iter::once(&item.first).chain(item.joins.iter().map(|join| &join.source))
             });
-            let span = table_refs.last().map_or_else(Span::default, |it| it.span);
+            let span = table_refs.last().map_or_else(Span::default, |table_ref| table_ref.span);
             return Err(SqlError::at(
                 SqlState::DuplicateAlias,
                 span,
@@ -375,16 +409,23 @@ pub(super) fn check_unique_aliases(
     Ok(())
 }
 
-pub(super) fn split_conjuncts(condition: PlanExpr, conjuncts: &mut Vec<PlanExpr>) {
+/// Keeps the rows of `input` that satisfy `condition`.
+pub(super) fn filter(input: LogicalPlan, condition: PlanExpr) -> LogicalPlan {
+    let mut conjuncts = Vec::new();
+    split_conjuncts(condition, &mut conjuncts);
+    with_same_columns(input, |input| LogicalOp::Filter(input, conjuncts))
+}
+
+fn split_conjuncts(condition: PlanExpr, conjuncts: &mut Vec<PlanExpr>) {
     match condition {
-        Expr::And(parts) => parts.into_iter().for_each(|it| split_conjuncts(it, conjuncts)),
+        Expr::And(parts) => parts.into_iter().for_each(|part| split_conjuncts(part, conjuncts)),
         condition => conjuncts.push(condition),
     }
 }
 
 /// Builds an n-ary inner join, flattening nested inner joins.
 pub(super) fn inner_join(plans: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalPlan {
-    let columns = plans.iter().flat_map(|it| it.columns.iter().copied()).collect();
+    let columns = plans.iter().flat_map(|plan| plan.columns.iter().copied()).collect();
     let mut flat = Vec::with_capacity(plans.len());
     for plan in plans {
         match plan.operation {
@@ -414,7 +455,8 @@ fn may_be_lateral(source: &TableRef) -> bool {
     match &source.kind {
         TableRefKind::Functions { .. } | TableRefKind::JsonRecords(_) => true,
         TableRefKind::NestedJoin(from) => {
-            may_be_lateral(&from.first) || from.joins.iter().any(|it| may_be_lateral(&it.source))
+            may_be_lateral(&from.first)
+                || from.joins.iter().any(|join| may_be_lateral(&join.source))
         }
         _ => source.lateral,
     }
@@ -422,7 +464,7 @@ fn may_be_lateral(source: &TableRef) -> bool {
 
 fn references_any(plan: &LogicalPlan, others: &[LogicalPlan]) -> bool {
     let referenced = ColumnSet::from_plan(plan);
-    others.iter().any(|it| referenced.contains_any(&it.columns))
+    others.iter().any(|other| referenced.contains_any(&other.columns))
 }
 
 fn lateral_join_error(join: &Join) -> SqlError {
@@ -445,10 +487,7 @@ pub(super) fn lateral_join(
     let right = if on.is_empty() {
         right
     } else {
-        LogicalPlan {
-            columns: right.columns.clone(),
-            operation: LogicalOp::Filter(right.into(), on),
-        }
+        with_same_columns(right, |input| LogicalOp::Filter(input, on))
     };
     LogicalPlan {
         operation: LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()),
@@ -456,8 +495,10 @@ pub(super) fn lateral_join(
     }
 }
 
-fn with_column(plan: LogicalPlan, expr: PlanExpr, id: u32) -> LogicalPlan {
-    let mut exprs: Vec<PlanExpr> = plan.columns.iter().map(|it| Expr::Column(*it)).collect();
+/// Appends a column that `expr` computes.
+fn with_column(plan: LogicalPlan, expr: PlanExpr, id: ColumnId) -> LogicalPlan {
+    let mut exprs: Vec<PlanExpr> =
+        plan.columns.iter().map(|column| Expr::Column(*column)).collect();
     let mut columns = plan.columns.clone();
     exprs.push(expr);
     columns.push(id);

@@ -1,6 +1,16 @@
-//! Binds GROUP BY and validates references to ungrouped columns.
+//! Plans GROUP BY, and checks references to ungrouped columns.
+//!
+//! The select list is bound before the grouping, in terms of the input's columns. But above the
+//! `Aggregate` operator only the keys and the aggregates exist, so each key is then replaced with
+//! its output column wherever it occurs. For example, in `SELECT (a + b) * 2 FROM t GROUP BY a + b`
+//! the output becomes `key * 2`.
+//!
+//! An input column that remains after this is an error, unless all the rows of a group agree on it
+//! because the keys include its table's primary key. SQLite allows it in any case.
 
 use super::Binder;
+use super::expression::CollectedCall;
+use super::select::Output;
 use crate::plan::{
     Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp,
     LogicalPlan, PlanExpr,
@@ -8,11 +18,18 @@ use crate::plan::{
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// A grouping key that is not simply an input column, and the column that holds its value.
+struct ComputedKey {
+    expr: PlanExpr,
+    column: ColumnId,
+}
+
 /// Replaces each grouping expression with its output column.
-struct GroupKeyRewriter<'k>(&'k [(PlanExpr, ColumnId)]);
+struct GroupKeyRewriter<'k> {
+    keys: &'k [ComputedKey],
+}
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for GroupKeyRewriter<'_> {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
@@ -24,8 +41,8 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Gr
     }
 
     fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
-        let whole = self.0.iter().find(|(key, _)| key == expr);
-        whole.map(|(_, output)| Expr::Column(*output)).or_else(|| self.replace_prefix(expr))
+        let whole = self.keys.iter().find(|key| key.expr == *expr);
+        whole.map(|key| Expr::Column(key.column)).or_else(|| self.replace_prefix(expr))
     }
 }
 
@@ -33,13 +50,15 @@ impl GroupKeyRewriter<'_> {
     /// A chain is stored flat, so the key `a + b` is not a subtree of `a + b + c`, but a prefix.
     fn replace_prefix(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
         let Expr::Chain { first, rest } = expr else { return None };
-        let matches = self.0.iter().filter_map(|(key, output)| {
+        let matches = self.keys.iter().filter_map(|ComputedKey { expr: key, column }| {
+            // Integer arithmetic is wrapped in a `Coerce`, which checks its range.
             let unchecked = if let Expr::Coerce(chain, _) = key { chain } else { key };
             let Expr::Chain { first: key_first, rest: key_rest } = unchecked else { return None };
             let is_prefix =
                 key_first == first && key_rest.len() < rest.len() && rest.starts_with(key_rest);
-            is_prefix.then_some((key_rest.len(), *output))
+            is_prefix.then_some((key_rest.len(), *column))
         });
+        // The longest prefix wins.
         let (length, output) = matches.max()?;
         let steps =
             rest[length..].iter().map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
@@ -65,8 +84,8 @@ impl Binder<'_> {
         &mut self,
         input: LogicalPlan,
         listed_keys: &[PlanExpr],
-        aggregates: Vec<(AggregateCall, ColumnId)>,
-        outputs: &mut [(PlanExpr, Span)],
+        aggregates: Vec<CollectedCall<AggregateCall>>,
+        outputs: &mut [Output],
         target_count: usize,
     ) -> SqlResult<LogicalPlan> {
         let mut keys = Vec::new();
@@ -75,6 +94,8 @@ impl Binder<'_> {
                 keys.push(key.clone());
             }
         }
+
+        // Give each key a column, and make the outputs refer to it.
         let mut columns = Vec::with_capacity(keys.len() + aggregates.len());
         let mut computed_keys = Vec::new();
         for key in &keys {
@@ -86,28 +107,31 @@ impl Binder<'_> {
                 // A constant key stands only for the item that it names. A grouping set that omits
                 // the key must not turn an equal literal inside another expression into NULL.
                 if !is_constant(key) {
-                    computed_keys.push((key.clone(), id));
-                } else if let Some((target, _)) =
-                    outputs[..target_count].iter_mut().find(|(target, _)| target == key)
+                    computed_keys.push(ComputedKey { expr: key.clone(), column: id });
+                } else if let Some(target) =
+                    outputs[..target_count].iter_mut().find(|target| target.expr == *key)
                 {
-                    *target = Expr::Column(id);
+                    target.expr = Expr::Column(id);
                 }
             }
         }
         if !computed_keys.is_empty() {
-            for (output, _) in &mut *outputs {
-                *output = output.rewrite(&mut GroupKeyRewriter(&computed_keys))?;
+            for output in &mut *outputs {
+                output.expr =
+                    output.expr.rewrite(&mut GroupKeyRewriter { keys: &computed_keys })?;
             }
         }
         let mut available = ColumnSet::from_columns(&columns);
         let mut calls = Vec::with_capacity(aggregates.len());
-        for (call, id) in aggregates {
-            columns.push(id);
+        for CollectedCall { call, column } in aggregates {
+            columns.push(column);
             calls.push(call);
         }
+
+        // Check the input columns that the outputs still refer to.
         let input_columns = ColumnSet::from_columns(&input.columns);
-        for (output, span) in outputs.iter() {
-            for id in ColumnSet::from_expr(output).iter().filter(|it| input_columns.contains(*it)) {
+        for Output { expr, span } in outputs.iter() {
+            for id in ColumnSet::from_expr(expr).iter().filter(|id| input_columns.contains(*id)) {
                 if available.contains(id) {
                     continue;
                 }
@@ -139,7 +163,9 @@ impl Binder<'_> {
             return false;
         };
         // A table scan's columns have consecutive IDs, starting at `first_column_id`.
-        let is_grouped = |i: &usize| keys.contains(&Expr::Column(first_column_id + *i as ColumnId));
+        let is_grouped = |position: &usize| {
+            keys.contains(&Expr::Column(first_column_id + *position as ColumnId))
+        };
         table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
     }
 }

@@ -1,8 +1,15 @@
-//! Plans grouping sets as a UNION ALL of one aggregation per set.
+//! Plans GROUPING SETS, ROLLUP and CUBE as a UNION ALL of one aggregation per set.
+//!
+//! The query is first planned as if it grouped by all the keys. Each set then gets a copy of that
+//! aggregation with only its own keys, and NULL in place of the others. For example,
+//! `GROUP BY ROLLUP (a, b)` becomes the union of the groupings by `(a, b)`, by `(a)` and by
+//! nothing. This reads the input once for each set, but needs no new operator.
+//!
+//! A call of `GROUPING` tells those NULLs from real ones. It is a constant within each branch.
 
 use super::expression::{CallCollector, ScalarContext};
 use super::group::is_constant;
-use super::select::resolve_output_ref;
+use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
@@ -11,8 +18,11 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{FunctionCall, Select, SetKind, SetOperator};
-use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// The result of `GROUPING` has one bit for each argument, and must fit into an INTEGER.
+const MAX_GROUPING_ARGS: usize = 31;
 
 /// A call of `GROUPING`, and the column of its result.
 #[derive(Debug)]
@@ -22,7 +32,7 @@ pub(super) struct GroupingCall {
 }
 
 impl GroupingCall {
-    /// One bit per argument, set if the argument is not in `set`.
+    /// One bit per argument, which is 1 if the argument is not in `set`. The first is the highest.
     fn value(&self, set: &[PlanExpr]) -> PlanExpr {
         Expr::Literal(Value::Integer(
             self.args.iter().fold(0, |bits, arg| 2 * bits + i64::from(!set.contains(arg))),
@@ -31,6 +41,7 @@ impl GroupingCall {
 }
 
 impl Binder<'_> {
+    /// Adds the call to `calls.groupings`, and returns the column of its result.
     pub(super) fn bind_grouping_call(
         &mut self,
         call: &FunctionCall,
@@ -39,13 +50,13 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let error = |state, message: &str| Err(SqlError::at(state, call.name.span, message));
-        if !(1..32).contains(&call.arguments.len()) {
+        if !(1..=MAX_GROUPING_ARGS).contains(&call.arguments.len()) {
             return error(SqlState::SyntaxError, "GROUPING must have between 1 and 31 arguments");
         }
         let inner = &mut CallCollector::forbidden(ScalarContext::AggregateArgument);
-        let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, inner));
+        let args = call.arguments.iter().map(|arg| self.bind_expr(arg, scope, ctes, inner));
         let args = args.collect::<SqlResult<Vec<_>>>()?;
-        if args.iter().all(|it| scope.has_only_outer_references(&ColumnSet::from_expr(it))) {
+        if args.iter().all(|arg| scope.has_only_outer_references(&ColumnSet::from_expr(arg))) {
             return error(
                 SqlState::FeatureNotSupported,
                 "GROUPING of an outer query is not supported",
@@ -54,7 +65,7 @@ impl Binder<'_> {
         if calls.forbidden_in.is_some() {
             return error(SqlState::GroupingError, "grouping operations are not allowed here");
         }
-        if let Some(same) = calls.groupings.iter().find(|it| it.args == args) {
+        if let Some(same) = calls.groupings.iter().find(|grouping| grouping.args == args) {
             return Ok(Expr::Column(same.column));
         }
         let column = self.add_computed_column("grouping", &Expr::Literal(Value::Integer(0)));
@@ -72,12 +83,14 @@ impl Binder<'_> {
         groupings: &[GroupingCall],
     ) -> SqlResult<LogicalPlan> {
         let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Ok(plan) };
-        if !groupings.iter().flat_map(|it| &it.args).all(|it| keys.contains(it)) {
+        if !groupings.iter().flat_map(|call| &call.args).all(|arg| keys.contains(arg)) {
             let message = "arguments to GROUPING must be grouping expressions";
             return Err(SqlError::new(SqlState::GroupingError, message));
         }
+        // A plain GROUP BY that calls `GROUPING` counts as one set of all the keys.
         let plain = sets.is_empty().then(|| keys.to_vec());
-        let sets = sets.iter().map(|set| set.iter().map(|it| keys[*it].clone()).collect());
+        let sets =
+            sets.iter().map(|set| set.iter().map(|position| keys[*position].clone()).collect());
         let mut branches = Vec::new();
         for set in sets.chain(plain) {
             self.check_ungrouped_columns(aggregation, &set)?;
@@ -89,19 +102,15 @@ impl Binder<'_> {
                     Expr::Literal(Value::Null)
                 }
             };
-            let exprs: Vec<_> = plan
-                .columns
-                .iter()
-                .map(output)
-                .chain(groupings.iter().map(|it| it.value(&set)))
-                .collect();
-            let columns = exprs.iter().map(|it| self.add_computed_column("key", it)).collect();
+            let grouping_values = groupings.iter().map(|call| call.value(&set));
+            let exprs: Vec<_> = plan.columns.iter().map(output).chain(grouping_values).collect();
+            let columns = exprs.iter().map(|expr| self.add_computed_column("key", expr)).collect();
             branches
                 .push(LogicalPlan { operation: LogicalOp::Project(input.into(), exprs), columns });
         }
         let operation = LogicalOp::Set(SetOperator { kind: SetKind::Union, all: true }, branches);
         let columns =
-            plan.columns.into_iter().chain(groupings.iter().map(|it| it.column)).collect();
+            plan.columns.into_iter().chain(groupings.iter().map(|call| call.column)).collect();
         Ok(LogicalPlan { operation, columns })
     }
 
@@ -111,7 +120,7 @@ impl Binder<'_> {
         aggregation: &Aggregation,
         set: &[PlanExpr],
     ) -> SqlResult<()> {
-        for call in aggregation.calls.iter().filter(|it| it.function == Aggregate::First) {
+        for call in aggregation.calls.iter().filter(|call| call.function == Aggregate::First) {
             if let Some(Expr::Column(id)) = call.argument
                 && !self.is_functionally_dependent(id, set)
             {
@@ -126,6 +135,7 @@ impl Binder<'_> {
     }
 }
 
+/// A copy of `aggregation`, whose columns are `outputs`, with only the keys in `set`.
 fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr]) -> LogicalPlan {
     let keys = aggregation.keys.iter().cloned().zip(outputs.iter().copied());
     let (keys, mut columns): (Vec<_>, Vec<_>) = keys.filter(|(key, _)| set.contains(key)).unzip();
@@ -136,30 +146,35 @@ fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr
     }
 }
 
-/// PostgreSQL groups separately by equal outputs with different names; we would merge them.
+/// Refuses a key that the select list has twice, if it is a constant or is also listed twice.
+/// PostgreSQL would treat the two outputs as separate keys, but we would merge them.
 pub(super) fn reject_repeated_keys(
     select: &Select,
     keys: &[PlanExpr],
-    outputs: &[(PlanExpr, Span)],
+    outputs: &[Output],
 ) -> SqlResult<()> {
-    let is_repeated = |key| {
-        outputs.iter().filter(|(it, _)| it == key).count() > 1
-            && (is_constant(key) || keys.iter().filter(|it| *it == key).count() > 1)
+    let is_repeated = |key: &PlanExpr| {
+        let times_selected = outputs.iter().filter(|output| output.expr == *key).count();
+        let times_listed = keys.iter().filter(|other| *other == key).count();
+        times_selected > 1 && (is_constant(key) || times_listed > 1)
     };
     if select.grouping_sets.is_empty() || !keys.iter().any(is_repeated) {
         return Ok(());
     }
-    Err(shardlab_sql_value::error::unsupported("selecting a repeated grouping set key twice"))
+    Err(unsupported("selecting a repeated grouping set key twice"))
 }
 
-/// PostgreSQL groups two outputs separately even if their expressions are equal; we cannot.
+/// Refuses keys that name different outputs with equal expressions, for the same reason.
 pub(super) fn reject_equal_aliases(
     select: &Select,
     keys: &[PlanExpr],
     names: &[String],
 ) -> SqlResult<()> {
+    if select.grouping_sets.len() <= 1 {
+        return Ok(());
+    }
     let mut seen = Vec::new();
-    for (expr, key) in select.group_by.iter().zip(keys).filter(|_| select.grouping_sets.len() > 1) {
+    for (expr, key) in select.group_by.iter().zip(keys) {
         let Some(output) = resolve_output_ref(expr, names, names.len())? else { continue };
         if seen.iter().any(|&(other_output, other)| other_output != output && other == key) {
             return Err(unsupported("a grouping set over two aliases of one expression")

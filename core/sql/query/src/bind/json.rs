@@ -1,4 +1,8 @@
 //! Binds `jsonb` subscripts and `json_to_record`, and rejects comparisons of `json`.
+//!
+//! Both constructs become calls of builtins. For example, `doc['a'][0]` is bound as
+//! `jsonb_extract_path(doc, 'a', '0')`. Unlike `jsonb`, the type `json` is plain text without an
+//! equality or an order, so PostgreSQL refuses to sort or group by it.
 
 use super::cast::cast_expr;
 use super::expression::{CallCollector, ScalarContext};
@@ -44,7 +48,7 @@ impl Binder<'_> {
             args.push(match self.infer_type(&step).unwrap_or(Type::Text) {
                 // An integer subscript makes an assignment to NULL start an array.
                 Type::SmallInt | Type::Integer if value.is_some() => step,
-                it if it.is_string() || matches!(it, Type::SmallInt | Type::Integer) => {
+                found if found.is_string() || matches!(found, Type::SmallInt | Type::Integer) => {
                     self.convert(step, Type::Text, index.span)?
                 }
                 _ => return Err(mismatch().with_span(index.span)),
@@ -56,6 +60,8 @@ impl Binder<'_> {
         }
     }
 
+    /// Binds `json_to_record(…) AS t(columns)` or a variant, as a scan that yields the objects and
+    /// a projection that extracts each column.
     pub(super) fn bind_json_records(
         &mut self,
         call: &JsonRecords,
@@ -76,27 +82,33 @@ impl Binder<'_> {
         let operation = LogicalOp::FunctionScan { calls, with_ordinality: false };
         let objects = LogicalPlan { operation, columns: vec![object] };
 
-        let fields = call.columns.iter().map(|it| self.record_field(object, it));
+        let fields =
+            call.columns.iter().map(|(name, type_name)| self.record_field(object, name, type_name));
         let fields = fields.collect::<SqlResult<Vec<_>>>()?;
-        let names = call.columns.iter().map(|it| it.0.text.as_str());
+        let names = call.columns.iter().map(|(name, _)| name.text.as_str());
         let columns: Vec<_> = names
             .clone()
             .zip(&fields)
-            .map(|(name, it)| self.add_computed_column(name, it))
+            .map(|(name, field)| self.add_computed_column(name, field))
             .collect();
         let relation = ScopeRelation::new(Some(call.alias.text.clone()), names, &columns);
-        Ok((
-            LogicalPlan { operation: LogicalOp::Project(objects.into(), fields), columns },
-            vec![relation],
-        ))
+        let plan = LogicalPlan { operation: LogicalOp::Project(objects.into(), fields), columns };
+        Ok(BoundFrom { plan, relations: vec![relation] })
     }
 
-    fn record_field(&self, object: ColumnId, column: &(Ident, TypeName)) -> SqlResult<PlanExpr> {
-        let target = self.catalog.resolve_type(&column.1)?;
+    /// Extracts the field `name` of `object` as text, and casts it to the column's type.
+    fn record_field(
+        &self,
+        object: ColumnId,
+        name: &Ident,
+        type_name: &TypeName,
+    ) -> SqlResult<PlanExpr> {
+        let target = self.catalog.resolve_type(type_name)?;
         let element = target.data_type.element();
         let args = vec![
             Expr::Column(object),
-            Expr::Literal(Value::text(&column.0.text)),
+            Expr::Literal(Value::text(&name.text)),
+            // A type is not a value, so an empty array carries it to the builtin.
             Expr::Literal(Array::new(element.unwrap_or(target.data_type), Vec::new()).into()),
             Expr::Literal(Value::Boolean(element.is_some())),
         ];
@@ -107,22 +119,25 @@ impl Binder<'_> {
     pub(super) fn reject_json_keys(&self, plan: &LogicalPlan) -> SqlResult<()> {
         let check = |id: &ColumnId| reject_json_comparison(self.infer_type(&Expr::Column(*id)));
         let mut result = match &plan.operation {
-            LogicalOp::Sort(_, keys) => keys.iter().try_for_each(|it| check(&it.column)),
+            LogicalOp::Sort(_, keys) => keys.iter().try_for_each(|key| check(&key.column)),
             LogicalOp::DistinctOn(_, keys) => keys.iter().try_for_each(check),
-            LogicalOp::Aggregate(it) => plan.columns.iter().take(it.keys.len()).try_for_each(check),
+            LogicalOp::Aggregate(aggregation) => {
+                plan.columns.iter().take(aggregation.keys.len()).try_for_each(check)
+            }
             LogicalOp::Set(operator, _) if operator.all && operator.kind == SetKind::Union => {
                 Ok(())
             }
             LogicalOp::Distinct(_) | LogicalOp::Set(..) => plan.columns.iter().try_for_each(check),
             _ => Ok(()),
         };
-        plan.for_each_input(&mut |it| {
-            result = result.clone().and_then(|()| self.reject_json_keys(it));
+        plan.for_each_input(&mut |input| {
+            result = result.clone().and_then(|()| self.reject_json_keys(input));
         });
         result
     }
 }
 
+/// Fails if an operand of a comparison has the type `json`.
 pub(super) fn reject_json_comparison(operand: Option<Type>) -> SqlResult<()> {
     if operand != Some(Type::Json) {
         return Ok(());

@@ -1,4 +1,7 @@
-//! Binds the key lists of generated foreign key statements.
+//! Binds the key lists of the statements that the gateway generates to check foreign keys.
+//!
+//! Such a statement asks whether `(a, b)` is one of possibly thousands of keys. An IN list would
+//! need an expression for each value, so the keys are passed as plain values and become a hash set.
 
 use super::Binder;
 use crate::executor::{KeyInterner, evaluate_constant};
@@ -9,6 +12,8 @@ use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlResult, Value};
 
 impl Binder<'_> {
+    /// `keys` holds the keys one after another, each with one value for each operand. The values
+    /// are coerced as if each were compared with its operand.
     pub(super) fn bind_key_list(
         &self,
         mut operands: Vec<PlanExpr>,

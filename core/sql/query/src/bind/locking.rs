@@ -1,6 +1,15 @@
-//! Binds FOR UPDATE and FOR SHARE. The shard keys and row IDs of the locked tables are appended to
-//! the output, and OFFSET and LIMIT are deferred until after locking.
+//! Binds FOR UPDATE and FOR SHARE.
+//!
+//! The gateway first runs the query and then locks the table rows from which the result came, so
+//! each result row must tell which rows those are. The binder therefore appends the shard key and
+//! the row ID of each locked table to the output. For example, `SELECT name FROM users FOR UPDATE`
+//! also reads `id`, the shard key, and the row ID. A [`LockingSelect`] says where to find them.
+//!
+//! This is possible only if each result row stems from single table rows, which rules out
+//! aggregation, DISTINCT and the like. OFFSET and LIMIT are left out of the plan, because they
+//! count only the rows that the gateway succeeds in locking.
 
+use super::limit::RowLimit;
 use super::subquery::select_columns;
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::catalog::Table;
@@ -27,12 +36,21 @@ pub struct RowLockTarget {
     pub strength: LockMode,
 }
 
+/// A query with locking clauses. Its plan has the additional columns that `locking` refers to.
+#[derive(Clone, Debug)]
+pub struct LockingQuery {
+    pub query: BoundQuery,
+    pub locking: LockingSelect,
+}
+
+/// Tells the gateway what to lock for each row that a query has read, and what to return.
 #[derive(Clone, Debug, Default)]
 pub struct LockingSelect {
     pub targets: Vec<RowLockTarget>,
     /// The first column of each target's scan.
     pub locked_scans: Vec<ColumnId>,
-    /// Indexes of the row IDs of unlocked, inner-joined tables. A recheck keeps these join partners.
+    /// Indexes of the row IDs of unlocked, inner-joined tables. If a locked row has changed and the
+    /// query is checked again, it is joined with the same rows of these tables.
     pub partner_positions: Vec<usize>,
     pub wait_policy: LockWaitPolicy,
     /// Output column names, without the appended columns.
@@ -44,10 +62,11 @@ pub struct LockingSelect {
     pub sort_by_row_id: bool,
 }
 
-/// The operators between a scan and the query's output.
+/// A summary of the operators between a scan and the query's output.
 #[derive(Clone, Copy, Default)]
 struct ScanPath {
     is_sorted: bool,
+    /// Whether an outer join may replace the scan's row with NULLs.
     is_nullable: bool,
     /// A clause across which output rows cannot be traced to table rows.
     barrier: Option<&'static str>,
@@ -65,7 +84,8 @@ fn unsupported(span: Span, clause: &str) -> SqlError {
 }
 
 impl Binder<'_> {
-    pub fn bind_locking(&mut self, query: &Query) -> SqlResult<(BoundQuery, LockingSelect)> {
+    /// Binds a query that has locking clauses and no enclosing query.
+    pub fn bind_locking(&mut self, query: &Query) -> SqlResult<LockingQuery> {
         let ctes = CteScope { ctes: &query.with, ..CteScope::default() };
         self.bind_locking_select(query, &Scope::default(), Some(&ctes))
     }
@@ -76,8 +96,8 @@ impl Binder<'_> {
         query: &Query,
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
-    ) -> SqlResult<(BoundQuery, LockingSelect)> {
-        let span = query.locks.first().map_or_else(Span::default, |it| it.span);
+    ) -> SqlResult<LockingQuery> {
+        let span = query.locks.first().map_or_else(Span::default, |lock| lock.span);
         let (QueryTerm::Select(select), []) = (&query.first, &query.set_operations[..]) else {
             return Err(unsupported(span, "VALUES, parentheses or set operations"));
         };
@@ -85,7 +105,8 @@ impl Binder<'_> {
         let wait_policy = check_clauses(&query.locks, &items)?;
         let BoundQuery { mut plan, output_names } =
             self.bind_select(select, &query.order_by, outer_scope, ctes)?;
-        let (limit, offset) = self.eval_limit_and_offset(query, outer_scope, ctes)?;
+        let RowLimit { count: limit, offset } =
+            self.eval_limit_and_offset(query, outer_scope, ctes)?;
         let mut locking = LockingSelect {
             wait_policy,
             column_names: output_names.clone(),
@@ -94,7 +115,10 @@ impl Binder<'_> {
             sort_by_row_id: query.order_by.is_empty(),
             ..LockingSelect::default()
         };
-        let (mut columns, mut scans) = (plan.columns[..output_names.len()].to_vec(), Vec::new());
+
+        // Decide which columns of each scan to append to the output.
+        let mut columns = plan.columns[..output_names.len()].to_vec();
+        let mut scans = Vec::new();
         collect_scans(&plan, ScanPath::default(), &mut scans);
         for scan in scans {
             match (self.lock_strength(scan.columns[0], &query.locks, &items), scan.path.barrier) {
@@ -110,7 +134,8 @@ impl Binder<'_> {
         for column in &columns[output_names.len()..] {
             expose_column(&mut plan, *column);
         }
-        Ok((BoundQuery { plan: select_columns(plan, columns), output_names }, locking))
+        let query = BoundQuery { plan: select_columns(plan, columns), output_names };
+        Ok(LockingQuery { query, locking })
     }
 
     /// The strongest lock that any clause requests on the scan that defines `column`.
@@ -120,11 +145,12 @@ impl Binder<'_> {
         locks: &[LockingClause],
         items: &[&TableRef],
     ) -> Option<LockMode> {
-        if self.cte_columns.iter().any(|it| it.contains(&column)) {
+        if self.cte_columns.iter().any(|columns| columns.contains(&column)) {
             return None;
         }
+        // The last match is the outermost FROM item, which is the one that a clause can name.
         let (span, _) = self.from_items.iter().rfind(|(_, columns)| columns.contains(&column))?;
-        let item = items.iter().find(|it| it.span == *span)?;
+        let item = items.iter().find(|item| item.span == *span)?;
         let applies = |lock: &&LockingClause| {
             lock.tables.is_empty() || lock.tables.iter().any(|name| is_named(item, name))
         };
@@ -133,8 +159,10 @@ impl Binder<'_> {
 }
 
 impl LockingSelect {
+    /// Records that the rows of `scan` are locked, and appends the columns that identify them.
     fn add_target(&mut self, scan: Scan, strength: LockMode, output: &mut Vec<ColumnId>) {
-        let (Scan { table, columns, path }, start) = (scan, output.len());
+        let Scan { table, columns, path } = scan;
+        let start = output.len();
         if !table.is_reference() {
             output.extend(table.sharding.key_column_ids(&columns));
         }
@@ -146,20 +174,24 @@ impl LockingSelect {
     }
 }
 
+/// Whether `FOR UPDATE OF name` refers to `item`. An alias hides the table's own name.
 fn is_named(item: &TableRef, name: &Ident) -> bool {
-    matches!((&item.alias, &item.kind), (Some(own), _) | (None, TableRefKind::Named(own)) if own.text == name.text)
+    match (&item.alias, &item.kind) {
+        (Some(own), _) | (None, TableRefKind::Named(own)) => own.text == name.text,
+        _ => false,
+    }
 }
 
 /// Checks the OF lists, and returns the clauses' common wait policy.
 fn check_clauses(locks: &[LockingClause], items: &[&TableRef]) -> SqlResult<LockWaitPolicy> {
-    let mut names = locks.iter().flat_map(|it| &it.tables);
+    let mut names = locks.iter().flat_map(|lock| &lock.tables);
     if let Some(name) = names.find(|name| !items.iter().any(|item| is_named(item, name))) {
         let message =
             format!("relation \"{}\" in locking clause not found in FROM clause", name.text);
         return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
     }
-    let policy = locks.first().map(|it| it.wait_policy).unwrap_or_default();
-    match locks.iter().find(|it| it.wait_policy != policy) {
+    let policy = locks.first().map(|lock| lock.wait_policy).unwrap_or_default();
+    match locks.iter().find(|lock| lock.wait_policy != policy) {
         Some(lock) => Err(unsupported(lock.span, "different wait policies")),
         None => Ok(policy),
     }
@@ -175,7 +207,7 @@ fn collect_scans(plan: &LogicalPlan, mut path: ScanPath, scans: &mut Vec<Scan>) 
         }
         LogicalOp::OuterJoin(join) => {
             collect_scans(&join.left, nullable_if(join.full), scans);
-            return collect_scans(&join.right, nullable_if(true), scans);
+            return collect_scans(&join.right, ScanPath { is_nullable: true, ..path }, scans);
         }
         LogicalOp::Lateral(join) => {
             collect_scans(&join.left, path, scans);
@@ -217,7 +249,9 @@ fn expose_column(plan: &mut LogicalPlan, column: ColumnId) -> bool {
 fn flatten_from(from: &[TableWithJoins]) -> Vec<&TableRef> {
     let mut table_refs = Vec::new();
     for from in from {
-        for source in core::iter::once(&from.first).chain(from.joins.iter().map(|it| &it.source)) {
+        for source in
+            core::iter::once(&from.first).chain(from.joins.iter().map(|join| &join.source))
+        {
             match &source.kind {
                 TableRefKind::NestedJoin(inner) => {
                     table_refs.extend(flatten_from(core::slice::from_ref(inner)));

@@ -1,4 +1,26 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
+//!
+//! A [`Binder`] walks one statement. Each table scan and each computed value gets a new column ID,
+//! which indexes [`Binder::columns`], and bound expressions refer to columns only by those IDs. For
+//! example, `SELECT a + 1 FROM t WHERE b = '5'` over two integer columns becomes:
+//!
+//! ```text
+//! Project #0 + 1       defines #3
+//!   Filter #1 = 5      the untyped '5' has become an integer
+//!     Scan t           defines #0 (a), #1 (b) and #2 (the row ID)
+//! ```
+//!
+//! The files of this module each add the methods for one part of SQL. To follow a query, read
+//! `query`, `select`, `from_clause` and `expression`, in that order. Most methods take these three
+//! parameters:
+//!
+//! - `scope`, a [`Scope`], holds the columns that a name can refer to.
+//! - `ctes`, a `CteScope`, holds the WITH queries that a table name can refer to.
+//! - `calls`, a `CallCollector`, receives the aggregate, window and set-returning calls. Those need
+//!   operators of their own, so the expression keeps only a column for each result.
+//!
+//! To *coerce* an expression is to convert it implicitly to the type that its context needs. The
+//! crate's documentation defines the other terms, such as *untyped*, *chain* and *substatement*.
 
 mod aggregate;
 mod array;
@@ -37,10 +59,12 @@ mod temporal;
 mod type_check;
 mod window;
 
-pub use dml::RowProjection;
-pub use locking::{LockingSelect, RowLockTarget};
+pub use clock::BoundCheck;
+pub use definition::TypedExpr;
+pub use dml::{DmlTarget, RowProjection};
+pub use locking::{LockingQuery, LockingSelect, RowLockTarget};
 pub use scope::Scope;
-pub use sequence::DeferredOutputs;
+pub use sequence::{DeferredOutput, DeferredOutputs};
 pub use substatement::{Substatement, SubstatementMode, Substatements, writing_cte};
 
 use crate::Settings;
@@ -51,6 +75,7 @@ use crate::optimizer::compile_scalar;
 use crate::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
 use crate::system_names::catalog_refusal;
 use crate::types::DeclaredType;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -61,7 +86,7 @@ use expression::{CallCollector, ScalarContext};
 use recursive::RecursiveReference;
 use shardlab_base::text::nearest;
 use shardlab_sql_syntax::ast::{Cte, Expr, Ident, Query};
-use shardlab_sql_value::error::Span;
+use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, limits};
 
@@ -74,6 +99,7 @@ pub struct Binder<'c> {
     clock: [PlanExpr; 2],
     /// Whether an expression bound so far depends on the time.
     pub reads_clock: bool,
+    /// Whether an expression bound so far calls `nextval` or one of its relatives.
     calls_sequences: bool,
     /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<ColumnInfo>,
@@ -81,17 +107,20 @@ pub struct Binder<'c> {
     pub named_columns: Vec<TableColumn>,
     /// The computed columns whose type is a domain.
     column_domains: BTreeMap<ColumnId, DeclaredType>,
-    /// The name of the first column of each subquery in an expression.
+    /// The name of the first column of each subquery in an expression, by the subquery's span.
     subquery_names: Vec<(Span, String)>,
+    /// The occurrences of parameters that have no value, because the statement is only described.
     placeholders: Vec<parameter::Placeholder>,
     /// The columns that an outer join may pad with NULLs.
     null_extended_columns: ColumnSet,
+    /// Tables, views and CTEs bound so far; limited by `MAX_TABLE_REFS`.
     table_ref_count: usize,
-    /// The columns that each FROM item has defined. Nested items precede their parents.
+    /// The columns that each FROM item has defined, by its span. Nested items precede their
+    /// parents.
     from_items: Vec<(Span, Range<ColumnId>)>,
     /// The columns of inlined CTEs, to which locking clauses do not apply.
     cte_columns: Vec<Range<ColumnId>>,
-    /// The output columns of the substatements bound so far.
+    /// The output columns of the substatements bound so far, by their spans.
     substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
 
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
@@ -108,11 +137,34 @@ pub struct Binder<'c> {
     pub is_insert_source: bool,
 }
 
+/// The plan of a query, with the names of its result.
 #[derive(Clone, Debug)]
 pub struct BoundQuery {
     pub plan: LogicalPlan,
-    /// Output column names.
+    /// Names the leading columns of `plan`. Any others serve only ORDER BY, and are dropped later.
     pub output_names: Vec<String>,
+}
+
+/// A column of a query's result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ResultColumn {
+    pub name: String,
+    /// `None` if the column is untyped.
+    pub data_type: Option<Type>,
+}
+
+impl From<ResultColumn> for ColumnInfo {
+    fn from(ResultColumn { name, data_type }: ResultColumn) -> Self {
+        Self { name, data_type, source: None }
+    }
+}
+
+/// Puts an operator on top of `input` that has the same columns, such as a filter or a sort.
+fn with_same_columns(
+    input: LogicalPlan,
+    operation: impl FnOnce(Box<LogicalPlan>) -> LogicalOp,
+) -> LogicalPlan {
+    LogicalPlan { columns: input.columns.clone(), operation: operation(input.into()) }
 }
 
 /// The visible CTEs of one WITH clause, linked to the enclosing clauses.
@@ -156,6 +208,7 @@ impl<'c> Binder<'c> {
         }
     }
 
+    /// Binds a query that has no enclosing query.
     pub fn bind(&mut self, query: &Query) -> SqlResult<BoundQuery> {
         let outer_ctes = None;
         self.bind_query(query, &Scope::default(), outer_ctes)
@@ -174,9 +227,20 @@ impl<'c> Binder<'c> {
         Ok(())
     }
 
+    fn result_columns(&self, bound: &BoundQuery) -> Vec<ResultColumn> {
+        let column = |(name, id): (&String, &ColumnId)| ResultColumn {
+            name: name.clone(),
+            data_type: self.columns[*id as usize].data_type,
+        };
+        bound.output_names.iter().zip(&bound.plan.columns).map(column).collect()
+    }
+
     /// Resolves untyped subquery outputs to TEXT, as PostgreSQL does.
     fn resolve_unknown_types(&mut self, plan: &LogicalPlan) {
-        for id in plan.columns.iter().filter(|_| !self.dialect.is_sqlite()) {
+        if self.dialect.is_sqlite() {
+            return;
+        }
+        for id in &plan.columns {
             self.columns[*id as usize].data_type.get_or_insert(Type::Text);
         }
     }
@@ -186,10 +250,10 @@ impl<'c> Binder<'c> {
         self.count_table_ref()?;
         let first_column_id = self.columns.len() as ColumnId;
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
-        let types = table.columns.iter().map(|it| (it.name.as_str(), it.data_type));
-        for (i, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
+        let types = table.columns.iter().map(|column| (column.name.as_str(), column.data_type));
+        for (position, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
             // `first_column_id` tells apart several scans of the same table.
-            let source = Some((Rc::clone(table), i, first_column_id));
+            let source = Some((Rc::clone(table), position, first_column_id));
             let name = format!("{}.{name}", table.name);
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
@@ -205,13 +269,15 @@ impl<'c> Binder<'c> {
         self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden(ScalarContext::Other))
     }
 
+    /// Like `bind_scalar`, but the result must be boolean.
     pub fn bind_predicate(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
         let condition = self.bind_scalar(expr, scope)?;
         self.require_boolean(&condition, expr.span)?;
         Ok(condition)
     }
 
-    /// Binds and evaluates an expression without column references.
+    /// Binds and evaluates an expression without column references. If it has a parameter without a
+    /// value, the result is NULL.
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
         let placeholder_count = self.placeholders.len();
         let bound = self.bind_scalar(expr, &Scope::default())?;
@@ -231,11 +297,12 @@ impl<'c> Binder<'c> {
         self.constant_memory.charge(value_bytes(&value)).map(|()| value)
     }
 
+    /// A reference to a column that the statement names, which is recorded in `named_columns`.
     fn bind_named_column(&mut self, id: ColumnId) -> PlanExpr {
         if let Some(ColumnInfo { source: Some((table, position, _)), .. }) =
             self.columns.get(id as usize)
         {
-            self.named_columns.push((Rc::clone(table), *position));
+            self.named_columns.push(TableColumn { table: Rc::clone(table), position: *position });
         }
         PlanExpr::Column(id)
     }
@@ -249,6 +316,7 @@ impl<'c> Binder<'c> {
         self.columns.len() as ColumnId - 1
     }
 
+    /// Adds a column that has the type of `expr`.
     fn add_computed_column(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
         let data_type = self.infer_type(expr);
         let id = self.add_column(ColumnInfo { name: name.into(), data_type, source: None });
@@ -260,16 +328,8 @@ impl<'c> Binder<'c> {
         if let Some(refusal) = catalog_refusal(name) {
             return refusal;
         }
-        if name.text.starts_with("pg_") {
-            return shardlab_sql_value::error::unsupported(format_args!(
-                "system catalog \"{}\"",
-                name.text
-            ))
-            .with_span(name.span);
-        }
         if self.catalog.sequences.contains_key(&name.text) {
-            return shardlab_sql_value::error::unsupported("reading a sequence as a table")
-                .with_span(name.span);
+            return unsupported("reading a sequence as a table").with_span(name.span);
         }
 
         let error = SqlError::at(

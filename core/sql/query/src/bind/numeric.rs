@@ -1,9 +1,12 @@
-//! Numeric type promotion and implicit casts.
+//! Finds the common type of several expressions, and inserts the implicit casts to it.
 //!
-//! A *chain* is a left-associative sequence of binary operations, such as `a + b - c`.
+//! The operands of arithmetic widen from left to right. *Alternatives*, which are expressions that
+//! supply the same result, such as the branches of a CASE or a column of each side of a UNION, all
+//! take the widest of their types. For example, `CASE WHEN c THEN 1 ELSE 2.5 END` is NUMERIC, so
+//! its 1 is converted.
 //!
-//! A type of `None` is unknown, as for NULL or a string literal. Two types have the same
-//! *representation* if they are equal, both integers or both decimals; no cast is then needed.
+//! No cast is needed between types with the same *representation*, which means the same kind of
+//! `Value`, as for all integer types. The crate's documentation defines *chain* and *untyped*.
 
 use super::Binder;
 use super::cast::{cast_expr, strip_text_cast};
@@ -30,13 +33,15 @@ pub(super) fn type_beside_untyped(data_type: Type) -> Type {
 }
 
 impl Binder<'_> {
+    /// The widest type of `exprs`, or `None` if all are untyped.
     pub(super) fn common_type<'e>(
         &self,
         exprs: impl Iterator<Item = &'e PlanExpr>,
     ) -> Option<Type> {
-        exprs.fold(None, |data_type, it| wider_type(data_type, self.infer_type(it)))
+        exprs.fold(None, |data_type, expr| wider_type(data_type, self.infer_type(expr)))
     }
 
+    /// The result type of a chain of arithmetic on numbers.
     pub(super) fn numeric_chain_type(
         &self,
         first: &PlanExpr,
@@ -44,17 +49,20 @@ impl Binder<'_> {
     ) -> Option<Type> {
         if self.dialect.is_sqlite() {
             let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
-            let is_real = operands.filter_map(|it| self.infer_type(it)).any(|it| it == Type::Real);
+            let is_real = operands
+                .filter_map(|operand| self.infer_type(operand))
+                .any(|found| found == Type::Real);
             return Some(if is_real { Type::Real } else { Type::BigInt });
         }
         let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
-        let result = operands.filter_map(|it| self.infer_type(it)).reduce(|left, right| {
-            match left.common_type(right) {
-                // REAL has no operators with the exact types, so both operands widen.
-                Type::Float4 if left != right => Type::Real,
-                common => common,
-            }
-        });
+        let result =
+            operands.filter_map(|operand| self.infer_type(operand)).reduce(|left, right| {
+                match left.common_type(right) {
+                    // REAL has no operators with the exact types, so both operands widen.
+                    Type::Float4 if left != right => Type::Real,
+                    common => common,
+                }
+            });
         Some(result.map_or(Type::Integer, Type::without_precision))
     }
 
@@ -70,13 +78,15 @@ impl Binder<'_> {
     }
 
     /// Builds an arithmetic chain. The type widens from left to right, and the result is
-    /// range-checked before each widening.
+    /// range-checked before each widening. For example, in `int + int + bigint` the first sum must
+    /// fit into an INTEGER.
     pub(super) fn range_checked_chain(
         &self,
         mut first: PlanExpr,
         mut rest: Vec<(BinaryOp, PlanExpr)>,
     ) -> PlanExpr {
-        rest.iter_mut().map(|it| &mut it.1).chain([&mut first]).for_each(strip_text_cast);
+        strip_text_cast(&mut first);
+        rest.iter_mut().for_each(|(_, operand)| strip_text_cast(operand));
         let is_non_arithmetic =
             |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
@@ -114,7 +124,7 @@ impl Binder<'_> {
             return Ok(());
         }
         if let Expr::Literal(value) = expr {
-            *value = self.cast_value(value, data_type).map_err(|it| it.with_span(span))?;
+            *value = self.cast_value(value, data_type).map_err(|error| error.with_span(span))?;
             // Only a cast can make an integer literal narrower than INTEGER.
             if data_type != Type::SmallInt {
                 return Ok(());
@@ -149,8 +159,8 @@ impl Binder<'_> {
         if self.dialect.is_sqlite() {
             return Ok(());
         }
-        let common = self.common_type(exprs.iter().map(|it| &**it));
-        exprs.iter().try_for_each(|it| self.check_alternative(it, common, span))?;
+        let common = self.common_type(exprs.iter().map(|expr| &**expr));
+        exprs.iter().try_for_each(|expr| self.check_alternative(expr, common, span))?;
         let Some(mut common) = common else { return Ok(()) };
         if exprs.iter().any(|expr| matches!(**expr, Expr::Literal(Value::Text(_)))) {
             common = type_beside_untyped(common);
@@ -160,6 +170,7 @@ impl Binder<'_> {
                 self.coerce(expr, common, span)?;
             }
         }
+        // If the other alternatives make the result TEXT anyway, the literals need no casts.
         let variables =
             exprs.iter().map(|expr| &**expr).filter(|expr| bare_literal(expr).is_none());
         if common == Type::Text && self.common_type(variables) == Some(Type::Text) {
@@ -176,16 +187,17 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<LogicalPlan> {
         self.infer_output_placeholders(&plan, types);
-        let needs_no_cast = |(id, data_type): (&ColumnId, &Option<Type>)| match (
-            self.columns[*id as usize].data_type,
-            data_type,
-        ) {
-            (Some(actual), Some(data_type)) => {
-                actual.has_same_representation(*data_type) || !actual.is_comparable_with(*data_type)
+        let needs_no_cast = |(id, data_type): (&ColumnId, &Option<Type>)| {
+            let actual = self.columns[*id as usize].data_type;
+            match (actual, data_type) {
+                (Some(actual), Some(data_type)) => {
+                    actual.has_same_representation(*data_type)
+                        || !actual.is_comparable_with(*data_type)
+                }
+                // An untyped literal is represented as text.
+                (None, Some(data_type)) => *data_type == Type::Text,
+                _ => true,
             }
-            // An untyped literal is represented as text.
-            (None, Some(data_type)) => *data_type == Type::Text,
-            _ => true,
         };
         if self.dialect.is_sqlite() || plan.columns.iter().zip(types).all(needs_no_cast) {
             return Ok(plan);

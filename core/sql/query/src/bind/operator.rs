@@ -27,11 +27,13 @@ fn left_operand_type(left: Type, right: Type) -> Type {
     }
 }
 
+/// Moves an expression out, leaving NULL in its place.
 fn take(expr: &mut PlanExpr) -> PlanExpr {
     core::mem::replace(expr, Expr::Literal(Value::Null))
 }
 
 impl Binder<'_> {
+    /// Coerces the arguments of `nullif(value, other)`, whose result is the converted `value`.
     pub(super) fn coerce_nullif(
         &self,
         value: &mut PlanExpr,
@@ -94,6 +96,7 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let is_simple = matches!(value, Expr::Column(_)) || is_constant(&value);
+        // `above` is the copy of the value for `>= low`, and `below` the one for `<= high`.
         let (mut above, mut below) = (value.clone(), value);
         self.coerce_comparison(&mut above, &mut low, span)?;
         if self.dialect.is_sqlite() {

@@ -1,7 +1,10 @@
-//! Binds parameters and infers their types.
+//! Binds parameters such as `$1`, and infers their types.
 //!
-//! While a statement is described, an untyped parameter is a *placeholder*: a string literal, which
-//! likewise takes its type from the context. Coercing the placeholder records the type instead.
+//! When a statement is executed, each parameter has a value and becomes a literal. Before that, a
+//! client may ask to have the statement *described*, to learn the types of its parameters. A
+//! parameter then becomes a *placeholder*: a string literal, which like any other takes its type
+//! from the context. Coercing the placeholder records that type. For example, binding `id = $1`
+//! coerces the right side to the type of `id`, and so reveals the type of `$1`.
 
 use super::{Binder, Scope};
 use crate::plan::{Expr, LogicalOp, LogicalPlan, PlanExpr};
@@ -15,7 +18,8 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, cast};
 /// One occurrence of a parameter without a value.
 #[derive(Debug)]
 pub(super) struct Placeholder {
-    /// The position in `Binder::placeholders`. The pointer tells it from an equal literal.
+    /// The text of the literal, which is the index in `Binder::placeholders`. Its address tells the
+    /// placeholder from a real literal with the same text.
     text: Rc<str>,
     parameter: Rc<Parameter>,
 }
@@ -52,9 +56,14 @@ impl Binder<'_> {
     /// Records the type of `expr` if it is a placeholder, and returns whether it is one.
     pub(super) fn infer_placeholder(&self, expr: &PlanExpr, data_type: Type) -> bool {
         let Expr::Literal(Value::Text(text)) = expr else { return false };
-        let placeholder = text.parse().ok().and_then(|it: usize| self.placeholders.get(it));
-        let placeholder = placeholder.filter(|it| Rc::ptr_eq(&it.text, text));
-        placeholder.inspect(|it| it.parameter.infer(data_type)).is_some()
+        let placeholder = text.parse().ok().and_then(|index: usize| self.placeholders.get(index));
+        match placeholder {
+            Some(placeholder) if Rc::ptr_eq(&placeholder.text, text) => {
+                placeholder.parameter.infer(data_type);
+                true
+            }
+            _ => false,
+        }
     }
 
     /// Records the types of the placeholders in the select list of `plan`.

@@ -1,4 +1,9 @@
 //! Binds `operator ANY (…)` and `operator ALL (…)`.
+//!
+//! The right side is always made an array, if necessary by aggregating a subquery, and the executor
+//! applies the operator to each element. Where the elements are known, `= ANY` becomes IN and
+//! `<> ALL` becomes NOT IN. For example, `id = ANY ('{1,2}')` becomes `id IN (1, 2)`, which the
+//! planner can use to prune shards and to choose an index.
 
 use super::array::{composite_call, literal_value};
 use super::expression::CallCollector;
@@ -18,9 +23,10 @@ fn listed_elements(array: &PlanExpr) -> Option<Vec<PlanExpr>> {
         Expr::Call(Function::Composite(CompositeOp::Array(item)), items) if !item.is_array() => {
             Some(items.clone())
         }
-        _ => Some(
-            literal_value(array)?.as_array()?.elements.iter().cloned().map(Expr::Literal).collect(),
-        ),
+        _ => {
+            let value = literal_value(array)?;
+            Some(value.as_array()?.elements.iter().cloned().map(Expr::Literal).collect())
+        }
     }
 }
 
@@ -45,6 +51,7 @@ impl Binder<'_> {
         Ok(self.collect_into_array(*plan))
     }
 
+    /// Builds `left operator ANY (array)`, or the same with ALL if `all` is set.
     pub(super) fn bind_quantified(
         &mut self,
         left: PlanExpr,
@@ -60,6 +67,7 @@ impl Binder<'_> {
                 "op ANY/ALL (array) requires array on right side",
             )
         };
+        // The type of the elements. An untyped array that is compared takes it from `left`.
         let data_type = match (self.infer_type(&array), operator) {
             (Some(array_type), _) => Some(array_type.element().ok_or_else(not_array)?),
             (None, QuantifiedOperator::Compare(_)) => {
@@ -67,7 +75,7 @@ impl Binder<'_> {
             }
             (None, _) => None,
         };
-        // Resolving the operator against a placeholder reveals the cast that the elements need.
+        // Resolving the operator against a stand-in column reveals the cast that the elements need.
         let element =
             self.add_column(ColumnInfo { name: "element".into(), data_type, source: None });
         let mut operands = [left, Expr::Column(element)];
@@ -85,6 +93,7 @@ impl Binder<'_> {
         Ok(composite_call(CompositeOp::Quantified { test, all }, vec![left, array]))
     }
 
+    /// Resolves the operator for the left side and one element, and coerces those two `operands`.
     fn resolve_element_test(
         &self,
         operator: QuantifiedOperator,
@@ -98,8 +107,8 @@ impl Binder<'_> {
                 Ok(ElementTest::Compare(comparison))
             }
             QuantifiedOperator::Like(options) => {
-                let is_text = |it: Type| it.is_string() && !matches!(it, Type::Char(_));
-                if !operands.iter().all(|it| self.infer_type(it).is_none_or(is_text)) {
+                let is_text = |found: Type| found.is_string() && !matches!(found, Type::Char(_));
+                if !operands.iter().all(|operand| self.infer_type(operand).is_none_or(is_text)) {
                     return Err(
                         unsupported("LIKE ANY or ALL on a type other than text").with_span(span)
                     );

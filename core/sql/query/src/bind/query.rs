@@ -1,12 +1,21 @@
-//! Binds set operations, VALUES, ORDER BY and LIMIT.
+//! Binds a whole query: its WITH clause, set operations, VALUES, ORDER BY and LIMIT.
+//!
+//! A query consists of *terms*, each a SELECT, a VALUES list or a parenthesized query, that are
+//! combined by UNION, INTERSECT and EXCEPT. The terms are bound one by one, and their columns are
+//! cast to common types. For example, `SELECT 1 UNION SELECT 2.5` has a NUMERIC column. A lone
+//! SELECT binds its ORDER BY itself, because that may then use columns that are not selected.
 
 use super::expression::{CallCollector, ScalarContext};
 use super::numeric::{type_beside_untyped, wider_type};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::set_function::expand_set_calls;
-use super::{Binder, BoundQuery, CteScope, Scope, SubstatementMode};
-use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, SortKey};
+use super::subquery::select_columns;
+use super::substatement::ReadQuery;
+use super::{
+    Binder, BoundQuery, CteScope, LockingQuery, Scope, SubstatementMode, with_same_columns,
+};
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -31,6 +40,7 @@ impl Binder<'_> {
             outer_scope: Some(outer_scope),
         };
         let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
+        // A locking query that arrives here is a subquery; the outermost goes to `bind_locking`.
         if let Some(lock) = query.locks.first()
             && self.catalog.substatements.mode != SubstatementMode::Explain
         {
@@ -39,13 +49,14 @@ impl Binder<'_> {
                 "FOR UPDATE in a subquery",
                 self.bind_position(),
                 |binder| {
-                    let (bound, locking) = binder.bind_locking_select(query, outer_scope, ctes)?;
-                    Ok((bound, Some(locking)))
+                    let LockingQuery { query, locking } =
+                        binder.bind_locking_select(query, outer_scope, ctes)?;
+                    Ok(ReadQuery { query, locking: Some(locking) })
                 },
             );
         }
-        let mut bound = match (&query.first, query.set_operations.is_empty()) {
-            (QueryTerm::Select(select), true) => {
+        let mut bound = match &query.first {
+            QueryTerm::Select(select) if query.set_operations.is_empty() => {
                 self.bind_select(select, &query.order_by, outer_scope, ctes)?
             }
             _ => {
@@ -59,22 +70,16 @@ impl Binder<'_> {
             }
         };
         self.reject_json_keys(&bound.plan)?;
-        let (limit, offset) = self.eval_limit_and_offset(query, outer_scope, ctes)?;
-        if limit.is_some() || offset > 0 {
-            let columns = bound.plan.columns.clone();
-            let operation = LogicalOp::Limit { input: bound.plan.into(), offset, count: limit };
-            bound.plan = LogicalPlan { operation, columns };
-        }
+        bound.plan = self.eval_limit_and_offset(query, outer_scope, ctes)?.apply(bound.plan);
         // Project away the trailing columns that only ORDER BY needed; they have no name.
         if bound.plan.columns.len() > bound.output_names.len() {
             let columns = bound.plan.columns[..bound.output_names.len()].to_vec();
-            let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
-            bound.plan =
-                LogicalPlan { operation: LogicalOp::Project(bound.plan.into(), exprs), columns };
+            bound.plan = select_columns(bound.plan, columns);
         }
         Ok(bound)
     }
 
+    /// Combines terms from left to right. `rest` holds each operator with the term that follows it.
     pub(super) fn bind_set_operations(
         &mut self,
         first: &QueryTerm,
@@ -84,20 +89,19 @@ impl Binder<'_> {
     ) -> SqlResult<BoundQuery> {
         let mut bound = self.bind_query_term(first, outer_scope, ctes)?;
         let mut depth = 0;
-        let mut i = 0;
-        while let Some((operator, term)) = rest.get(i) {
+        let mut rest = rest.iter().peekable();
+        while let Some((operator, term)) = rest.next() {
             let mut right = self.bind_query_term(term, outer_scope, ctes)?;
-            i += 1;
             // In PostgreSQL INTERSECT binds tighter than the others.
-            while let Some((next, term)) = rest.get(i)
-                && next.kind == SetKind::Intersect
-                && operator.kind != SetKind::Intersect
-                && !self.dialect.is_sqlite()
+            let yields_to_intersect =
+                operator.kind != SetKind::Intersect && !self.dialect.is_sqlite();
+            while yields_to_intersect
+                && let Some((next, term)) =
+                    rest.next_if(|(next, _)| next.kind == SetKind::Intersect)
             {
                 let operand = self.bind_query_term(term, outer_scope, ctes)?;
                 right =
                     self.combine_set_operands(*next, right, operand, span_of(term), &mut depth)?;
-                i += 1;
             }
             bound =
                 self.combine_set_operands(*operator, bound, right, span_of(term), &mut depth)?;
@@ -139,7 +143,7 @@ impl Binder<'_> {
                 );
                 return Err(SqlError::at(
                     SqlState::SyntaxError,
-                    row.first().map_or(span, |it| it.span),
+                    row.first().map_or(span, |expr| expr.span),
                     message,
                 ));
             }
@@ -151,29 +155,10 @@ impl Binder<'_> {
             }
             values.push(bound);
         }
-        for (expr, position) in values.iter().flat_map(|row| row.iter().zip(0..width)) {
-            if matches!(expr, Expr::Literal(Value::Text(_))) && !self.is_insert_source {
-                types[position] = types[position].map(type_beside_untyped);
-            }
-        }
-        for row in &mut values {
-            for (expr, data_type) in row.iter_mut().zip(&types) {
-                self.check_alternative(expr, data_type.filter(|_| !self.is_insert_source), span)?;
-                // Typed values take the column's common type. String literals have no type
-                // yet (`None`) and adopt it too, except in an INSERT, where they must stay untyped
-                // to take the type of the target column later.
-                let should_coerce = match self.infer_type(expr) {
-                    Some(actual) => actual.is_number() || !self.is_insert_source,
-                    None => !self.is_insert_source && *data_type != Some(Type::Text),
-                };
-                if let Some(data_type) =
-                    data_type.filter(|_| should_coerce && !self.dialect.is_sqlite())
-                {
-                    self.coerce(expr, data_type, span)?;
-                }
-            }
-        }
-        let output_names: Vec<String> = (1..=width).map(|i| format!("column{i}")).collect();
+        self.coerce_values(&mut values, &mut types, span)?;
+
+        let output_names: Vec<String> =
+            (1..=width).map(|number| format!("column{number}")).collect();
         let info = output_names.iter().zip(types).map(|(name, data_type)| ColumnInfo {
             name: name.clone(),
             data_type,
@@ -183,9 +168,9 @@ impl Binder<'_> {
         for (position, id) in columns.iter().enumerate() {
             self.set_domain(*id, self.common_domain(values.iter().map(|row| &row[position])));
         }
-        let operation = match calls.set_calls.filter(|it| !it.is_empty()) {
+        let operation = match calls.set_calls.filter(|set_calls| !set_calls.is_empty()) {
             Some(set_calls) => {
-                let no_from = self.bind_from(&[], outer_scope, ctes)?.0;
+                let no_from = self.bind_from(&[], outer_scope, ctes)?.plan;
                 LogicalOp::Project(expand_set_calls(no_from, set_calls).into(), values.concat())
             }
             None => LogicalOp::Values(values),
@@ -193,6 +178,46 @@ impl Binder<'_> {
         Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names })
     }
 
+    /// Coerces each column of VALUES to its type in `types`, the widest of those of its rows.
+    fn coerce_values(
+        &self,
+        rows: &mut [Vec<PlanExpr>],
+        types: &mut [Option<Type>],
+        span: Span,
+    ) -> SqlResult<()> {
+        for row in rows.iter() {
+            for (expr, data_type) in row.iter().zip(&mut *types) {
+                if matches!(expr, Expr::Literal(Value::Text(_))) && !self.is_insert_source {
+                    *data_type = data_type.map(type_beside_untyped);
+                }
+            }
+        }
+        for row in rows {
+            for (expr, data_type) in row.iter_mut().zip(&*types) {
+                // The values of an INSERT need only suit the target column, not each other.
+                if !self.is_insert_source {
+                    self.check_alternative(expr, *data_type, span)?;
+                }
+                // Typed values take the column's common type. String literals have no type yet
+                // (`None`) and adopt it too, except in an INSERT, where they must stay untyped to
+                // take the type of the target column later.
+                let should_coerce = match self.infer_type(expr) {
+                    Some(actual) => actual.is_number() || !self.is_insert_source,
+                    None => !self.is_insert_source && *data_type != Some(Type::Text),
+                };
+                if should_coerce
+                    && !self.dialect.is_sqlite()
+                    && let Some(data_type) = *data_type
+                {
+                    self.coerce(expr, data_type, span)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds `left operator right`. `depth` counts the levels that the query's operators have
+    /// added.
     fn combine_set_operands(
         &mut self,
         operator: SetOperator,
@@ -246,6 +271,7 @@ impl Binder<'_> {
         Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names: left.output_names })
     }
 
+    /// The common type of each pair of columns.
     fn set_operation_types(
         &self,
         left: &BoundQuery,
@@ -254,11 +280,12 @@ impl Binder<'_> {
     ) -> SqlResult<Vec<Option<Type>>> {
         let data_type = |id: &ColumnId| self.columns[*id as usize].data_type;
         let pairs = left.plan.columns.iter().zip(&right.plan.columns).enumerate();
-        let common = pairs.map(|(i, (lhs, rhs))| match (data_type(lhs), data_type(rhs)) {
+        let common = pairs.map(|(index, (lhs, rhs))| match (data_type(lhs), data_type(rhs)) {
             (Some(lhs), Some(rhs)) if !lhs.is_comparable_with(rhs) && !self.dialect.is_sqlite() => {
-                let (i, lhs, rhs) = (i + 1, lhs.name(), rhs.name());
-                let message =
-                    format!("set operation types {lhs} and {rhs} cannot be matched in column {i}");
+                let (number, lhs, rhs) = (index + 1, lhs.name(), rhs.name());
+                let message = format!(
+                    "set operation types {lhs} and {rhs} cannot be matched in column {number}"
+                );
                 Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
             (Some(known), None) | (None, Some(known)) => Ok(Some(type_beside_untyped(known))),
@@ -278,7 +305,7 @@ impl Binder<'_> {
         if order.is_empty() {
             return Ok(bound);
         }
-        let BoundQuery { mut plan, output_names } = bound;
+        let BoundQuery { plan, output_names } = bound;
         let columns = output_names.iter().zip(&plan.columns);
         let columns = columns.map(|(name, id)| ScopeColumn {
             name: name.clone(),
@@ -294,7 +321,7 @@ impl Binder<'_> {
                 &output_names,
                 /* select_list_len */ output_names.len(),
             )? {
-                Some(i) => Expr::Column(plan.columns[i]),
+                Some(position) => Expr::Column(plan.columns[position]),
                 None => self.bind_expr(
                     &key.expr,
                     &scope,
@@ -309,8 +336,7 @@ impl Binder<'_> {
             };
             keys.push(self.sort_key(key, id));
         }
-        let columns = plan.columns.clone();
-        plan = LogicalPlan { operation: LogicalOp::Sort(plan.into(), keys), columns };
+        let plan = with_same_columns(plan, |input| LogicalOp::Sort(input, keys));
         Ok(BoundQuery { plan, output_names })
     }
 }

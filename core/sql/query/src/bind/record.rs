@@ -1,7 +1,10 @@
 //! Binds row constructors, whole-row references and field selection.
 //!
+//! A record is built by a call whose first argument is a *template*, a constant record that gives
+//! the names and types of the fields. The other arguments are their values.
+//!
 //! `Type::Record` does not describe its fields, so a field can be selected only from an expression
-//! that constructs the record.
+//! that constructs the record. The selection is then resolved here: `(ROW(a, b)).f2` becomes `b`.
 
 use super::array::composite_call;
 use super::expression::CallCollector;
@@ -9,7 +12,6 @@ use super::scope::{ColumnVisibility, ScopeColumn};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{CompositeOp, Expr, Function, PlanExpr};
-use crate::system_names::column_refusal;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -20,15 +22,19 @@ use shardlab_sql_value::{Record, SqlError, SqlResult, SqlState, Type, Value};
 /// The name of a hidden column that stands for the whole row. No identifier matches it.
 pub(super) const SCALAR_ROW: &str = "";
 
+/// The fields of a record as pairs of a name and a value, in order.
 type Fields = Vec<(String, PlanExpr)>;
 
+/// The fields of a constant record or of a constructor; `None` for any other expression.
 fn known_fields(record: PlanExpr) -> Option<Fields> {
-    let names = |record: &Record| record.columns.iter().map(|it| it.0.clone()).collect::<Vec<_>>();
+    let names =
+        |record: &Record| record.columns.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
     match record {
         Expr::Literal(Value::Record(record)) => {
             let fields = record.fields.iter().zip(&*record.columns);
-            let typed = fields
-                .map(|(value, column)| Expr::Cast(Expr::Literal(value.clone()).into(), column.1));
+            let typed = fields.map(|(value, (_, data_type))| {
+                Expr::Cast(Expr::Literal(value.clone()).into(), *data_type)
+            });
             Some(names(&record).into_iter().zip(typed).collect())
         }
         Expr::Call(Function::Composite(CompositeOp::Record), args) => {
@@ -53,6 +59,7 @@ impl Binder<'_> {
         composite_call(CompositeOp::Record, args)
     }
 
+    /// Binds `ROW(…)`, whose fields are called `f1`, `f2` and so on.
     pub(super) fn bind_row(
         &mut self,
         items: &[ast::Expr],
@@ -67,7 +74,7 @@ impl Binder<'_> {
                 None => fields.push(self.bind_expr(item, scope, ctes, calls)?),
             }
         }
-        Ok(self.make_record((1..).map(|i| format!("f{i}")).zip(fields).collect()))
+        Ok(self.make_record((1..).map(|number| format!("f{number}")).zip(fields).collect()))
     }
 
     /// The fields of `table.*` or `(record).*`; `None` for any other expression.
@@ -103,13 +110,11 @@ impl Binder<'_> {
             Err(error) if error.state == SqlState::UndefinedColumn && is_relation() => {
                 self.bind_whole_row(name, scope)
             }
-            Err(error) if error.state == SqlState::UndefinedColumn => {
-                Err(column_refusal(name).unwrap_or(error))
-            }
             resolved => resolved.map(|id| self.bind_named_column(id)),
         }
     }
 
+    /// Binds the name of a relation as a record of all its columns.
     pub(super) fn bind_whole_row(&self, table: &Ident, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
         let relation = scope.relation(table);
         let columns =
@@ -119,14 +124,15 @@ impl Binder<'_> {
         {
             return Ok(Expr::Column(*id));
         }
-        let visible = columns.iter().filter(|it| it.visibility != ColumnVisibility::Hidden);
-        let record =
-            self.make_record(visible.map(|it| (it.name.clone(), Expr::Column(it.id))).collect());
-        if !columns.iter().all(|it| self.null_extended_columns.contains(it.id)) {
+        let visible = columns.iter().filter(|column| column.visibility != ColumnVisibility::Hidden);
+        let record = self.make_record(
+            visible.map(|column| (column.name.clone(), Expr::Column(column.id))).collect(),
+        );
+        if !columns.iter().all(|column| self.null_extended_columns.contains(column.id)) {
             return Ok(record);
         }
         // The row that an outer join pads is NULL, unlike a row whose fields are all NULL.
-        let Some(marker) = columns.iter().find(|it| self.is_declared_not_null(it)) else {
+        let Some(marker) = columns.iter().find(|column| self.is_declared_not_null(column)) else {
             let feature =
                 "a whole-row reference to an outer-joined subquery without a NOT NULL column";
             return Err(unsupported(feature).with_span(table.span));
@@ -139,7 +145,7 @@ impl Binder<'_> {
         let source = self.columns[column.id as usize].source.as_ref();
         // The position after the table's columns is that of the row ID.
         source.is_some_and(|(table, position, _)| {
-            table.columns.get(*position).is_none_or(|it| it.not_null)
+            table.columns.get(*position).is_none_or(|definition| definition.not_null)
         })
     }
 
@@ -153,6 +159,7 @@ impl Binder<'_> {
             .ok_or_else(|| unsupported("selecting a field of a computed record").with_span(span))
     }
 
+    /// Binds `(record).field`. A `field` of `None` stands for `*`, which is not allowed here.
     pub(super) fn select_field(
         &self,
         record: PlanExpr,
@@ -170,6 +177,7 @@ impl Binder<'_> {
         })
     }
 
+    /// Binds `IS [NOT] NULL`, which on a record tests all its fields.
     pub(super) fn bind_null_test(&self, operand: PlanExpr, negated: bool) -> PlanExpr {
         if self.infer_type(&operand) == Some(Type::Record) {
             return composite_call(CompositeOp::FieldsAreNull { negated }, vec![operand]);

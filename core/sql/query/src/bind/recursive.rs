@@ -1,11 +1,19 @@
-//! Binds WITH RECURSIVE. The term after the last UNION may reference the CTE once; that reference
-//! scans the working table, which holds the previous iteration's rows.
+//! Binds WITH RECURSIVE.
+//!
+//! A recursive query has the form `base UNION [ALL] recursive-term`. The base runs once. The
+//! recursive term then runs repeatedly until it returns nothing, and its one reference to the CTE
+//! scans the *working table*, which holds the rows of the previous iteration. For example, `WITH
+//! RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3)` yields 1, 2 and 3, one
+//! in each iteration.
+//!
+//! The base is bound first, because it gives the working table its column names and types. The
+//! recursive term is then bound with the CTE's name in scope.
 
 use super::from_clause::apply_column_aliases;
 use super::query::span_of;
 use super::subquery::is_correlated;
-use super::{Binder, BoundQuery, CteScope};
-use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
+use super::{Binder, BoundQuery, CteScope, ResultColumn};
+use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,26 +22,31 @@ use shardlab_sql_syntax::ast::{Cte, Query, SetKind};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
-/// A column's name, and its type if known.
-type Column = (String, Option<Type>);
+#[derive(Debug)]
+struct WorkingTable {
+    cte_id: u32,
+    columns: Vec<ResultColumn>,
+}
 
 /// A recursive CTE while its body is being bound.
 #[derive(Debug)]
 pub(super) struct RecursiveReference {
     pub(super) name: String,
-    /// The CTE's ID and columns; `None` outside the recursive term, where references are errors.
-    working_table: Option<(u32, Vec<Column>)>,
-    /// The self-reference. An inner CTE that contains it may be inlined several times.
+    /// `None` outside the recursive term, where references are errors.
+    working_table: Option<WorkingTable>,
+    /// The place of the self-reference, once it is found. A count would not do, because an inner
+    /// CTE that contains the reference may be inlined several times.
     reference: Cell<Option<Span>>,
 }
 
 impl Binder<'_> {
+    /// Binds the CTE's name within its own body, as a scan of the working table.
     pub(super) fn bind_self_reference(
         &mut self,
         cte: &RecursiveReference,
         span: Span,
     ) -> SqlResult<BoundQuery> {
-        let Some((cte_id, columns)) = &cte.working_table else {
+        let Some(WorkingTable { cte_id, columns }) = &cte.working_table else {
             let message = format!(
                 "recursive reference to query \"{}\" must not appear within \
              its non-recursive term",
@@ -52,21 +65,16 @@ impl Binder<'_> {
                 ),
             ));
         }
-        let info = |(name, data_type): &Column| ColumnInfo {
-            name: name.clone(),
-            data_type: *data_type,
-            source: None,
-        };
-        let output_names = columns.iter().map(|(name, _)| name.clone()).collect();
-        let columns = columns.iter().map(|it| self.add_column(info(it))).collect();
+        let output_names = columns.iter().map(|column| column.name.clone()).collect();
+        let columns = columns.iter().map(|column| self.add_column(column.clone().into())).collect();
         Ok(BoundQuery {
             plan: LogicalPlan { operation: LogicalOp::WorkTable(*cte_id), columns },
             output_names,
         })
     }
 
-    /// Falls back to an ordinary query if there is no self-reference. `preceding` holds the other
-    /// visible CTEs.
+    /// Binds a CTE under WITH RECURSIVE, which is an ordinary query if it does not refer to itself.
+    /// `preceding` holds the other visible CTEs.
     pub(super) fn bind_recursive_cte(
         &mut self,
         cte: &Cte,
@@ -80,6 +88,8 @@ impl Binder<'_> {
             working_table,
             reference: Cell::new(None),
         };
+
+        // Bind the base, which is everything before the last UNION, and may not refer to the CTE.
         let forbidden_reference = make_reference(None);
         let base_scope = CteScope {
             ctes: &[],
@@ -108,13 +118,15 @@ impl Binder<'_> {
             Some(&body_scope),
         )?;
         apply_column_aliases(&mut base, &cte.column_aliases)?;
-        let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
-        let columns: Vec<_> = base.output_names.iter().cloned().zip(types).collect();
+        let columns = self.result_columns(&base);
+
+        // Bind the recursive term.
         let cte_id = self.next_recursive_cte_id;
         self.next_recursive_cte_id += 1;
-        let allowed_reference = make_reference(Some((cte_id, columns.clone())));
+        let allowed_reference =
+            make_reference(Some(WorkingTable { cte_id, columns: columns.clone() }));
         // The query's own WITH clause may hide the name, but may not refer to it.
-        let is_visible = query.with.iter().all(|it| it.name.text != cte.name.text);
+        let is_visible = query.with.iter().all(|inner| inner.name.text != cte.name.text);
         let body_scope = CteScope {
             recursive: is_visible.then_some(&allowed_reference),
             parent: Some(&body_scope),
@@ -124,6 +136,8 @@ impl Binder<'_> {
         if allowed_reference.reference.get().is_none() {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
+
+        // Refuse what the iteration cannot evaluate.
         let span = span_of(last_term);
         if let Some(reason) = invalid_self_reference(&recursive_term.plan, cte_id) {
             return Err(SqlError::at(
@@ -135,42 +149,56 @@ impl Binder<'_> {
                 ),
             ));
         }
-        if [&base.plan, &recursive_term.plan].iter().any(|it| is_correlated(it, first_column))
+        if [&base.plan, &recursive_term.plan].iter().any(|term| is_correlated(term, first_column))
             || !query.locks.is_empty()
         {
             let message = "outer references and FOR UPDATE in a recursive query are not supported";
             return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
         }
-        let is_sqlite = self.dialect.is_sqlite();
         // SQLite allows LIMIT and OFFSET here; they are applied below.
         let unsupported_limit =
-            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
-        if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(unsupported_limit) {
+            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !self.dialect.is_sqlite());
+        if let Some(expr) = query.order_by.first().map(|key| &key.expr).or(unsupported_limit) {
             let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
             return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
                 .hint("move the clause to the outer query"));
         }
-        if recursive_term.output_names.len() != columns.len() {
-            let (found, expected) = (recursive_term.output_names.len(), columns.len());
-            let message = format!(
-                "each UNION query must have the same number of columns: \
-             expected {expected}, found {found}"
-            );
-            return Err(SqlError::at(SqlState::SyntaxError, span, message));
-        }
-        let types: Vec<_> = columns.iter().map(|(_, data_type)| *data_type).collect();
-        // The loop below checks the original types. After coercion they would match the base
-        // term's, which would hide a narrowing cast.
+        // The base decides the types, so only the recursive term is cast.
+        check_column_count(&columns, &recursive_term, span)?;
+        let types: Vec<_> = columns.iter().map(|column| column.data_type).collect();
+        // The check needs the original types. After coercion they would match the base's, which
+        // would hide a narrowing cast.
         let uncoerced_columns = recursive_term.plan.columns.clone();
         let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
-        let mut ids = Vec::with_capacity(columns.len());
-        for ((name, data_type), id) in columns.into_iter().zip(&uncoerced_columns) {
-            let recursive_column_type = self.columns[*id as usize].data_type;
-            if !is_sqlite
-                && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_column_type)
-                && (!base_type.is_comparable_with(recursive_type)
-                    || matches!(base_type, Type::Decimal(Some(_))) && base_type != recursive_type
-                    || base_type.is_integer() && !recursive_type.is_integer())
+        let ids = self.add_recursive_columns(columns, &uncoerced_columns, span)?;
+        let recursive = RecursiveCte {
+            id: cte_id,
+            base_term: base.plan,
+            recursive_term: recursive_plan,
+            union_all: operator.all,
+            // Set only when the optimizer pushes a limit down.
+            limit: None,
+        };
+        let plan = LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
+        let plan = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?.apply(plan);
+        Ok(BoundQuery { plan, output_names: base.output_names })
+    }
+
+    /// Adds the CTE's output columns. Fails if one of the recursive term's does not fit the base's.
+    fn add_recursive_columns(
+        &mut self,
+        base_columns: Vec<ResultColumn>,
+        recursive_columns: &[ColumnId],
+        span: Span,
+    ) -> SqlResult<Vec<ColumnId>> {
+        let mut ids = Vec::with_capacity(base_columns.len());
+        for (ResultColumn { name, data_type }, id) in
+            base_columns.into_iter().zip(recursive_columns)
+        {
+            let recursive_type = self.columns[*id as usize].data_type;
+            if !self.dialect.is_sqlite()
+                && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_type)
+                && !fits_base_type(recursive_type, base_type)
             {
                 let (base_type, recursive_type) = (base_type.name(), recursive_type.name());
                 let message = format!(
@@ -180,39 +208,41 @@ impl Binder<'_> {
                 return Err(SqlError::at(SqlState::DatatypeMismatch, span, message)
                     .hint("cast the output of the non-recursive term to the correct type"));
             }
-            ids.push(self.add_column(ColumnInfo {
-                name,
-                data_type: data_type.or(recursive_column_type),
-                source: None,
-            }));
+            let data_type = data_type.or(recursive_type);
+            ids.push(self.add_column(ColumnInfo { name, data_type, source: None }));
         }
-        let recursive = RecursiveCte {
-            id: cte_id,
-            base_term: base.plan,
-            recursive_term: recursive_plan,
-            union_all: operator.all,
-            // Set only when the optimizer pushes a limit down.
-            limit: None,
-        };
-        let mut plan =
-            LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
-        let (limit, offset) = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?;
-        if limit.is_some() || offset > 0 {
-            let columns = plan.columns.clone();
-            plan = LogicalPlan {
-                operation: LogicalOp::Limit { input: plan.into(), offset, count: limit },
-                columns,
-            };
-        }
-        Ok(BoundQuery { plan, output_names: base.output_names })
+        Ok(ids)
     }
+}
+
+fn check_column_count(
+    base_columns: &[ResultColumn],
+    recursive_term: &BoundQuery,
+    span: Span,
+) -> SqlResult<()> {
+    let (found, expected) = (recursive_term.output_names.len(), base_columns.len());
+    if found == expected {
+        return Ok(());
+    }
+    let message = format!(
+        "each UNION query must have the same number of columns: \
+         expected {expected}, found {found}"
+    );
+    Err(SqlError::at(SqlState::SyntaxError, span, message))
+}
+
+/// Whether the values of a recursive term may be cast to the type of the base without rounding.
+fn fits_base_type(recursive_type: Type, base_type: Type) -> bool {
+    let changes_scale = matches!(base_type, Type::Decimal(Some(_))) && base_type != recursive_type;
+    let drops_fraction = base_type.is_integer() && !recursive_type.is_integer();
+    base_type.is_comparable_with(recursive_type) && !changes_scale && !drops_fraction
 }
 
 /// Describes the position of a self-reference that is forbidden because the operator there needs
 /// the CTE's complete result, whereas the working table holds only one iteration's rows.
 fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static str> {
     let is_recursive = |plan: &LogicalPlan| scans_working_table(plan, cte_id);
-    let violation = match &plan.operation {
+    let mut violation = match &plan.operation {
         LogicalOp::Aggregate(group) if scans_working_table_directly(&group.input, cte_id) => {
             Some("within an aggregate query")
         }
@@ -233,9 +263,8 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
         }
         _ => None,
     };
-    let mut violation = violation;
-    plan.for_each_expr(&mut |it| {
-        if subquery_scans_working_table(it, cte_id) {
+    plan.for_each_expr(&mut |expr| {
+        if subquery_scans_working_table(expr, cte_id) {
             violation = violation.or(Some("within a subquery"));
         }
     });
@@ -245,6 +274,7 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
     violation
 }
 
+/// Whether `plan` scans the working table outside its subqueries.
 pub(super) fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
     let mut found = plan.operation == LogicalOp::WorkTable(cte_id);
     plan.for_each_input(&mut |input| found = found || scans_working_table(input, cte_id));
@@ -257,7 +287,7 @@ fn scans_working_table_directly(plan: &LogicalPlan, cte_id: u32) -> bool {
         LogicalOp::WorkTable(scanned_id) => *scanned_id == cte_id,
         LogicalOp::Filter(input, _) => scans_working_table_directly(input, cte_id),
         LogicalOp::InnerJoin(inputs, _) => {
-            inputs.iter().any(|it| scans_working_table_directly(it, cte_id))
+            inputs.iter().any(|input| scans_working_table_directly(input, cte_id))
         }
         LogicalOp::OuterJoin(outer) => {
             scans_working_table_directly(&outer.left, cte_id)
@@ -271,7 +301,9 @@ fn subquery_scans_working_table(expr: &PlanExpr, cte_id: u32) -> bool {
     let mut found = false;
     if let Some(query) = expr.subquery() {
         found = scans_working_table(query, cte_id);
-        query.for_each_expr(&mut |it| found = found || subquery_scans_working_table(it, cte_id));
+        query.for_each_expr(&mut |inner| {
+            found = found || subquery_scans_working_table(inner, cte_id);
+        });
     }
     expr.for_each_child(&mut |child| found = found || subquery_scans_working_table(child, cte_id));
     found

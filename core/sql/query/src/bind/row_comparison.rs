@@ -1,4 +1,8 @@
-//! Expands row-value comparisons into scalar comparisons.
+//! Expands comparisons of row constructors into scalar comparisons, before they are bound.
+//!
+//! For example, `(a, b) = (1, 2)` becomes `a = 1 AND b = 2`. The expansion has SQL's rules for
+//! NULL, and lets the planner use its parts to prune shards and to choose an index. It works on the
+//! syntax tree, so each pair of members is then coerced like any other comparison.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -39,23 +43,24 @@ pub(super) fn expand_comparison(
     check_members(left, right, span)?;
     let pairs = || left.iter().zip(right);
     let prefix_equalities = |count: usize| -> Vec<Expr> {
-        pairs().take(count).map(|(a, b)| compare(Comparison::Equal, a, b, span)).collect()
+        pairs().take(count).map(|(lhs, rhs)| compare(Comparison::Equal, lhs, rhs, span)).collect()
     };
     let strict_op = match op {
         Comparison::Equal => {
             return Ok(make_expr(ExprKind::And(prefix_equalities(left.len())), span));
         }
         Comparison::NotEqual => {
-            let parts = pairs().map(|(a, b)| compare(op, a, b, span)).collect();
+            let parts = pairs().map(|(lhs, rhs)| compare(op, lhs, rhs, span)).collect();
             return Ok(make_expr(ExprKind::Or(parts), span));
         }
         Comparison::Less | Comparison::LessEqual => Comparison::Less,
         Comparison::Greater | Comparison::GreaterEqual => Comparison::Greater,
     };
     let last = left.len() - 1;
-    let disjunct = |(i, (lhs, rhs)): (usize, (&Expr, &Expr))| {
-        let mut parts = prefix_equalities(i);
-        parts.push(compare(if i == last { op } else { strict_op }, lhs, rhs, span));
+    // The member at `index` decides if all before it are equal. Only the last may also be equal.
+    let disjunct = |(index, (lhs, rhs)): (usize, (&Expr, &Expr))| {
+        let mut parts = prefix_equalities(index);
+        parts.push(compare(if index == last { op } else { strict_op }, lhs, rhs, span));
         make_expr(ExprKind::And(parts), span)
     };
     Ok(make_expr(ExprKind::Or(pairs().enumerate().map(disjunct).collect()), span))
@@ -80,12 +85,8 @@ pub(super) fn expand_predicate(expr: &Expr) -> SqlResult<Option<Expr>> {
             let differs = |pair| {
                 make_expr(ExprKind::IsDistinct { operands: Box::new(pair), negated: false }, span)
             };
-            (
-                ExprKind::Or(
-                    left.iter().cloned().zip(right.iter().cloned()).map(differs).collect(),
-                ),
-                negated,
-            )
+            let pairs = left.iter().cloned().zip(right.iter().cloned());
+            (ExprKind::Or(pairs.map(differs).collect()), negated)
         }
         _ => return Ok(None),
     };
@@ -93,6 +94,7 @@ pub(super) fn expand_predicate(expr: &Expr) -> SqlResult<Option<Expr>> {
     Ok(Some(if *negated { make_expr(ExprKind::Not(expanded.into()), span) } else { expanded }))
 }
 
+/// Expands `row [NOT] IN (list)` into an OR of equalities.
 pub(super) fn expand_in_list(
     row: &Expr,
     list: &[Expr],
@@ -105,6 +107,7 @@ pub(super) fn expand_in_list(
     Ok(if negated { make_expr(ExprKind::Not(disjunction.into()), span) } else { disjunction })
 }
 
+/// Fails unless the two rows can be compared member by member.
 fn check_members(left: &[Expr], right: &[Expr], span: Span) -> SqlResult<()> {
     if left.iter().chain(right).any(Expr::is_star) {
         return Err(unsupported("\"*\" in a row comparison").with_span(span));

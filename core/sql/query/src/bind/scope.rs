@@ -1,7 +1,14 @@
-//! Column name resolution.
+//! Resolves column names to column IDs.
+//!
+//! Each query level has a [`Scope`] with the relations of its FROM clause, and a link to the scope
+//! of the enclosing query. A name is looked up from the innermost level outwards, and must be
+//! unambiguous at the first level that has it. For example, in
+//! `SELECT (SELECT a + b FROM u) FROM t`, `a` is `u.a` if `u` has such a column, and otherwise a
+//! correlated reference to `t.a`.
 
 use crate::catalog::Table;
 use crate::plan::{ColumnId, ColumnSet};
+use crate::system_names::column_refusal;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -16,6 +23,7 @@ pub struct Scope<'s> {
     pub(super) parent: Option<&'s Self>,
 }
 
+/// An item of a FROM clause, under its alias if it has one.
 #[derive(Clone, Debug)]
 pub(super) struct ScopeRelation {
     /// `None` for unnamed relations, such as the merged columns of a USING join.
@@ -23,6 +31,7 @@ pub(super) struct ScopeRelation {
     pub(super) columns: Vec<ScopeColumn>,
 }
 
+/// A name by which a column can be referenced.
 #[derive(Clone, Debug)]
 pub(super) struct ScopeColumn {
     pub(super) name: String,
@@ -30,6 +39,7 @@ pub(super) struct ScopeColumn {
     pub(super) visibility: ColumnVisibility,
 }
 
+/// The kinds of reference that find a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ColumnVisibility {
     /// Visible by name and in `*`.
@@ -41,18 +51,21 @@ pub(super) enum ColumnVisibility {
 }
 
 impl<'s> Scope<'s> {
+    /// The scope of a single table, whose scan has the given `columns`.
     pub(super) fn for_table(table: &Table, alias: Option<&Ident>, columns: &[ColumnId]) -> Self {
-        let names = table.columns.iter().map(|it| it.name.as_str());
-        let name = alias.map_or(table.relation_name(), |it| &it.text);
+        let names = table.columns.iter().map(|column| column.name.as_str());
+        let name = alias.map_or(table.relation_name(), |alias| &alias.text);
         let relation = ScopeRelation::new(Some(name.clone()), names, columns);
         Self { relations: vec![relation], parent: None }
     }
 
     /// The innermost scope that has the relation, or else this one.
     pub(super) fn level_of(&self, table: &Ident) -> &Self {
-        let mut levels = core::iter::successors(Some(self), |it| it.parent);
+        let mut levels = core::iter::successors(Some(self), |level| level.parent);
         levels
-            .find(|level| level.relations.iter().any(|it| it.name.as_ref() == Some(&table.text)))
+            .find(|level| {
+                level.relations.iter().any(|relation| relation.name.as_ref() == Some(&table.text))
+            })
             .unwrap_or(self)
     }
 
@@ -70,18 +83,21 @@ impl<'s> Scope<'s> {
 
     /// Resolves a column of the table that a statement modifies, which is the first relation.
     pub(super) fn resolve_target_column(&self, name: &Ident) -> SqlResult<ColumnId> {
-        let mut columns = self.relations.iter().take(1).flat_map(|it| &it.columns);
+        let mut columns = self.relations.iter().take(1).flat_map(|relation| &relation.columns);
         columns
-            .find(|it| it.name == name.text)
-            .map(|it| it.id)
+            .find(|column| column.name == name.text)
+            .map(|column| column.id)
             .ok_or_else(|| self.unresolved_error(None, name))
     }
 
+    /// The relation called `name` in the innermost scope that has one.
     pub(super) fn relation(&self, name: &Ident) -> Option<&ScopeRelation> {
-        let local = self.relations.iter().find(|it| it.name.as_ref() == Some(&name.text));
+        let local =
+            self.relations.iter().find(|relation| relation.name.as_ref() == Some(&name.text));
         local.or_else(|| self.parent?.relation(name))
     }
 
+    /// Resolves a column at this level only. Fails if different columns match.
     pub(super) fn resolve_local(
         &self,
         table: Option<&Ident>,
@@ -92,7 +108,7 @@ impl<'s> Scope<'s> {
             if table.is_some_and(|table| relation.name.as_ref() != Some(&table.text)) {
                 continue;
             }
-            for column in relation.columns.iter().filter(|it| it.name == name.text) {
+            for column in relation.columns.iter().filter(|column| column.name == name.text) {
                 if table.is_none() && column.visibility == ColumnVisibility::QualifiedOnly {
                     continue;
                 }
@@ -109,23 +125,20 @@ impl<'s> Scope<'s> {
 
     /// Whether `referenced` has a column of an enclosing scope and none of this one.
     pub(super) fn has_only_outer_references(&self, referenced: &ColumnSet) -> bool {
-        let is_local =
-            self.relations.iter().flat_map(|it| &it.columns).any(|it| referenced.contains(it.id));
-        !is_local && self.parent.is_some_and(|parent| parent.defines_any(referenced))
+        let mut outer_levels = core::iter::successors(self.parent, |level| level.parent);
+        !self.defines_any(referenced) && outer_levels.any(|level| level.defines_any(referenced))
     }
 
+    /// Whether one of the columns belongs to this level.
     fn defines_any(&self, referenced: &ColumnSet) -> bool {
-        self.relations.iter().flat_map(|it| &it.columns).any(|it| referenced.contains(it.id))
-            || self.parent.is_some_and(|parent| parent.defines_any(referenced))
+        let mut columns = self.relations.iter().flat_map(|relation| &relation.columns);
+        columns.any(|column| referenced.contains(column.id))
     }
 
+    /// The error for a missing table or column, which suggests the most similar visible name.
     fn unresolved_error(&self, table: Option<&Ident>, name: &Ident) -> SqlError {
-        if ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"].contains(&name.text.as_str()) {
-            return shardlab_sql_value::error::unsupported(format_args!(
-                "system column \"{}\"",
-                name.text
-            ))
-            .with_span(name.span);
+        if let Some(refusal) = column_refusal(name) {
+            return refusal;
         }
         let (mut tables, mut columns) = (Vec::new(), Vec::new());
         let mut scope = Some(self);
@@ -134,11 +147,10 @@ impl<'s> Scope<'s> {
                 tables.extend(relation.name.as_deref());
                 let matches_table =
                     table.is_none_or(|table| relation.name.as_ref() == Some(&table.text));
-                let candidates = relation
-                    .columns
-                    .iter()
-                    .filter(|it| it.visibility != ColumnVisibility::Hidden && matches_table);
-                columns.extend(candidates.map(|it| it.name.as_str()));
+                let candidates = relation.columns.iter().filter(|column| {
+                    column.visibility != ColumnVisibility::Hidden && matches_table
+                });
+                columns.extend(candidates.map(|column| column.name.as_str()));
             }
             scope = current.parent;
         }

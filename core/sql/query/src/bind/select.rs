@@ -1,23 +1,66 @@
 //! Binds a single SELECT and its ORDER BY.
+//!
+//! SQL evaluates the clauses in another order than they are written, and the plan stacks one
+//! operator for each clause that is present. From the scans upwards, these are:
+//!
+//! 1. FROM, and the filter of WHERE.
+//! 2. The aggregation, and the filter of HAVING.
+//! 3. Window functions, and then set-returning functions.
+//! 4. The projection that computes the *outputs*.
+//! 5. DISTINCT, ORDER BY and DISTINCT ON.
+//!
+//! The outputs are the select list, followed by any other expressions that ORDER BY or DISTINCT ON
+//! needs. For example, `SELECT a FROM t ORDER BY b + 1` projects `a` and `b + 1`, and sorts by the
+//! second output, which the caller then drops.
+//!
+//! All expressions are bound before steps 2 to 5 are planned, because only that reveals the calls
+//! of aggregates and window functions.
 
-use super::expression::{CallCollector, ScalarContext};
-use super::from_clause::split_conjuncts;
-use super::grouping_sets::reject_equal_aliases;
-use super::scope::ColumnVisibility;
+use super::expression::{CallCollector, CollectedCall, ScalarContext};
+use super::from_clause::{BoundFrom, filter};
+use super::grouping_sets::{reject_equal_aliases, reject_repeated_keys};
+use super::scope::{ColumnVisibility, ScopeColumn};
 use super::set_function::{
-    expand_set_calls, reject_postponed_calls, reject_set_calls, take_grouped_calls,
+    SetCall, expand_set_calls, reject_postponed_calls, reject_set_calls, take_grouped_calls,
 };
-use super::{Binder, BoundQuery, CteScope, Scope};
-use crate::plan::{ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
+use super::subquery::select_columns;
+use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
+use crate::plan::{
+    AggregateCall, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey, WindowCall,
+};
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, ExprKind, Ident, OrderByExpr, Select, SelectItem};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
-/// The select list, followed by any extra expressions that ORDER BY or DISTINCT ON needs.
-type Outputs = Vec<(PlanExpr, Span)>;
+/// A bound expression, and its place in the text for error messages.
+pub(super) struct Output {
+    pub(super) expr: PlanExpr,
+    pub(super) span: Span,
+}
+
+/// The outputs of a SELECT or of RETURNING.
+pub(super) struct SelectList {
+    pub(super) outputs: Vec<Output>,
+    /// Names the leading outputs. Any others are only keys of ORDER BY or DISTINCT ON.
+    pub(super) names: Vec<String>,
+}
+
+/// The keys of ORDER BY and DISTINCT ON, as positions in the outputs.
+struct KeyPositions {
+    order_by: Vec<usize>,
+    distinct_on: Vec<usize>,
+}
+
+/// Everything that is evaluated above the aggregation, and so may refer only to its columns.
+struct UpperClauses {
+    list: SelectList,
+    having: Option<Output>,
+    windows: Vec<CollectedCall<WindowCall>>,
+    set_calls: Vec<SetCall>,
+}
 
 impl Binder<'_> {
     pub(super) fn bind_select(
@@ -28,209 +71,192 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
         let earlier_table_refs = self.table_ref_count;
-        let (mut plan, relations) = self.bind_from(&select.from, outer_scope, ctes)?;
+        let BoundFrom { mut plan, relations } = self.bind_from(&select.from, outer_scope, ctes)?;
         let scope = Scope { relations, parent: Some(outer_scope) };
-        if let Some(filter) = &select.filter {
-            let condition = self.bind_expr(
-                filter,
-                &scope,
-                ctes,
-                &mut CallCollector::forbidden(ScalarContext::Where),
-            )?;
-            self.require_boolean(&condition, filter.span)?;
-            let mut conditions = Vec::new();
-            split_conjuncts(condition, &mut conditions);
-            plan = LogicalPlan {
-                columns: plan.columns.clone(),
-                operation: LogicalOp::Filter(plan.into(), conditions),
-            };
+        if let Some(condition) = &select.filter {
+            let calls = &mut CallCollector::forbidden(ScalarContext::Where);
+            plan = filter(plan, self.bind_condition(condition, &scope, ctes, calls)?);
         }
-        // Collects the aggregate and window calls, each with the ID of its result column.
+
+        // Bind the remaining clauses, and collect their calls.
         let mut calls = CallCollector::allowed(&select.windows);
-        let (mut outputs, mut output_names) =
+        let mut list =
             self.bind_select_items(&select.items, &scope, ctes, &mut calls, select.span)?;
-        let select_list_len = outputs.len();
-        let group_keys =
-            self.bind_group_keys(&select.group_by, &outputs, &output_names, &scope, ctes)?;
-        super::grouping_sets::reject_repeated_keys(select, &group_keys, &outputs)?;
+        let group_keys = self.bind_group_keys(&select.group_by, &list, &scope, ctes)?;
+        reject_repeated_keys(select, &group_keys, &list.outputs)?;
         reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
-        reject_equal_aliases(select, &group_keys, &output_names)?;
-        let mut sort_positions = Vec::with_capacity(order.len());
-        for key in order {
-            let position = self.find_or_add_output(
-                &key.expr,
-                &mut outputs,
-                &output_names,
-                &scope,
-                ctes,
-                &mut calls,
+        reject_equal_aliases(select, &group_keys, &list.names)?;
+        let keys = self.bind_key_positions(select, order, &mut list, &scope, ctes, &mut calls)?;
+        // Taking these lists makes the collector reject such calls in HAVING.
+        let windows = calls.windows.take().unwrap_or_default();
+        let mut set_calls = calls.set_calls.take().unwrap_or_default();
+        plan = expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys));
+        for expr in windows.iter().flat_map(|window| window.call.exprs()) {
+            reject_set_calls(expr, &set_calls, "a window function", select.span)?;
+        }
+        let mut upper = UpperClauses { list, having: None, windows, set_calls };
+        if let Some(condition) = &select.having {
+            let expr = self.bind_condition(condition, &scope, ctes, &mut calls)?;
+            upper.having = Some(Output { expr, span: condition.span });
+        }
+
+        // Plan the aggregation.
+        let has_grouping_sets = !select.grouping_sets.is_empty() || !calls.groupings.is_empty();
+        let has_aggregation = has_grouping_sets
+            || !group_keys.is_empty()
+            || !calls.aggregates.is_empty()
+            || upper.having.is_some();
+        if has_aggregation {
+            plan = self.plan_aggregation(
+                plan,
+                &group_keys,
+                calls.aggregates,
+                &mut upper,
+                select.span,
             )?;
-            if position >= select_list_len && select.distinct {
+        }
+        if has_grouping_sets {
+            // Every set gets a copy of the input, which counts against the limit on references.
+            let refs_per_set = 1 + self.table_ref_count - earlier_table_refs;
+            self.table_ref_count += refs_per_set * select.grouping_sets.len();
+            self.count_table_ref()?;
+            plan = self.expand_grouping_sets(
+                plan,
+                &group_keys,
+                &select.grouping_sets,
+                &calls.groupings,
+            )?;
+        }
+
+        // Plan the operators above it.
+        let UpperClauses { list, having, windows, set_calls } = upper;
+        if let Some(having) = having {
+            plan = filter(plan, having.expr);
+        }
+        plan = with_windows(plan, windows);
+        if !keys.distinct_on.is_empty() && !order.is_empty() {
+            let positions = keys.order_by.iter().chain(&keys.distinct_on);
+            let key_exprs = positions.map(|position| &list.outputs[*position].expr);
+            reject_postponed_calls(key_exprs, &set_calls, select.span)?;
+        }
+        plan = expand_set_calls(plan, set_calls);
+        Ok(self.plan_result(plan, list, select, order, &keys))
+    }
+
+    /// Binds the keys of ORDER BY and DISTINCT ON, and adds those that are missing to the outputs.
+    fn bind_key_positions(
+        &mut self,
+        select: &Select,
+        order: &[OrderByExpr],
+        list: &mut SelectList,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<KeyPositions> {
+        let mut order_by = Vec::with_capacity(order.len());
+        for key in order {
+            let position = self.find_or_add_output(&key.expr, list, scope, ctes, calls)?;
+            if position >= list.names.len() && select.distinct {
                 let message =
                     "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
                 return Err(SqlError::at(SqlState::InvalidColumnReference, key.expr.span, message));
             }
-            sort_positions.push(position);
+            order_by.push(position);
         }
-        let mut distinct_positions = Vec::with_capacity(select.distinct_on.len());
+        let mut distinct_on = Vec::with_capacity(select.distinct_on.len());
         for expr in &select.distinct_on {
-            distinct_positions.push(self.find_or_add_output(
-                expr,
-                &mut outputs,
-                &output_names,
-                &scope,
-                ctes,
-                &mut calls,
-            )?);
+            distinct_on.push(self.find_or_add_output(expr, list, scope, ctes, calls)?);
         }
         // Rows with equal DISTINCT ON values must sort together, so ORDER BY may use another
         // expression only after it has listed all DISTINCT ON expressions.
-        let leading_distinct_keys = sort_positions
-            .iter()
-            .position(|position| !distinct_positions.contains(position))
-            .unwrap_or(sort_positions.len());
-        if distinct_positions.iter().any(|position| {
-            leading_distinct_keys < sort_positions.len()
-                && !sort_positions[..leading_distinct_keys].contains(position)
-        }) {
-            let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
-            return Err(SqlError::at(
-                SqlState::InvalidColumnReference,
-                order[leading_distinct_keys].expr.span,
-                message,
-            ));
-        }
-        // Leaving `calls.windows` as `None` makes the collector reject window calls in HAVING.
-        let mut windows = calls.windows.take().unwrap_or_default();
-        let mut set_calls = calls.set_calls.take().unwrap_or_default();
-        plan = expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys));
-        for expr in windows.iter().flat_map(|(call, _)| call.exprs()) {
-            reject_set_calls(expr, &set_calls, "a window function", select.span)?;
-        }
-        let mut having = Vec::new();
-        if let Some(condition) = &select.having {
-            let bound = self.bind_expr(condition, &scope, ctes, &mut calls)?;
-            self.require_boolean(&bound, condition.span)?;
-            having.push((bound, condition.span));
-        }
-        if !group_keys.is_empty()
-            || !select.grouping_sets.is_empty()
-            || !calls.groupings.is_empty()
-            || !calls.aggregates.is_empty()
-            || !having.is_empty()
+        let first_other = order_by.iter().position(|position| !distinct_on.contains(position));
+        if let Some(first_other) = first_other
+            && !distinct_on.iter().all(|position| order_by[..first_other].contains(position))
         {
-            // `bind_group_by` rewrites `outputs` in terms of the grouped columns. HAVING and window
-            // expressions need the same rewrite, so they are appended temporarily.
-            let having_start = outputs.len();
-            outputs.append(&mut having);
-            let having_end = outputs.len();
-            let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
-            let window_exprs = window_exprs.chain(set_calls.iter().map(|it| &it.expr));
-            outputs.extend(window_exprs.map(|it| (it.clone(), select.span)));
-            plan = self.bind_group_by(
-                plan,
-                &group_keys,
-                calls.aggregates,
-                &mut outputs,
-                having_start,
-            )?;
-            if !select.grouping_sets.is_empty() || !calls.groupings.is_empty() {
-                // Every set gets a copy of the input.
-                self.table_ref_count +=
-                    (1 + self.table_ref_count - earlier_table_refs) * select.grouping_sets.len();
-                self.count_table_ref()?;
-                plan = self.expand_grouping_sets(
-                    plan,
-                    &group_keys,
-                    &select.grouping_sets,
-                    &calls.groupings,
-                )?;
-            }
-            // Put the rewritten window expressions back; their order is unchanged.
-            let mut window_exprs = outputs.split_off(having_end).into_iter();
-            let slots = windows.iter_mut().flat_map(|(call, _)| call.exprs_mut());
-            for slot in slots.chain(set_calls.iter_mut().map(|it| &mut it.expr)) {
-                if let Some((expr, _)) = window_exprs.next() {
-                    *slot = expr;
-                }
-            }
-            having = outputs.split_off(having_start);
+            let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
+            let span = order[first_other].expr.span;
+            return Err(SqlError::at(SqlState::InvalidColumnReference, span, message));
         }
-        for (condition, _) in having {
-            let mut conditions = Vec::new();
-            split_conjuncts(condition, &mut conditions);
-            plan = LogicalPlan {
-                columns: plan.columns.clone(),
-                operation: LogicalOp::Filter(plan.into(), conditions),
-            };
-        }
-        if !windows.is_empty() {
-            let (calls, ids): (Vec<_>, Vec<_>) = windows.into_iter().unzip();
-            let columns = plan.columns.iter().copied().chain(ids).collect();
-            plan = LogicalPlan { operation: LogicalOp::Window(plan.into(), calls), columns };
-        }
-        if !distinct_positions.is_empty() && !order.is_empty() {
-            let keys = sort_positions.iter().chain(&distinct_positions).map(|it| &outputs[*it].0);
-            reject_postponed_calls(keys, &set_calls, select.span)?;
-        }
-        plan = expand_set_calls(plan, set_calls);
-        // The extra outputs get a placeholder name.
-        output_names.resize(outputs.len(), "order".to_string());
-        let (exprs, columns) = self.assign_output_columns(outputs, &output_names, &plan.columns);
-        if plan.columns != columns {
-            plan = LogicalPlan {
-                operation: LogicalOp::Project(plan.into(), exprs),
-                columns: columns.clone(),
-            };
-        }
-        if select.distinct {
-            plan = LogicalPlan {
-                columns: columns.clone(),
-                operation: LogicalOp::Distinct(plan.into()),
-            };
-        }
-        if !order.is_empty() {
-            let keys = order
-                .iter()
-                .zip(sort_positions)
-                .map(|(key, position)| self.sort_key(key, columns[position]));
-            let keys = keys.collect();
-            plan = LogicalPlan {
-                columns: columns.clone(),
-                operation: LogicalOp::Sort(plan.into(), keys),
-            };
-        }
-        if !distinct_positions.is_empty() {
-            let keys = distinct_positions.iter().map(|position| columns[*position]).collect();
-            plan = LogicalPlan {
-                columns: columns.clone(),
-                operation: LogicalOp::DistinctOn(plan.into(), keys),
-            };
-        }
-        // Drop the extra outputs. Without DISTINCT ON, the caller drops them later.
-        if !distinct_positions.is_empty() && columns.len() > select_list_len {
-            let columns = columns[..select_list_len].to_vec();
-            let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
-            plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
-        }
-        output_names.truncate(select_list_len);
-        Ok(BoundQuery { plan, output_names })
+        Ok(KeyPositions { order_by, distinct_on })
     }
 
-    /// Returns the position of `expr` in `outputs`, appending it if necessary.
+    /// Plans the aggregation, and rewrites all of `upper` in terms of its columns.
+    fn plan_aggregation(
+        &mut self,
+        input: LogicalPlan,
+        keys: &[PlanExpr],
+        aggregates: Vec<CollectedCall<AggregateCall>>,
+        upper: &mut UpperClauses,
+        span: Span,
+    ) -> SqlResult<LogicalPlan> {
+        // `bind_group_by` rewrites one list, so the other expressions join the outputs for a while.
+        let UpperClauses { list: SelectList { outputs, .. }, having, windows, set_calls } = upper;
+        let output_count = outputs.len();
+        outputs.extend(having.take());
+        let having_end = outputs.len();
+        let window_exprs = windows.iter().flat_map(|window| window.call.exprs());
+        let call_exprs = window_exprs.chain(set_calls.iter().map(|call| &call.expr));
+        outputs.extend(call_exprs.map(|expr| Output { expr: expr.clone(), span }));
+
+        let plan = self.bind_group_by(input, keys, aggregates, outputs, output_count)?;
+
+        // Put them back; their order is unchanged.
+        let window_slots = windows.iter_mut().flat_map(|window| window.call.exprs_mut());
+        let call_slots = window_slots.chain(set_calls.iter_mut().map(|call| &mut call.expr));
+        for (slot, rewritten) in call_slots.zip(outputs.split_off(having_end)) {
+            *slot = rewritten.expr;
+        }
+        *having = outputs.split_off(output_count).pop();
+        Ok(plan)
+    }
+
+    /// Plans the projection, DISTINCT, ORDER BY and DISTINCT ON.
+    fn plan_result(
+        &mut self,
+        mut plan: LogicalPlan,
+        list: SelectList,
+        select: &Select,
+        order: &[OrderByExpr],
+        keys: &KeyPositions,
+    ) -> BoundQuery {
+        let SelectList { outputs, names } = list;
+        plan = self.project_outputs(plan, outputs, &names);
+        let columns = plan.columns.clone();
+        if select.distinct {
+            plan = with_same_columns(plan, LogicalOp::Distinct);
+        }
+        if !order.is_empty() {
+            let sort_keys = order
+                .iter()
+                .zip(&keys.order_by)
+                .map(|(key, position)| self.sort_key(key, columns[*position]))
+                .collect();
+            plan = with_same_columns(plan, |input| LogicalOp::Sort(input, sort_keys));
+        }
+        if !keys.distinct_on.is_empty() {
+            let ids = keys.distinct_on.iter().map(|position| columns[*position]).collect();
+            plan = with_same_columns(plan, |input| LogicalOp::DistinctOn(input, ids));
+            // Drop the extra outputs. Without DISTINCT ON, the caller drops them later.
+            plan = select_columns(plan, columns[..names.len()].to_vec());
+        }
+        BoundQuery { plan, output_names: names }
+    }
+
+    /// Returns the position of a key among the outputs, appending it if necessary.
     fn find_or_add_output(
         &mut self,
         expr: &ast::Expr,
-        outputs: &mut Outputs,
-        names: &[String],
+        list: &mut SelectList,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<usize> {
         self.reject_constant_key(expr)?;
+        let SelectList { outputs, names } = list;
         if let Some(position) = resolve_output_ref(expr, names, names.len())? {
-            let is_rival = |(name, (output, _)): (&String, &(PlanExpr, Span))| {
-                *name == names[position] && *output != outputs[position].0
+            // Two outputs may have the same name only if they are the same expression.
+            let is_rival = |(name, output): (&String, &Output)| {
+                *name == names[position] && output.expr != outputs[position].expr
             };
             if matches!(expr.kind, ExprKind::Column { .. })
                 && !self.dialect.is_sqlite()
@@ -242,9 +268,9 @@ impl Binder<'_> {
             return Ok(position);
         }
         let bound = self.bind_expr(expr, scope, ctes, calls)?;
-        let existing = outputs.iter().position(|(output, _)| *output == bound);
+        let existing = outputs.iter().position(|output| output.expr == bound);
         Ok(existing.unwrap_or_else(|| {
-            outputs.push((bound, expr.span));
+            outputs.push(Output { expr: bound, span: expr.span });
             outputs.len() - 1
         }))
     }
@@ -274,28 +300,34 @@ impl Binder<'_> {
         }
     }
 
-    /// Gives each output a column ID. An input column keeps its ID; any other expression gets a new
-    /// one. A correlated reference to an enclosing query's column also gets a new ID, because an
-    /// outer join may set this query's copy to NULL, which must not affect the original.
-    fn assign_output_columns(
+    /// Computes the outputs, unless they are just the columns of `input`. An input column keeps its
+    /// ID; any other expression gets a new one. A correlated reference to an enclosing query's
+    /// column also gets a new ID, because an outer join may set this query's copy to NULL, which
+    /// must not affect the original.
+    fn project_outputs(
         &mut self,
-        outputs: Vec<(PlanExpr, Span)>,
+        input: LogicalPlan,
+        outputs: Vec<Output>,
         names: &[String],
-        input_columns: &[ColumnId],
-    ) -> (Vec<PlanExpr>, Vec<ColumnId>) {
-        let input_columns = ColumnSet::from_columns(input_columns);
+    ) -> LogicalPlan {
+        let input_columns = ColumnSet::from_columns(&input.columns);
         let (mut exprs, mut columns) = (Vec::new(), Vec::new());
-        for ((expr, _), name) in outputs.into_iter().zip(names) {
+        for (position, Output { expr, .. }) in outputs.into_iter().enumerate() {
+            // The outputs that are only keys have no name of their own.
+            let name = names.get(position).map_or("order", String::as_str);
             columns.push(match expr {
                 Expr::Column(id) if input_columns.contains(id) => id,
                 _ => self.add_computed_column(name, &expr),
             });
             exprs.push(expr);
         }
-        (exprs, columns)
+        if input.columns == columns {
+            return input;
+        }
+        LogicalPlan { operation: LogicalOp::Project(input.into(), exprs), columns }
     }
 
-    /// Returns the output expressions and their names, with wildcards expanded.
+    /// Binds a select list, with its wildcards expanded.
     pub(super) fn bind_select_items(
         &mut self,
         items: &[SelectItem],
@@ -303,50 +335,30 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
         span: Span,
-    ) -> SqlResult<(Outputs, Vec<String>)> {
+    ) -> SqlResult<SelectList> {
         let (mut outputs, mut names) = (Vec::new(), Vec::new());
         for item in items {
             match item {
                 SelectItem::Star(table, span) => {
-                    let previous_len = outputs.len();
-                    for relation in &table.as_ref().map_or(scope, |it| scope.level_of(it)).relations
-                    {
-                        let matches_table = table
-                            .as_ref()
-                            .is_none_or(|it| relation.name.as_ref() == Some(&it.text));
-                        // A column that USING merged appears in `t.*`, but not again in `*`.
-                        let is_expanded = |visibility| {
-                            visibility == ColumnVisibility::Normal
-                                || table.is_some() && visibility == ColumnVisibility::QualifiedOnly
-                        };
-                        if !matches_table {
-                            continue;
-                        }
-                        for column in
-                            relation.columns.iter().filter(|it| is_expanded(it.visibility))
-                        {
-                            outputs.push((Expr::Column(column.id), *span));
-                            names.push(column.name.clone());
-                        }
-                    }
-                    if outputs.len() == previous_len {
-                        return Err(empty_wildcard_error(table.as_ref(), *span, scope));
+                    for column in expand_wildcard(table.as_ref(), *span, scope)? {
+                        outputs.push(Output { expr: Expr::Column(column.id), span: *span });
+                        names.push(column.name.clone());
                     }
                 }
                 SelectItem::Expr(expr, name) => {
                     if let Some(fields) = self.expand_record_star(expr, scope, ctes, calls)? {
                         for (name, field) in fields {
                             names.push(name);
-                            outputs.push((field, expr.span));
+                            outputs.push(Output { expr: field, span: expr.span });
                         }
                         continue;
                     }
                     let bound = self.bind_expr(expr, scope, ctes, calls)?;
-                    names.push(
-                        name.as_ref()
-                            .map_or_else(|| self.default_column_name(expr), |it| it.text.clone()),
-                    );
-                    outputs.push((bound, expr.span));
+                    names.push(name.as_ref().map_or_else(
+                        || self.default_column_name(expr),
+                        |alias| alias.text.clone(),
+                    ));
+                    outputs.push(Output { expr: bound, span: expr.span });
                 }
             }
         }
@@ -358,14 +370,14 @@ impl Binder<'_> {
             );
             return Err(SqlError::at(SqlState::TooManyColumns, span, message));
         }
-        Ok((outputs, names))
+        Ok(SelectList { outputs, names })
     }
 
+    /// Binds the keys of GROUP BY, each of which may also name an output or give its number.
     fn bind_group_keys(
         &mut self,
         group: &[ast::Expr],
-        outputs: &[(PlanExpr, Span)],
-        names: &[String],
+        SelectList { outputs, names }: &SelectList,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<Vec<PlanExpr>> {
@@ -382,7 +394,7 @@ impl Binder<'_> {
             let position =
                 if is_column { None } else { resolve_output_ref(expr, names, outputs.len())? };
             let key = match position {
-                Some(position) => outputs[position].0.clone(),
+                Some(position) => outputs[position].expr.clone(),
                 None => self.bind_expr(
                     expr,
                     scope,
@@ -396,20 +408,49 @@ impl Binder<'_> {
     }
 }
 
+/// Appends the result of each window call to the columns of `input`.
+fn with_windows(input: LogicalPlan, windows: Vec<CollectedCall<WindowCall>>) -> LogicalPlan {
+    if windows.is_empty() {
+        return input;
+    }
+    let mut columns = input.columns.clone();
+    columns.extend(windows.iter().map(|window| window.column));
+    let calls = windows.into_iter().map(|window| window.call).collect();
+    LogicalPlan { operation: LogicalOp::Window(input.into(), calls), columns }
+}
+
+/// The columns that `*` or `table.*` stands for. Fails if there are none.
+fn expand_wildcard<'s>(
+    table: Option<&Ident>,
+    span: Span,
+    scope: &'s Scope<'_>,
+) -> SqlResult<Vec<&'s ScopeColumn>> {
+    // A column that USING merged appears in `t.*`, but not again in `*`.
+    let is_expanded = |column: &&ScopeColumn| match column.visibility {
+        ColumnVisibility::Normal => true,
+        ColumnVisibility::QualifiedOnly => table.is_some(),
+        ColumnVisibility::Hidden => false,
+    };
+    let level = table.map_or(scope, |table| scope.level_of(table));
+    let mut columns = Vec::new();
+    for relation in &level.relations {
+        if table.is_none_or(|table| relation.name.as_ref() == Some(&table.text)) {
+            columns.extend(relation.columns.iter().filter(is_expanded));
+        }
+    }
+    if columns.is_empty() { Err(empty_wildcard_error(table, span, scope)) } else { Ok(columns) }
+}
+
 /// Rejects GROUP BY keys that refer, by ordinal or alias, to an aggregate or window result.
 fn reject_aggregate_keys(
     keys: &[PlanExpr],
     calls: &CallCollector,
     group: &[ast::Expr],
 ) -> SqlResult<()> {
-    let windows = calls.windows.iter().flatten().map(|(_, column)| *column);
-    let call_columns: Vec<ColumnId> = calls
-        .aggregates
-        .iter()
-        .map(|(_, column)| *column)
-        .chain(windows)
-        .chain(calls.groupings.iter().map(|it| it.column))
-        .collect();
+    let aggregates = calls.aggregates.iter().map(|aggregate| aggregate.column);
+    let windows = calls.windows.iter().flatten().map(|window| window.column);
+    let groupings = calls.groupings.iter().map(|grouping| grouping.column);
+    let call_columns: Vec<ColumnId> = aggregates.chain(windows).chain(groupings).collect();
     if call_columns.is_empty()
         || !keys.iter().any(|key| ColumnSet::from_expr(key).contains_any(&call_columns))
     {
@@ -425,7 +466,8 @@ fn reject_aggregate_keys(
     .hint("compute the value in a subquery to group by it"))
 }
 
-/// Resolves an ordinal or output name in ORDER BY or GROUP BY.
+/// Resolves an ordinal or output name in ORDER BY or GROUP BY to the position of the output.
+/// Returns `None` for any other expression.
 pub(super) fn resolve_output_ref(
     expr: &ast::Expr,
     names: &[String],
@@ -433,7 +475,7 @@ pub(super) fn resolve_output_ref(
 ) -> SqlResult<Option<usize>> {
     match &expr.kind {
         ExprKind::Literal(Value::Integer(number)) => {
-            let position = usize::try_from(*number).ok().and_then(|it| it.checked_sub(1));
+            let position = usize::try_from(*number).ok().and_then(|number| number.checked_sub(1));
             match position.filter(|position| *position < select_list_len) {
                 Some(position) => Ok(Some(position)),
                 None => {
@@ -443,7 +485,7 @@ pub(super) fn resolve_output_ref(
             }
         }
         ExprKind::Column { table: None, name } => {
-            Ok(names.iter().take(select_list_len).position(|it| *it == name.text))
+            Ok(names.iter().take(select_list_len).position(|output| *output == name.text))
         }
         _ => Ok(None),
     }
@@ -456,7 +498,7 @@ pub(super) fn empty_wildcard_error(
 ) -> SqlError {
     match table {
         Some(table) => {
-            let names = scope.relations.iter().filter_map(|it| it.name.as_deref());
+            let names = scope.relations.iter().filter_map(|relation| relation.name.as_deref());
             let message = format!("missing FROM-clause entry for table \"{}\"", table.text);
             SqlError::at(SqlState::UndefinedTable, table.span, message)
                 .with_suggestion(shardlab_base::text::nearest(&table.text, names))

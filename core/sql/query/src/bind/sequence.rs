@@ -1,4 +1,15 @@
 //! Binds sequence functions, and moves their calls out of the plan for the gateway to perform.
+//!
+//! `nextval` may need a round trip to the node that keeps the sequences, for which the executor
+//! cannot wait. An output that contains such a call is therefore *deferred*. The plan returns NULL
+//! in its place, and the columns and subqueries that it reads, its *operands*, as additional
+//! columns. The gateway then evaluates the output on each row and drops those columns.
+//!
+//! For example, `SELECT nextval('s') + x FROM t` is planned as `SELECT NULL, x FROM t`, with the
+//! deferred output `nextval('s') + (second column)` for the first position.
+//!
+//! This works only if no operator needs the value. A call in a condition, a sort key or a subquery
+//! is refused.
 
 use super::expression::CallCollector;
 use super::{Binder, CteScope, Scope};
@@ -23,11 +34,27 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
 pub struct DeferredOutputs {
     /// The number of columns without the operands.
     pub width: usize,
-    /// Positions and expressions: one list for all rows, or one for each row of VALUES.
-    pub lists: Vec<Vec<(usize, PhysicalExpr)>>,
+    /// One list for all rows, or one for each row of VALUES.
+    pub lists: Vec<Vec<DeferredOutput>>,
 }
 
-type OutputLists = Vec<Vec<(ColumnId, PlanExpr)>>;
+/// An output that the gateway computes.
+#[derive(Debug)]
+pub struct DeferredOutput {
+    /// The position in the row that receives the result.
+    pub position: usize,
+    /// Evaluated on the row with its operands.
+    pub expr: PhysicalExpr,
+}
+
+/// A [`DeferredOutput`] before the final positions of the columns are known.
+struct ExtractedOutput {
+    column: ColumnId,
+    expr: PlanExpr,
+}
+
+/// One list for all rows, or one for each row of VALUES.
+type OutputLists = Vec<Vec<ExtractedOutput>>;
 
 /// Replaces the subexpressions that the plan can evaluate with consecutive columns.
 struct Operands {
@@ -71,7 +98,7 @@ impl Binder<'_> {
         let mut args = call
             .arguments
             .iter()
-            .map(|it| self.bind_expr(it, scope, ctes, calls))
+            .map(|arg| self.bind_expr(arg, scope, ctes, calls))
             .collect::<SqlResult<Vec<_>>>()?;
         let Some(function) = SequenceFunction::from_name(name) else {
             return self.bind_serial_sequence(&args);
@@ -88,19 +115,22 @@ impl Binder<'_> {
         for (arg, data_type) in args.iter_mut().zip([Type::Text, Type::BigInt, Type::Boolean]) {
             self.coerce_literal(arg, data_type, span)?;
         }
+        // A constant name becomes a bare literal, so that it can be checked now, and so that the
+        // catalog can tell which sequences a default uses.
         if let Some(Expr::Cast(name, Type::Text)) = args.first()
             && name.literal().is_some()
         {
             args[0] = (**name).clone();
         }
         if let Some(Expr::Literal(Value::Text(name))) = args.first() {
-            self.catalog.sequence(&relation_name(name)?).map_err(|it| it.with_span(span))?;
+            self.catalog.sequence(&relation_name(name)?).map_err(|error| error.with_span(span))?;
         }
         self.calls_sequences = true;
 
         Ok(Expr::Cast(Expr::Call(Function::Sequence(function), args).into(), Type::BigInt))
     }
 
+    /// Evaluates `pg_get_serial_sequence(table, column)`, the name of the column's own sequence.
     fn bind_serial_sequence(&self, args: &[PlanExpr]) -> SqlResult<PlanExpr> {
         let args: Vec<_> = args.iter().map(bare_literal).collect();
         let [Some(Value::Text(table)), Some(Value::Text(column))] = args[..] else {
@@ -115,14 +145,14 @@ impl Binder<'_> {
             ));
         }
         let name = self.catalog.owned_sequence(&table, column);
-        Ok(Expr::Literal(
-            name.map_or(Value::Null, |it| {
-                Value::text(&format!("public.{}", quote_identifier(&it)))
-            }),
-        ))
+        Ok(Expr::Literal(name.map_or(Value::Null, |name| {
+            Value::text(&format!("public.{}", quote_identifier(&name)))
+        })))
     }
 
-    /// Calls that are not among the outermost outputs are refused, since the planner may prune them.
+    /// Removes the sequence calls from a bound plan, or returns `None` if the statement has none.
+    /// Calls that are not among the outermost outputs are refused, since the planner may prune
+    /// them.
     pub fn defer_sequence_calls(
         &mut self,
         plan: &mut LogicalPlan,
@@ -135,12 +165,13 @@ impl Binder<'_> {
         if has_nested_call(plan) {
             return Err(nested_call_error());
         }
-        let compile = |(id, expr): &(ColumnId, PlanExpr)| {
-            let mut positions = (0..width).filter(|it| plan.columns[*it] == *id);
+        let compile = |ExtractedOutput { column, expr }: &ExtractedOutput| {
+            // The result must have exactly one place to go.
+            let mut positions = (0..width).filter(|position| plan.columns[*position] == *column);
             let (Some(position), None) = (positions.next(), positions.next()) else {
                 return Err(nested_call_error());
             };
-            Ok((position, compile_scalar(expr, &plan.columns)?))
+            Ok(DeferredOutput { position, expr: compile_scalar(expr, &plan.columns)? })
         };
         let lists = lists
             .iter()
@@ -149,6 +180,8 @@ impl Binder<'_> {
         Ok(Some(Rc::new(DeferredOutputs { width, lists })))
     }
 
+    /// Descends from the root to the operator that makes the calls and removes them there. Each
+    /// operator on the way passes the operands up, which are the columns from `first_id` on.
     fn extract_calls(&mut self, plan: &mut LogicalPlan) -> SqlResult<OutputLists> {
         let first_id = self.columns.len() as ColumnId;
         let lists = match &mut plan.operation {
@@ -168,9 +201,10 @@ impl Binder<'_> {
                 lists
             }
             LogicalOp::Sort(input, keys) => {
-                let keys: Vec<_> = keys.iter().map(|it| it.column).collect();
+                let keys: Vec<_> = keys.iter().map(|key| key.column).collect();
                 self.extract_below(input, &ColumnSet::from_columns(&keys))?
             }
+            // With an offset, PostgreSQL would also make the calls for the skipped rows.
             LogicalOp::Limit { input, offset: 0, .. } => self.extract_calls(input)?,
             _ => vec![Vec::new()],
         };
@@ -185,11 +219,15 @@ impl Binder<'_> {
         used: &ColumnSet,
     ) -> SqlResult<OutputLists> {
         let lists = self.extract_calls(input)?;
+        // The operator would read NULL instead of a result, or mix up rows that have their own
+        // lists.
         let is_blocked =
-            lists.iter().flatten().any(|(id, _)| used.contains(*id) || lists.len() > 1);
+            lists.iter().flatten().any(|output| used.contains(output.column) || lists.len() > 1);
         if is_blocked { Err(nested_call_error()) } else { Ok(lists) }
     }
 
+    /// Replaces each expression that makes a call with NULL, and appends its operands to its row.
+    /// All rows share the columns of the operands, so the shorter ones are padded.
     fn extract_from_rows(
         &mut self,
         rows: &mut [Vec<PlanExpr>],
@@ -201,7 +239,8 @@ impl Binder<'_> {
                 Operands { first_id: self.columns.len() as ColumnId, exprs: Vec::new() };
             let calls = row.iter_mut().zip(columns).filter(|(expr, _)| has_call(expr));
             let calls = calls.map(|(expr, id)| {
-                Ok((*id, core::mem::replace(expr, null.clone()).rewrite(&mut operands)?))
+                let call = core::mem::replace(expr, null.clone());
+                Ok(ExtractedOutput { column: *id, expr: call.rewrite(&mut operands)? })
             });
             lists.push(calls.collect::<SqlResult<_>>()?);
             row.append(&mut operands.exprs);

@@ -1,4 +1,6 @@
-//! Functions that describe the session, such as `current_setting`. They bind to literals.
+//! Binds the functions that describe the session, such as `current_user` and `current_setting`.
+//! Only the gateway knows the session, so each call becomes a literal before the plan is sent to
+//! any shard.
 
 use super::Binder;
 use crate::plan::{Expr, PlanExpr};
@@ -15,19 +17,21 @@ impl<'c> Binder<'c> {
         &mut self,
         call: &FunctionCall,
     ) -> SqlResult<Option<PlanExpr>> {
-        let name = |text| (Value::text(text), Type::Name);
+        let as_name = |text| (Value::text(text), Type::Name);
         let (value, data_type) = match (&*call.name.text, &call.arguments[..]) {
             _ if self.dialect.is_sqlite() => return Ok(None),
             ("version", []) => (Value::text(VERSION), Type::Text),
             ("pg_is_in_recovery", []) => (Value::Boolean(false), Type::Boolean),
-            ("pg_client_encoding" | "getdatabaseencoding", []) => name("UTF8"),
+            ("pg_client_encoding" | "getdatabaseencoding", []) => as_name("UTF8"),
             ("pg_backend_pid", []) => {
                 (Value::Integer(self.variables(call)?.backend_pid.into()), Type::Integer)
             }
-            ("current_schema", []) => name("public"),
-            ("current_database" | "current_catalog", []) => name(self.variables(call)?.database()),
+            ("current_schema", []) => as_name("public"),
+            ("current_database" | "current_catalog", []) => {
+                as_name(self.variables(call)?.database())
+            }
             ("current_user" | "current_role" | "session_user", []) => {
-                name(self.variables(call)?.get("session_authorization")?)
+                as_name(self.variables(call)?.get("session_authorization")?)
             }
             ("current_setting", [name] | [name, _]) => {
                 (self.current_setting(call, name)?, Type::Text)
@@ -41,6 +45,7 @@ impl<'c> Binder<'c> {
         Ok(Some(Expr::Cast(Expr::Literal(value).into(), data_type)))
     }
 
+    /// The session's variables. DDL has none, because a stored expression outlives its session.
     fn variables(&self, call: &FunctionCall) -> SqlResult<&'c Variables> {
         self.catalog.variables.as_deref().ok_or_else(|| {
             let message = format!("{} is not supported in a schema definition", call.name.text);
@@ -48,6 +53,7 @@ impl<'c> Binder<'c> {
         })
     }
 
+    /// Evaluates `current_setting(name [, missing_ok])`.
     fn current_setting(&mut self, call: &FunctionCall, name: &ast::Expr) -> SqlResult<Value> {
         let mut missing_ok = Value::Boolean(false);
         if let Some(argument) = call.arguments.get(1) {

@@ -1,7 +1,12 @@
-//! Binds set-returning functions in FROM and in the select list.
+//! Binds set-returning functions, such as `unnest`, in FROM and in the select list.
 //!
-//! A call in the select list is replaced by a column, which a lateral join then supplies. Calls at
-//! the same nesting level share a function scan, and so run in lockstep.
+//! A call in FROM becomes a function scan. A call in the select list is replaced by a column, which
+//! a lateral join with such a scan then supplies. For example, `SELECT id, unnest(tags) FROM t` is
+//! planned like `SELECT id, tag FROM t, LATERAL unnest(tags) AS tag`.
+//!
+//! Calls at the same nesting level share a scan, and so run in *lockstep*: the first row has the
+//! first result of each, and so on, with NULL for those that have ended. A call whose argument is
+//! another call needs a later scan.
 
 use super::array::literal_value;
 use super::expression::{CallCollector, ScalarContext};
@@ -10,7 +15,7 @@ use super::record::SCALAR_ROW;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, CteScope, Scope};
 use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
-use crate::functions::Body;
+use crate::functions::{Body, OutputColumn};
 use crate::optimizer::compile_scalar;
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr,
@@ -32,13 +37,15 @@ pub(super) struct SetCall {
     columns: Vec<ColumnId>,
 }
 
+/// Whether `expr` uses the result of one of `calls`.
 fn references_any(expr: &PlanExpr, calls: &[SetCall]) -> bool {
     !calls.is_empty() && {
         let referenced = ColumnSet::from_expr(expr);
-        calls.iter().any(|it| referenced.contains_any(&it.columns))
+        calls.iter().any(|call| referenced.contains_any(&call.columns))
     }
 }
 
+/// Fails if `expr` uses the result of one of `calls`. `context` names the place in the error.
 pub(super) fn reject_set_calls(
     expr: &PlanExpr,
     calls: &[SetCall],
@@ -53,13 +60,14 @@ pub(super) fn reject_set_calls(
     Ok(())
 }
 
-/// PostgreSQL runs the calls after DISTINCT ON if ORDER BY uses none of them.
+/// Refuses a query whose keys use none of `calls`. PostgreSQL would then run the calls after
+/// DISTINCT ON, whereas we always run them before.
 pub(super) fn reject_postponed_calls<'e>(
     mut sort_keys: impl Iterator<Item = &'e PlanExpr>,
     calls: &[SetCall],
     span: Span,
 ) -> SqlResult<()> {
-    if calls.is_empty() || sort_keys.any(|it| references_any(it, calls)) {
+    if calls.is_empty() || sort_keys.any(|key| references_any(key, calls)) {
         return Ok(());
     }
     Err(unsupported("DISTINCT ON with a set-returning function outside ORDER BY").with_span(span))
@@ -68,35 +76,42 @@ pub(super) fn reject_postponed_calls<'e>(
 /// Removes the calls that `keys` depend on, which must run before aggregation.
 pub(super) fn take_grouped_calls(calls: &mut Vec<SetCall>, keys: &[PlanExpr]) -> Vec<SetCall> {
     let mut referenced = ColumnSet::default();
-    keys.iter().for_each(|it| referenced.add_expr(it));
+    keys.iter().for_each(|key| referenced.add_expr(key));
+    // A call's arguments refer only to earlier calls, so one pass backwards finds all of them.
     for call in calls.iter().rev() {
         if referenced.contains_any(&call.columns) {
             referenced.add_expr(&call.expr);
         }
     }
-    calls.extract_if(.., |it| referenced.contains_any(&it.columns)).collect()
+    calls.extract_if(.., |call| referenced.contains_any(&call.columns)).collect()
 }
 
 /// Joins each row of `plan` with the results of `calls`.
 pub(super) fn expand_set_calls(mut plan: LogicalPlan, calls: Vec<SetCall>) -> LogicalPlan {
     let mut levels: Vec<Vec<SetCall>> = Vec::new();
     for call in calls {
-        let level =
-            levels.iter().rposition(|it| references_any(&call.expr, it)).map_or(0, |it| it + 1);
+        // A call runs at the level after the last one whose results it uses.
+        let last_used = levels.iter().rposition(|level| references_any(&call.expr, level));
+        let level = last_used.map_or(0, |index| index + 1);
         levels.resize_with(levels.len().max(level + 1), Vec::new);
         levels[level].push(call);
     }
     for level in levels {
-        let scan = function_scan(level, None);
+        let scan = function_scan(level, /* ordinality */ None);
         let has_no_from = plan.operation == LogicalOp::Values(vec![Vec::new()]);
-        plan = if has_no_from { scan } else { lateral_join(plan, scan, Vec::new(), false) };
+        plan = if has_no_from {
+            scan
+        } else {
+            lateral_join(plan, scan, Vec::new(), /* preserve_unmatched */ false)
+        };
     }
     plan
 }
 
+/// Runs `calls` in lockstep. `ordinality` is the column that numbers the rows, if any.
 fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPlan {
-    let columns = calls.iter().flat_map(|it| &it.columns).copied().chain(ordinality).collect();
-    let calls: Vec<_> = calls.into_iter().map(|it| it.expr).collect();
+    let columns = calls.iter().flat_map(|call| &call.columns).copied().chain(ordinality).collect();
+    let calls: Vec<_> = calls.into_iter().map(|call| call.expr).collect();
     let with_ordinality = ordinality.is_some();
     let literals = |row: &Row| row.iter().cloned().map(Expr::Literal).collect();
     // The planner can route by the contents of VALUES.
@@ -107,13 +122,16 @@ fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPl
     LogicalPlan { operation, columns }
 }
 
-/// Streams are left alone, because their arguments are far smaller than their results.
+/// Evaluates calls whose arguments are all constant. Streams, such as `generate_series`, are left
+/// alone, because their arguments are far smaller than their results.
 fn constant_rows(calls: &[PlanExpr], with_ordinality: bool) -> Option<Vec<Row>> {
     let compile = |call: &PlanExpr| {
         let (builtin, args) = call.as_set_call()?;
-        let is_constant = args.iter().all(|it| literal_value(it).is_some());
-        (is_constant && matches!(builtin.body, Body::Set { .. }))
-            .then(|| compile_scalar(call, &[]).ok())?
+        let is_constant = args.iter().all(|arg| literal_value(arg).is_some());
+        if !is_constant || !matches!(builtin.body, Body::Set { .. }) {
+            return None;
+        }
+        compile_scalar(call, &[]).ok()
     };
     let calls = calls.iter().map(compile).collect::<Option<_>>()?;
     let meter = ResourceMeter::new(MAX_INLINED_ROWS);
@@ -129,6 +147,7 @@ impl Binder<'_> {
         span: Span,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
+        // A call is moved out of its expression and always runs, so it cannot be conditional.
         if let (Expr::Case { .. } | Expr::Call(Function::Coalesce, _), Some(set_calls)) =
             (&expr, &calls.set_calls)
         {
@@ -142,8 +161,8 @@ impl Binder<'_> {
             return Ok(self.set_call_output(&existing.columns));
         }
         let mut columns = Vec::new();
-        for (name, declared) in builtin.output_columns() {
-            let data_type = self.builtin_type(builtin, declared, args);
+        for OutputColumn { name, declared_type } in builtin.output_columns() {
+            let data_type = self.builtin_type(builtin, declared_type, args);
             columns.push(self.add_column(ColumnInfo {
                 name: name.into(),
                 data_type,
@@ -155,6 +174,7 @@ impl Binder<'_> {
         Ok(output)
     }
 
+    /// The value of a call in an expression: its only column, or a record of several.
     fn set_call_output(&self, columns: &[ColumnId]) -> PlanExpr {
         let field = |id: &ColumnId| (self.columns[*id as usize].name.clone(), Expr::Column(*id));
         match columns {
@@ -163,6 +183,7 @@ impl Binder<'_> {
         }
     }
 
+    /// Binds a FROM item that consists of one call, or of several that run in lockstep.
     pub(super) fn bind_table_functions(
         &mut self,
         source: &TableRef,
@@ -171,7 +192,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
-        let bound = calls.iter().map(|it| self.bind_table_function(it, scope, ctes));
+        let bound = calls.iter().map(|call| self.bind_table_function(call, scope, ctes));
         let bound = bound.collect::<SqlResult<Vec<_>>>()?;
         let is_scalar = matches!(&bound[..], [call] if call.columns.len() == 1);
         let ordinality =
@@ -179,10 +200,10 @@ impl Binder<'_> {
         let plan = function_scan(bound, with_ordinality.then(|| self.add_column(ordinality)));
         self.resolve_unknown_types(&plan);
         let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
-        let name = source.alias.as_ref().map_or(&function, |it| &it.text);
+        let name = source.alias.as_ref().map_or(&function, |alias| &alias.text);
         // The alias also names a function's only column, unless the function declares a name.
         let declared = plan.columns.iter().map(|id| &self.columns[*id as usize].name);
-        let names = declared.map(|it| if is_scalar && *it == function { name } else { it });
+        let names = declared.map(|own| if is_scalar && *own == function { name } else { own });
         let names = aliased_names(names.map(String::as_str), source)?;
         let mut relation =
             ScopeRelation::new(Some(name.clone()), names.iter().map(String::as_str), &plan.columns);
@@ -194,9 +215,10 @@ impl Binder<'_> {
                 visibility: ColumnVisibility::Hidden,
             });
         }
-        Ok((plan, vec![relation]))
+        Ok(BoundFrom { plan, relations: vec![relation] })
     }
 
+    /// Binds one call in FROM. A scalar function is allowed too, and yields one row.
     fn bind_table_function(
         &mut self,
         call: &ast::Expr,
@@ -207,7 +229,7 @@ impl Binder<'_> {
         calls.set_calls = Some(Vec::new());
         let expr = self.bind_expr(call, scope, ctes, &mut calls)?;
         let mut set_calls = calls.set_calls.unwrap_or_default();
-        let bound = match set_calls.pop_if(|it| expr == self.set_call_output(&it.columns)) {
+        let bound = match set_calls.pop_if(|last| expr == self.set_call_output(&last.columns)) {
             Some(outermost) => outermost,
             None => SetCall {
                 columns: vec![self.add_computed_column(&self.default_column_name(call), &expr)],

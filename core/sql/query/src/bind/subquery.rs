@@ -1,4 +1,9 @@
-//! Binds subqueries that yield a row of several values.
+//! Binds subqueries in expressions, and holds two helpers for plans that other modules share.
+//!
+//! A subquery is bound with the enclosing scope as its parent, so it can refer to outer columns
+//! directly. Values are compared one at a time, so a subquery with several columns needs a rewrite.
+//! In `(a, b) = (SELECT x, y …)` it is split into one subquery for each column. In
+//! `(a, b) IN (SELECT x, y …)` the left side is packed into a record instead.
 
 use super::expression::CallCollector;
 use super::{Binder, BoundQuery, CteScope, Scope};
@@ -17,6 +22,7 @@ pub(super) fn is_correlated(plan: &LogicalPlan, first_column: ColumnId) -> bool 
     ColumnSet::from_plan(plan).iter().any(|id| id < first_column)
 }
 
+/// Projects `plan` onto some of its columns, unless it has exactly those.
 pub(super) fn select_columns(plan: LogicalPlan, columns: Vec<ColumnId>) -> LogicalPlan {
     if plan.columns == columns {
         return plan;
@@ -47,7 +53,7 @@ pub(super) fn as_row(subquery: &ast::Expr, row: &ast::Expr) -> ast::Expr {
 }
 
 impl Binder<'_> {
-    /// With several operands, the result compares a record with each row of the subquery.
+    /// Binds `operand [NOT] IN (query)`, where `operand` may be a row of several values.
     pub(super) fn bind_in_subquery(
         &mut self,
         operand: &ast::Expr,
@@ -61,7 +67,7 @@ impl Binder<'_> {
             ExprKind::Row(members) if !members.is_empty() => members,
             _ => core::slice::from_ref(operand),
         };
-        let values = members.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+        let values = members.iter().map(|member| self.bind_expr(member, scope, ctes, calls));
         let (mut values, span) = (values.collect::<SqlResult<Vec<_>>>()?, operand.span);
         let mut plan = self.bind_row_subquery(query, values.len(), span, scope, ctes)?;
         if !self.dialect.is_sqlite() {
@@ -85,6 +91,7 @@ impl Binder<'_> {
         Ok(Expr::InSubquery { operand: operand.into(), query: plan.into(), negated })
     }
 
+    /// Binds a subquery that must have `width` columns. Its filters are pushed down at once.
     pub(super) fn bind_row_subquery(
         &mut self,
         query: &Query,

@@ -1,6 +1,9 @@
 //! Type checking of date, timestamp and interval arithmetic.
 //!
-//! A *chain* is a run of left-associative operators of equal precedence, such as `a + b - c`.
+//! Unlike numbers, these operands have no common type: each step of a chain has a result type of
+//! its own, so the steps are checked from left to right. For example, in `t + '1 day' - t` with a
+//! timestamp `t`, the untyped literal becomes an interval, the sum is a timestamp, and the
+//! difference is an interval. The crate's documentation defines *chain*, *step* and *untyped*.
 
 use super::Binder;
 use crate::plan::{Expr, PlanExpr};
@@ -20,9 +23,10 @@ impl Binder<'_> {
         let is_arithmetic = |op: BinaryOp| !matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         let is_temporal = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
         rest.iter().all(|(op, _)| is_arithmetic(*op))
-            && (is_temporal(first) || rest.iter().any(|(_, it)| is_temporal(it)))
+            && (is_temporal(first) || rest.iter().any(|(_, operand)| is_temporal(operand)))
     }
 
+    /// Gives the untyped operands their types, and fails if one of the operators does not exist.
     pub(super) fn bind_temporal_chain(
         &self,
         mut first: PlanExpr,
@@ -30,10 +34,10 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let mut result_type = self.infer_type(&first);
-        for (i, (op, operand)) in rest.iter_mut().enumerate() {
+        for (index, (op, operand)) in rest.iter_mut().enumerate() {
             let op = *op;
-            // An untyped literal is an interval if added to a timestamp, and a real number if used as
-            // a factor. Otherwise it takes the other operand's type.
+            // An untyped literal is an interval if added to a timestamp, and a real number if used
+            // as a factor. Otherwise it takes the other operand's type.
             let literal_type = |data_type: Type| match (op, data_type) {
                 (BinaryOp::Add, Type::Time | Type::Timestamp | Type::TimestampTz) => Type::Interval,
                 (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
@@ -44,7 +48,10 @@ impl Binder<'_> {
             }
             let operand_type = self.infer_type(operand);
             // `first` is the left operand of the first operator only.
-            if let (Some(data_type), None, 0) = (operand_type, result_type, i) {
+            if index == 0
+                && result_type.is_none()
+                && let Some(data_type) = operand_type
+            {
                 first = self.convert(first, literal_type(data_type), span)?;
                 result_type = self.infer_type(&first);
             }

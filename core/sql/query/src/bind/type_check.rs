@@ -1,11 +1,20 @@
-//! Type inference, implicit coercion and SQLite's type affinity.
+//! Infers the types of bound expressions, and coerces the operands of comparisons.
+//!
+//! Expressions do not store their types. `infer_type` derives one from the literals, columns and
+//! casts within an expression whenever it is needed.
+//!
+//! The two dialects compare differently. PostgreSQL converts an untyped literal to the type of the
+//! other operand, so `id = '5'` compares integers, and rejects operands of unrelated types. SQLite
+//! never rejects a comparison. Instead each column has an *affinity*, a type towards which the
+//! other operand is converted if that is possible.
 //!
 //! `Type::Decimal` is PostgreSQL's NUMERIC, with an optional precision and scale; its values are
-//! `Value::Numeric`. `Expr::Cast` is an explicit cast, whereas the binder inserts `Expr::Coerce`,
-//! for example to apply an affinity at run time.
+//! `Value::Numeric`. `Expr::Cast` converts a value or fails, whereas `Expr::Coerce` applies an
+//! affinity in SQLite and checks an integer's range in PostgreSQL.
 
 use super::Binder;
 use super::cast::cast_expr;
+use super::json::reject_json_comparison;
 use crate::plan::{Aggregate, Expr, Function, PlanExpr};
 use alloc::format;
 use shardlab_sql_value::error::{Span, unsupported};
@@ -42,33 +51,31 @@ impl Binder<'_> {
                 Value::Record(_) => Some(Type::Record),
                 Value::Array(array) => array.element_type.array_of(),
             },
-            Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
-            // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.
-            Expr::Chain { first, rest } => match rest.last()?.0 {
+            Expr::Column(id) => self.columns.get(*id as usize).and_then(|info| info.data_type),
+            Expr::Chain { first, rest } => {
                 // A chain's operators have equal precedence, so any one tells the kind of chain.
-                BinaryOp::Compare(_) => Some(boolean_type),
-                BinaryOp::Concat => {
-                    let mut operands =
-                        core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
-                    let has_bytes = operands.any(|it| self.infer_type(it) == Some(Type::Bytes));
-                    Some(if has_bytes && !self.dialect.is_sqlite() {
-                        Type::Bytes
-                    } else {
-                        Type::Text
-                    })
-                }
-                _ => {
-                    let operands = core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
-                    if operands.clone().any(|it| self.infer_type(it).is_some_and(Type::is_temporal))
-                    {
-                        let first = self.infer_type(first)?;
-                        return rest.iter().try_fold(first, |data_type, (op, operand)| {
-                            self.arithmetic_type(data_type, *op, self.infer_type(operand)?)
-                        });
+                let (op, _) = rest.last()?;
+                let operands =
+                    core::iter::once(&**first).chain(rest.iter().map(|(_, operand)| operand));
+                let mut operand_types = operands.filter_map(|operand| self.infer_type(operand));
+                match op {
+                    BinaryOp::Compare(_) => Some(boolean_type),
+                    BinaryOp::Concat => {
+                        let has_bytes = operand_types.any(|found| found == Type::Bytes);
+                        Some(if has_bytes && !self.dialect.is_sqlite() {
+                            Type::Bytes
+                        } else {
+                            Type::Text
+                        })
                     }
-                    self.numeric_chain_type(first, rest)
+                    _ if operand_types.any(Type::is_temporal) => {
+                        rest.iter().try_fold(self.infer_type(first)?, |left, (op, operand)| {
+                            self.arithmetic_type(left, *op, self.infer_type(operand)?)
+                        })
+                    }
+                    _ => self.numeric_chain_type(first, rest),
                 }
-            },
+            }
             Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
             Expr::BitNot(operand) if !self.dialect.is_sqlite() => self.infer_type(operand),
             Expr::BitNot(_) => Some(Type::BigInt),
@@ -101,13 +108,13 @@ impl Binder<'_> {
                 // These draw random values for data generation. The first argument, a seed, has no
                 // say in the type.
                 Function::Uniform => self.common_type(args.iter().skip(1)),
-                Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
+                Function::Zipf => args.get(1).and_then(|arg| self.infer_type(arg)),
                 Function::NullIf => self.infer_type(args.first()?).or(default_type),
                 _ => self.common_type(args.iter()).or(default_type),
             },
             Expr::ScalarSubquery(plan) => {
                 let id = plan.columns.first()?;
-                self.columns.get(*id as usize).and_then(|it| it.data_type)
+                self.columns.get(*id as usize).and_then(|info| info.data_type)
             }
             // All remaining expressions are predicates.
             _ => Some(boolean_type),
@@ -128,7 +135,7 @@ impl Binder<'_> {
         function: Aggregate,
         argument: Option<&PlanExpr>,
     ) -> Aggregate {
-        let data_type = argument.and_then(|it| self.infer_type(it));
+        let data_type = argument.and_then(|expr| self.infer_type(expr));
         if function == Aggregate::Sum
             && data_type == Some(Type::BigInt)
             && !self.dialect.is_sqlite()
@@ -138,15 +145,17 @@ impl Binder<'_> {
         function
     }
 
+    /// The result type of an aggregate that needs no conversion of its arguments.
     pub(super) fn aggregate_type(
         &self,
         function: Aggregate,
         argument: Option<&PlanExpr>,
     ) -> Option<Type> {
+        let input = argument.and_then(|expr| self.infer_type(expr));
         match function {
             Aggregate::Count | Aggregate::ApproxDistinct => Some(Type::BigInt),
             Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
-                argument.and_then(|it| self.infer_type(it)).map(|data_type| match data_type {
+                input.map(|data_type| match data_type {
                     Type::Real | Type::Interval => data_type,
                     Type::Float4 => Type::Real,
                     _ => Type::Decimal(None),
@@ -156,14 +165,14 @@ impl Binder<'_> {
             Aggregate::Avg | Aggregate::Total => Some(Type::Real),
             Aggregate::BigIntSum => Some(Type::Decimal(None)),
             Aggregate::StringAgg => Some(Type::Text),
-            Aggregate::Sum => match argument.and_then(|it| self.infer_type(it)) {
+            Aggregate::Sum => match input {
                 Some(data_type) if data_type.is_integer() => Some(Type::BigInt),
                 data_type => data_type.map(Type::without_precision),
             },
             // `First` passes through a selected column that is neither grouped nor aggregated.
-            Aggregate::First => argument.and_then(|it| self.infer_type(it)),
+            Aggregate::First => input,
             // The length of a CHAR determines its padding.
-            _ => argument.and_then(|it| self.infer_type(it)).map(|input| match input {
+            _ => input.map(|input| match input {
                 Type::Char(_) => input,
                 Type::Varchar(_) => Type::Text,
                 _ => input.without_precision(),
@@ -207,13 +216,15 @@ impl Binder<'_> {
                 *side = Expr::Literal(value.clone());
             }
         }
-        super::json::reject_json_comparison(left.or(right)).map_err(|it| it.with_span(span))?;
-        // The left operand keeps its cast, because IN, BETWEEN and CASE compare it again.
+        reject_json_comparison(left.or(right)).map_err(|error| error.with_span(span))?;
+        // A cast of a string literal on the right is evaluated now. The left operand keeps its
+        // cast, because IN, BETWEEN and CASE compare it again.
         if let Expr::Cast(inner, data_type) = rhs
             && let Expr::Literal(value @ Value::Text(_)) = &**inner
         {
-            *rhs =
-                Expr::Literal(self.cast_value(value, *data_type).map_err(|it| it.with_span(span))?);
+            *rhs = Expr::Literal(
+                self.cast_value(value, *data_type).map_err(|error| error.with_span(span))?,
+            );
         }
         match (left, right) {
             (None, Some(data_type)) => self.coerce_untyped(lhs, data_type, span),
@@ -264,7 +275,7 @@ impl Binder<'_> {
         self.coerce_placeholder(expr, data_type);
         if let Expr::Literal(value @ Value::Text(_)) = expr {
             let converted = self.cast_value(value, data_type.without_precision());
-            *value = converted.map_err(|it| it.with_span(span))?;
+            *value = converted.map_err(|error| error.with_span(span))?;
         }
         Ok(())
     }
@@ -307,12 +318,14 @@ impl Binder<'_> {
         *expr = Expr::Coerce(inner.into(), target);
     }
 
+    /// Fails unless `expr` can be a condition. SQLite accepts any value as one.
     pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
         if !self.infer_placeholder(expr, Type::Boolean)
             && !self.dialect.is_sqlite()
             && let Some(text @ Value::Text(_)) = expr.literal()
         {
-            self.cast_value(text, Type::Boolean).map_err(|it| it.with_span(span))?;
+            // PostgreSQL accepts `WHERE 'true'`. A string that it would reject gets its error.
+            self.cast_value(text, Type::Boolean).map_err(|error| error.with_span(span))?;
             return Err(unsupported("a string literal as a condition").with_span(span));
         }
         match self.infer_type(expr) {

@@ -1,6 +1,16 @@
 //! Binds window functions and their frames.
+//!
+//! Like an aggregate, a call with OVER moves to the `CallCollector` and leaves a column in its
+//! place, which a `Window` operator later supplies. The call takes along its whole window: the
+//! partitioning, the order, and the *frame*, which selects the rows around the current one that the
+//! function sees.
+//!
+//! The offsets of a frame are evaluated here. Under ROWS and GROUPS they are counts. Under RANGE
+//! they are distances between values of the sort key, so their type depends on that key's. For
+//! example, `ORDER BY day RANGE '7 days' PRECEDING` needs an interval.
 
-use super::expression::{CallCollector, argument_count_error};
+use super::aggregate::AggregateOverload;
+use super::expression::{CallCollector, CollectedCall, argument_count_error};
 use super::{Binder, CteScope, Scope};
 use crate::plan::{Aggregate, ColumnInfo, Expr, PlanExpr, WindowCall, WindowFrame, WindowFunction};
 use alloc::borrow::Cow;
@@ -26,12 +36,14 @@ impl Binder<'_> {
         let name = &call.name.text;
         // `calls.windows` collects the query's window calls, and is `None` where they are
         // forbidden. It stays `None` while this call is bound, which rejects nested calls.
-        let Some(windows) = calls.windows.take() else {
+        let Some(mut windows) = calls.windows.take() else {
             let message =
                 "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";
             return Err(SqlError::at(SqlState::WindowingError, span, message)
                 .hint("compute the window function in a subquery"));
         };
+
+        // Find the function. Any aggregate can also be used over a window.
         let arg_count = call.arguments.len();
         let (function, mut aggregate) = match WindowFunction::from_name(name) {
             Some((function, min_args, max_args)) => {
@@ -65,27 +77,12 @@ impl Binder<'_> {
             .hint("remove duplicates in a subquery first"));
         }
         let over = resolve_window(over, &calls.named_windows)?;
+        // Bind the arguments and FILTER.
         let mut args = Vec::with_capacity(arg_count);
         for expr in &call.arguments {
             args.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
-        if let (WindowFunction::Lag | WindowFunction::Lead, [value, _, default]) =
-            (function, &mut args[..])
-        {
-            // The default must have the type of the value.
-            self.unify_types(&mut [value, default], span)?;
-        }
-        if let ("ntile", [count]) | ("lag" | "lead" | "nth_value", [_, count, ..]) =
-            (&**name, &mut args[..])
-            && !self.dialect.is_sqlite()
-        {
-            self.coerce_literal(count, Type::Integer, span)?;
-            let is_narrow = |data_type| matches!(data_type, Type::SmallInt | Type::Integer);
-            if let Some(found) = self.infer_type(count).filter(|found| !is_narrow(*found)) {
-                let message = format!("function {name} expects an integer, found {}", found.name());
-                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
-            }
-        }
+        self.coerce_window_arguments(function, name, &mut args, span)?;
         let mut filter = None;
         if let Some(condition) = &call.filter {
             if aggregate.is_none() {
@@ -93,10 +90,10 @@ impl Binder<'_> {
                     format!("FILTER is not implemented for non-aggregate window function {name}");
                 return Err(SqlError::at(SqlState::FeatureNotSupported, condition.span, message));
             }
-            let bound_condition = self.bind_expr(condition, scope, ctes, calls)?;
-            self.require_boolean(&bound_condition, condition.span)?;
-            filter = Some(bound_condition);
+            filter = Some(self.bind_condition(condition, scope, ctes, calls)?);
         }
+
+        // Bind the window.
         let mut partition_by = Vec::with_capacity(over.partition_by.len());
         for expr in &over.partition_by {
             partition_by.push(self.bind_expr(expr, scope, ctes, calls)?);
@@ -112,11 +109,14 @@ impl Binder<'_> {
             Some(frame) => self.bind_frame(frame, &order_by)?,
             None => WindowFrame::default(),
         };
+
+        // Add the column of the result.
         let data_type = match (function, &mut aggregate) {
             (_, Some((aggregate, _))) => {
-                let (overload, data_type) = self.resolve_aggregate(*aggregate, &mut args, span)?;
+                let AggregateOverload { function: overload, result_type } =
+                    self.resolve_aggregate(*aggregate, &mut args, span)?;
                 *aggregate = overload;
-                data_type
+                result_type
             }
             (
                 WindowFunction::Lag
@@ -125,7 +125,7 @@ impl Binder<'_> {
                 | WindowFunction::LastValue
                 | WindowFunction::NthValue,
                 None,
-            ) => args.first().and_then(|it| self.infer_type(it)),
+            ) => args.first().and_then(|arg| self.infer_type(arg)),
             (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
             (WindowFunction::Ntile, None) => Some(Type::Integer),
             // The remaining functions number or rank rows.
@@ -136,13 +136,37 @@ impl Binder<'_> {
             // The value is the first argument, and its default is the third.
             self.set_domain(id, self.common_domain(args.iter().step_by(2)));
         }
-        let mut windows = windows;
-        windows.push((
-            WindowCall { function, aggregate, args, filter, partition_by, order_by, frame },
-            id,
-        ));
+        let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
+        windows.push(CollectedCall { call, column: id });
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
+    }
+
+    /// Coerces the default of `lag` and `lead`, and checks the arguments that count rows or groups.
+    fn coerce_window_arguments(
+        &self,
+        function: WindowFunction,
+        name: &str,
+        args: &mut [PlanExpr],
+        span: Span,
+    ) -> SqlResult<()> {
+        if let (WindowFunction::Lag | WindowFunction::Lead, [value, _, default]) =
+            (function, &mut *args)
+        {
+            // The default must have the type of the value.
+            self.unify_types(&mut [value, default], span)?;
+        }
+        if let ("ntile", [count]) | ("lag" | "lead" | "nth_value", [_, count, ..]) = (name, args)
+            && !self.dialect.is_sqlite()
+        {
+            self.coerce_literal(count, Type::Integer, span)?;
+            let is_narrow = |data_type| matches!(data_type, Type::SmallInt | Type::Integer);
+            if let Some(found) = self.infer_type(count).filter(|found| !is_narrow(*found)) {
+                let message = format!("function {name} expects an integer, found {}", found.name());
+                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+            }
+        }
+        Ok(())
     }
 
     /// `order` holds each sort key as `(expression, descending, nulls_first)`.
@@ -180,7 +204,8 @@ impl Binder<'_> {
                 );
             };
             offset_type = self.infer_type(sort_expr);
-            if offset_type.is_none_or(|it| !it.is_number() && !takes_interval_offset(it))
+            if offset_type
+                .is_none_or(|key_type| !key_type.is_number() && !takes_interval_offset(key_type))
                 && !self.dialect.is_sqlite()
             {
                 let message = "RANGE with an offset is only supported for numbers and times";
@@ -195,7 +220,8 @@ impl Binder<'_> {
         })
     }
 
-    /// `key_type` is that of the ORDER BY key in a RANGE frame, and otherwise BIGINT.
+    /// Evaluates the `n` of `n PRECEDING` or `n FOLLOWING`, which may not be negative. `key_type`
+    /// is that of the ORDER BY key in a RANGE frame, and otherwise BIGINT.
     fn eval_frame_offset(
         &mut self,
         offset: &AstExpr,
@@ -211,10 +237,12 @@ impl Binder<'_> {
             _ => (key_type.without_precision(), Value::Integer(0)),
         };
         let value = self.eval_constant(offset)?;
+        // The statement is only being described, so any valid offset will do.
         if value.is_null() && self.has_placeholders() {
             offset.infer_parameter(expected);
             return Ok(zero);
         }
+        // A count may be any number, which is rounded, but a distance must suit the key.
         let has_valid_type = match value {
             Value::Null | Value::Text(_) => !is_sqlite,
             Value::Interval(_) => expected == Type::Interval,
@@ -260,13 +288,14 @@ fn takes_interval_offset(key_type: Type) -> bool {
     key_type.is_temporal() || key_type == Type::Time
 }
 
-/// Merges `window` with the named window that it references.
+/// Merges `window` with the named window that it references. `named` holds the definitions of the
+/// WINDOW clause, by name.
 fn resolve_window<'w>(
     window: &'w WindowSpec,
     named: &[(Ident, WindowSpec)],
 ) -> SqlResult<Cow<'w, WindowSpec>> {
     let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
-    let Some(i) = named.iter().position(|(ident, _)| ident.text == name.text) else {
+    let Some(index) = named.iter().position(|(ident, _)| ident.text == name.text) else {
         let names = named.iter().map(|(ident, _)| ident.text.as_str());
         let error = SqlError::at(
             SqlState::UndefinedObject,
@@ -276,8 +305,8 @@ fn resolve_window<'w>(
         return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
-    let (_, referenced) = &named[i];
-    let base = resolve_window(referenced, &named[..i])?.into_owned();
+    let (_, referenced) = &named[index];
+    let base = resolve_window(referenced, &named[..index])?.into_owned();
     // A bare reference is `OVER w`, as opposed to `OVER (w ...)`.
     if *is_bare_reference {
         return Ok(Cow::Owned(base));

@@ -1,4 +1,8 @@
-//! Typed access to the arguments of a builtin.
+//! Typed access to the arguments of a builtin, as in `args.text(0)?`.
+//!
+//! The binder has already cast each argument to its declared type. An error here therefore usually
+//! means that an optional argument is absent or NULL, and a body supplies its default with
+//! `unwrap_or`.
 
 use alloc::format;
 use shardlab_sql_value::{Decimal, SqlError, SqlResult, SqlState, Value};
@@ -52,6 +56,7 @@ impl Args for [Value] {
     }
 }
 
+/// The error for an argument of the wrong type. `pos` counts from 0.
 pub(crate) fn mismatch(pos: usize, expected: &str) -> SqlError {
     SqlError::new(
         SqlState::DatatypeMismatch,

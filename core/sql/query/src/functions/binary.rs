@@ -1,4 +1,7 @@
 //! Functions on BYTEA: slicing, digests and encodings.
+//!
+//! In SQL, the positions of `substring`, `overlay` and `position` count from 1, whereas the indexes
+//! of `get_byte` and its relatives count from 0. See the parent module for how to read `BUILTINS`.
 
 use super::args::Args;
 use super::string::{negative_length_error, overlay_bounds};
@@ -17,11 +20,16 @@ use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, ca
 /// The input bytes in a line of 76 characters.
 const BASE64_LINE_BYTES: usize = 57;
 
-/// The IEEE 754 encoding. The bits of a computed NaN depend on the platform, so they are fixed here.
+/// The IEEE 754 encoding. The bits of a computed NaN depend on the platform, so they are fixed
+/// here.
 fn float_bytes(args: &[Value]) -> SqlResult<Value> {
     Ok(Value::Bytes(match args {
-        [Value::Float4(it)] => (if it.is_nan() { f32::NAN } else { *it }).to_be_bytes().into(),
-        [Value::Real(it)] => (if it.is_nan() { f64::NAN } else { *it }).to_be_bytes().into(),
+        [Value::Float4(number)] => {
+            (if number.is_nan() { f32::NAN } else { *number }).to_be_bytes().into()
+        }
+        [Value::Real(number)] => {
+            (if number.is_nan() { f64::NAN } else { *number }).to_be_bytes().into()
+        }
         _ => return Ok(Value::Null),
     }))
 }
@@ -35,7 +43,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("bit_length", &[BYTEA], INT, |args| count(8 * args.bytes(0)?.len())),
     Builtin::scalar("bit_length", &[TEXT], INT, |args| count(8 * args.bytes(0)?.len())),
     Builtin::scalar("bit_count", &[BYTEA], BIGINT, |args| {
-        count(args.bytes(0)?.iter().map(|it| it.count_ones() as usize).sum())
+        count(args.bytes(0)?.iter().map(|byte| byte.count_ones() as usize).sum())
     }),
     Builtin::scalar("substr", &[BYTEA, INT], BYTEA, substring),
     Builtin::scalar("substr", &[BYTEA, INT, INT], BYTEA, substring),
@@ -44,11 +52,11 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("overlay", &[BYTEA, BYTEA, INT], BYTEA, overlay),
     Builtin::scalar("overlay", &[BYTEA, BYTEA, INT, INT], BYTEA, overlay),
     Builtin::scalar("position", &[BYTEA, BYTEA], INT, position),
-    Builtin::scalar("btrim", &[BYTEA, BYTEA], BYTEA, trim::<true, true>),
-    Builtin::scalar("ltrim", &[BYTEA, BYTEA], BYTEA, trim::<true, false>),
-    Builtin::scalar("rtrim", &[BYTEA, BYTEA], BYTEA, trim::<false, true>),
+    Builtin::scalar("btrim", &[BYTEA, BYTEA], BYTEA, |args| trim(args, Ends::Both)),
+    Builtin::scalar("ltrim", &[BYTEA, BYTEA], BYTEA, |args| trim(args, Ends::Leading)),
+    Builtin::scalar("rtrim", &[BYTEA, BYTEA], BYTEA, |args| trim(args, Ends::Trailing)),
     Builtin::scalar("get_byte", &[BYTEA, INT], INT, |args| {
-        count(args.bytes(0)?[index(args, 1)?].into())
+        count(args.bytes(0)?[index(args, /* units_per_byte */ 1)?].into())
     }),
     Builtin::scalar("get_bit", &[BYTEA, BIGINT], INT, get_bit),
     Builtin::scalar("set_byte", &[BYTEA, INT, INT], BYTEA, set_byte),
@@ -71,10 +79,11 @@ fn bytea(bytes: &[u8]) -> SqlResult<Value> {
 }
 
 pub(super) fn hex(bytes: &[u8]) -> String {
-    let nibbles = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    nibbles.filter_map(|it| char::from_digit(it.into(), 16)).collect()
+    let nibbles = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0x0f]);
+    nibbles.filter_map(|nibble| char::from_digit(nibble.into(), 16)).collect()
 }
 
+/// Splits after `pos` bytes, or at the nearer end if that is out of range.
 fn split(bytes: &[u8], pos: i64) -> (&[u8], &[u8]) {
     bytes.split_at(pos.clamp(0, bytes.len() as i64) as usize)
 }
@@ -84,13 +93,17 @@ fn substring(args: &[Value]) -> SqlResult<Value> {
     if length < 0 {
         return Err(negative_length_error());
     }
-    bytea(split(split(args.bytes(0)?, start.saturating_add(length)).0, start).1)
+    let (before_end, _) = split(args.bytes(0)?, start.saturating_add(length));
+    let (_, selected) = split(before_end, start);
+    bytea(selected)
 }
 
 fn overlay(args: &[Value]) -> SqlResult<Value> {
     let (bytes, replacement) = (args.bytes(0)?, args.bytes(1)?);
-    let (start, end) = overlay_bounds(args, replacement.len())?;
-    bytea(&[split(bytes, start).0, replacement, split(bytes, end).1].concat())
+    let replaced = overlay_bounds(args, replacement.len())?;
+    let (before, _) = split(bytes, replaced.start);
+    let (_, after) = split(bytes, replaced.end);
+    bytea(&[before, replacement, after].concat())
 }
 
 fn position(args: &[Value]) -> SqlResult<Value> {
@@ -100,13 +113,27 @@ fn position(args: &[Value]) -> SqlResult<Value> {
     count(haystack.find(&needle).map_or(0, |pos| haystack[..pos].chars().count() + 1))
 }
 
-fn trim<const LEADING: bool, const TRAILING: bool>(args: &[Value]) -> SqlResult<Value> {
-    let (bytes, mut is_trimmed) = (args.bytes(0)?, [false; 256]);
-    args.bytes(1)?.iter().for_each(|it| is_trimmed[usize::from(*it)] = true);
-    let rest =
-        &bytes[bytes.iter().take_while(|it| LEADING && is_trimmed[usize::from(**it)]).count()..];
-    let trailing = rest.iter().rev().take_while(|it| TRAILING && is_trimmed[usize::from(**it)]);
-    bytea(&rest[..rest.len() - trailing.count()])
+/// The ends of a string that `trim` shortens.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ends {
+    Leading,
+    Trailing,
+    Both,
+}
+
+/// Removes from the ends of the first argument all bytes that occur in the second.
+fn trim(args: &[Value], ends: Ends) -> SqlResult<Value> {
+    let mut bytes = args.bytes(0)?;
+    let mut is_listed = [false; 256];
+    args.bytes(1)?.iter().for_each(|byte| is_listed[usize::from(*byte)] = true);
+    let is_trimmed = |byte: &&u8| is_listed[usize::from(**byte)];
+    if ends != Ends::Trailing {
+        bytes = &bytes[bytes.iter().take_while(is_trimmed).count()..];
+    }
+    if ends != Ends::Leading {
+        bytes = &bytes[..bytes.len() - bytes.iter().rev().take_while(is_trimmed).count()];
+    }
+    bytea(bytes)
 }
 
 /// The second argument as a valid index of a bit or byte in the first.
@@ -120,18 +147,18 @@ fn index(args: &[Value], units_per_byte: i64) -> SqlResult<usize> {
 }
 
 fn get_bit(args: &[Value]) -> SqlResult<Value> {
-    let bit = index(args, 8)?;
+    let bit = index(args, /* units_per_byte */ 8)?;
     count(usize::from((args.bytes(0)?[bit / 8] >> (bit % 8)) & 1))
 }
 
 fn set_byte(args: &[Value]) -> SqlResult<Value> {
     let mut bytes = args.bytes(0)?.to_vec();
-    bytes[index(args, 1)?] = args.int(2)? as u8;
+    bytes[index(args, /* units_per_byte */ 1)?] = args.int(2)? as u8;
     bytea(&bytes)
 }
 
 fn set_bit(args: &[Value]) -> SqlResult<Value> {
-    let (mut bytes, bit) = (args.bytes(0)?.to_vec(), index(args, 8)?);
+    let (mut bytes, bit) = (args.bytes(0)?.to_vec(), index(args, /* units_per_byte */ 8)?);
     match args.int(2)? {
         0 => bytes[bit / 8] &= !(1 << (bit % 8)),
         1 => bytes[bit / 8] |= 1 << (bit % 8),
@@ -168,6 +195,7 @@ fn decode(args: &[Value]) -> SqlResult<Value> {
             let bytes = STANDARD.decode(encoded.replace([' ', '\t', '\n', '\r'], ""));
             bytea(&bytes.map_err(|_| invalid_parameter("invalid base64 sequence"))?)
         }
+        // The parser of literals would take this prefix for the hexadecimal format.
         "escape" if encoded.starts_with("\\x") => Err(SqlError::new(
             SqlState::InvalidTextRepresentation,
             "invalid input syntax for type bytea",
@@ -177,6 +205,7 @@ fn decode(args: &[Value]) -> SqlResult<Value> {
     }
 }
 
+/// Checks that the second argument names UTF-8, the only encoding, and that the first is valid.
 fn convert(args: &[Value]) -> SqlResult<&str> {
     match args.text(1)?.to_ascii_lowercase().as_str() {
         "utf8" | "utf-8" | "unicode" => valid_text(args.bytes(0)?),

@@ -1,4 +1,8 @@
 //! Mathematical functions on DOUBLE PRECISION.
+//!
+//! Where IEEE 754 would return NaN, or overflow to infinity, PostgreSQL usually raises an error, so
+//! most entries wrap their function in a check. `double_double` supplies the functions for which
+//! `libm` would differ from PostgreSQL in the last digit.
 
 use super::args::Args;
 use super::numeric::{check_log_domain, check_power_domain, check_sqrt_domain, width_bucket};
@@ -35,26 +39,28 @@ pub(super) static BUILTINS: &[Builtin] = &[
     unary("log10", |args| logarithm(args, double_double::log10)),
     unary("degrees", |args| range_checked(args, args.float(0)? / RADIANS_PER_DEGREE)),
     unary("radians", |args| range_checked(args, args.float(0)? * RADIANS_PER_DEGREE)),
-    unary("cot", |args| apply(args, |it| 1.0 / double_double::tan(it))),
+    unary("cot", |args| apply(args, |angle| 1.0 / double_double::tan(angle))),
     unary("sin", |args| apply(args, double_double::sin)),
     unary("cos", |args| apply(args, double_double::cos)),
     unary("tan", |args| apply(args, double_double::tan)),
     unary("asin", |args| apply(args, double_double::asin)),
     unary("acos", |args| apply(args, double_double::acos)),
-    unary("atan", |args| apply(args, |it| double_double::atan2(it, 1.0))),
+    unary("atan", |args| apply(args, |number| double_double::atan2(number, 1.0))),
     unary("sinh", |args| apply(args, libm::sinh)),
     unary("cosh", |args| apply(args, libm::cosh)),
     unary("tanh", |args| apply(args, libm::tanh)),
     unary("asinh", |args| apply(args, libm::asinh)),
     unary("atanh", |args| apply(args, libm::atanh)),
-    unary("acosh", |args| apply(args, |it| if it < 1.0 { f64::NAN } else { libm::acosh(it) })),
+    unary("acosh", |args| {
+        apply(args, |number| if number < 1.0 { f64::NAN } else { libm::acosh(number) })
+    }),
 ];
 
 fn out_of_range(message: &str) -> SqlResult<Value> {
     Err(SqlError::new(SqlState::NumericValueOutOfRange, message))
 }
 
-/// Fails outside the domain of `function`.
+/// Applies `function` to the only argument. Fails outside its domain, where it returns NaN.
 fn apply(args: &[Value], function: fn(f64) -> f64) -> SqlResult<Value> {
     let number = args.float(0)?;
     let result = function(number);
@@ -67,10 +73,15 @@ fn apply(args: &[Value], function: fn(f64) -> f64) -> SqlResult<Value> {
 
 /// Rejects an infinite or zero result of finite, nonzero arguments.
 fn range_checked(args: &[Value], result: f64) -> SqlResult<Value> {
-    match args.iter().all(|it| matches!(it, Value::Real(it) if it.is_finite() && *it != 0.0)) {
-        true if result.is_infinite() => out_of_range("value out of range: overflow"),
-        true if result == 0.0 => out_of_range("value out of range: underflow"),
-        _ => Ok(Value::Real(result)),
+    let is_finite_nonzero =
+        |arg: &Value| matches!(arg, Value::Real(number) if number.is_finite() && *number != 0.0);
+    let is_checked = args.iter().all(is_finite_nonzero);
+    if is_checked && result.is_infinite() {
+        out_of_range("value out of range: overflow")
+    } else if is_checked && result == 0.0 {
+        out_of_range("value out of range: underflow")
+    } else {
+        Ok(Value::Real(result))
     }
 }
 
@@ -86,6 +97,7 @@ fn logarithm(args: &[Value], function: fn(f64) -> f64) -> SqlResult<Value> {
 
 fn power(args: &[Value]) -> SqlResult<Value> {
     let exponent = args.float(1)?;
-    check_power_domain(args, libm::floor(exponent) < exponent)?;
+    let is_fractional_power = libm::floor(exponent) < exponent;
+    check_power_domain(args, is_fractional_power)?;
     range_checked(args, double_double::pow(args.float(0)?, exponent))
 }

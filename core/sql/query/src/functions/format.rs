@@ -15,18 +15,23 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("quote_ident", &[TEXT], TEXT, |args| text(&quote_ident(args.text(0)?))),
     Builtin::scalar("quote_literal", &[Any], TEXT, quote_as_text),
     Builtin::scalar("quote_nullable", &[Any], TEXT, quote_as_text).non_strict(),
-    Builtin::scalar("num_nulls", &[Any], INT, count_nulls::<true>).variadic().non_strict(),
-    Builtin::scalar("num_nonnulls", &[Any], INT, count_nulls::<false>).variadic().non_strict(),
+    Builtin::scalar("num_nulls", &[Any], INT, |args| count(null_count(args)))
+        .variadic()
+        .non_strict(),
+    Builtin::scalar("num_nonnulls", &[Any], INT, |args| count(args.len() - null_count(args)))
+        .variadic()
+        .non_strict(),
 ];
 
-fn count_nulls<const IS_NULL: bool>(args: &[Value]) -> SqlResult<Value> {
-    count(args.iter().filter(|it| it.is_null() == IS_NULL).count())
+fn null_count(args: &[Value]) -> usize {
+    args.iter().filter(|arg| arg.is_null()).count()
 }
 
+/// Joins the arguments after the first, which is the separator. NULLs are skipped.
 fn concat_ws(args: &[Value]) -> SqlResult<Value> {
     let Value::Text(separator) = &args[0] else { return Ok(Value::Null) };
     let mut result = String::new();
-    for (pos, value) in args[1..].iter().filter(|it| !it.is_null()).enumerate() {
+    for (pos, value) in args[1..].iter().filter(|value| !value.is_null()).enumerate() {
         result += if pos == 0 { "" } else { separator };
         result += &value.to_text(Dialect::Postgres);
         check_length(result.len())?;
@@ -36,8 +41,8 @@ fn concat_ws(args: &[Value]) -> SqlResult<Value> {
 
 /// The SQL function must return exactly PostgreSQL's text, so it cannot be `quote_identifier`.
 fn quote_ident(name: &str) -> String {
-    let is_plain = name.starts_with(|it: char| !it.is_ascii_digit())
-        && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+    let is_plain = name.starts_with(|ch: char| !ch.is_ascii_digit())
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
     if is_plain && !is_postgres_keyword(name) {
         name.into()
     } else {
@@ -45,6 +50,7 @@ fn quote_ident(name: &str) -> String {
     }
 }
 
+/// A string literal for `value`, or the keyword NULL. A backslash needs the form `E'…'`.
 fn quote_nullable(value: &Value) -> String {
     let escaped = value.to_text(Dialect::Postgres).replace('\'', "''").replace('\\', "\\\\");
     let prefix = if escaped.contains('\\') { "E" } else { "" };
@@ -55,6 +61,8 @@ fn quote_as_text(args: &[Value]) -> SqlResult<Value> {
     text(&quote_nullable(&cast(&args[0], Type::Text, Dialect::Postgres)?))
 }
 
+/// `format(template, args…)` copies the template and expands each `%` specifier. For example,
+/// `format('%2$s = %1$L', 'x', 'key')` is `key = 'x'`.
 fn format(args: &[Value]) -> SqlResult<Value> {
     let Value::Text(template) = &args[0] else { return Ok(Value::Null) };
     let mut formatter = Formatter { rest: template, args, last_used: 0 };
@@ -68,16 +76,22 @@ fn format(args: &[Value]) -> SqlResult<Value> {
     text(&(result + formatter.rest))
 }
 
+/// The state of one call of `format`.
 struct Formatter<'a> {
     /// The unread part of the template, which is `args[0]`.
     rest: &'a str,
     args: &'a [Value],
+    /// The index in `args` of the latest argument used. A specifier without a position takes the
+    /// next.
     last_used: usize,
 }
 
 impl<'a> Formatter<'a> {
+    /// Consumes `ch` if it comes next.
     fn eat(&mut self, ch: char) -> bool {
-        self.rest.strip_prefix(ch).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(ch) else { return false };
+        self.rest = rest;
+        true
     }
 
     /// Consumes a number if `suffix` follows it.
@@ -94,26 +108,33 @@ impl<'a> Formatter<'a> {
             .map_err(|_| SqlError::new(SqlState::NumericValueOutOfRange, "number is out of range"))
     }
 
+    /// The argument at an explicit `position`, or else the next one.
     fn argument(&mut self, position: Option<i32>) -> SqlResult<&'a Value> {
         if position == Some(0) {
             return Err(invalid_parameter("format() arguments are numbered from 1"));
         }
-        self.last_used = position.map_or(self.last_used + 1, |it| it as usize);
+        self.last_used = position.map_or(self.last_used + 1, |position| position as usize);
         self.args
             .get(self.last_used)
             .ok_or_else(|| invalid_parameter("too few arguments for format()"))
     }
 
+    /// Reads a width, which is a number, or `*` or `*position$` to take it from an argument. A
+    /// missing or NULL width is 0.
     fn width(&mut self) -> SqlResult<i64> {
         if !self.eat('*') {
             return Ok(self.eat_number("")?.unwrap_or(0).into());
         }
         let position = self.eat_number("$")?;
         let width = cast(self.argument(position)?, Type::Text, Dialect::Postgres)?;
-        Ok([cast(&width, Type::Integer, Dialect::Postgres)?].int(0).unwrap_or(0))
+        match cast(&width, Type::Integer, Dialect::Postgres)? {
+            Value::Integer(width) => Ok(width),
+            _ => Ok(0),
+        }
     }
 
-    /// Expands `[position$][-][width]type`.
+    /// Expands `[position$][-][width]type`, where the type is `s` for a string, `L` for a quoted
+    /// literal or `I` for a quoted identifier.
     fn expand_specifier(&mut self) -> SqlResult<String> {
         if self.eat('%') {
             return Ok("%".into());
@@ -123,7 +144,7 @@ impl<'a> Formatter<'a> {
         while self.eat('-') {}
         let width = self.width()?;
         let value = self.argument(position)?;
-        let field = match ['s', 'L', 'I'].into_iter().find(|it| self.eat(*it)) {
+        let field = match ['s', 'L', 'I'].into_iter().find(|letter| self.eat(*letter)) {
             Some('s') => value.to_text(Dialect::Postgres),
             Some('L') => quote_nullable(value),
             Some(_) if value.is_null() => {

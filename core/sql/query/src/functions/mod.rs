@@ -3,6 +3,15 @@
 //! Each module lists its overloads in a `BUILTINS` table. An operator is a builtin named by its
 //! symbol, with one parameter if it is a prefix operator and two otherwise. The binder selects an
 //! overload with `resolve` and casts the arguments, so a body receives the types that it declares.
+//!
+//! For example, this entry declares `repeat(text, integer)`, which returns TEXT:
+//!
+//! ```text
+//! Builtin::scalar("repeat", &[TEXT, INT], TEXT, repeat)
+//! ```
+//!
+//! A builtin is *strict* unless it says otherwise: a NULL argument makes the result NULL, and the
+//! body is not called. Most bodies can therefore read their arguments without checking for NULL.
 
 pub(crate) mod args;
 mod array;
@@ -63,21 +72,37 @@ pub const TEXT: Param = Param::Of(Type::Text);
 pub const BYTEA: Param = Param::Of(Type::Bytes);
 pub const TEXT_ARRAY: Param = Param::ArrayOf(Type::Text);
 
+/// Computes one value from the arguments.
 pub type ScalarFn = fn(&[Value]) -> SqlResult<Value>;
 /// Returns rows with one value per output column.
 pub type SetFn = fn(&[Value]) -> SqlResult<Vec<Vec<Value>>>;
 /// The values of a set of rows, row by row.
 pub type ValueStream = Box<dyn Iterator<Item = SqlResult<Value>>>;
 
+/// Like [`ScalarFn`], but can reuse the patterns that earlier calls have compiled.
 pub type RegexFn = fn(&[Value], &RegexCache) -> SqlResult<Value>;
 
 /// State that the calls within one execution of a plan share.
 #[derive(Clone, Debug, Default)]
 pub struct CallContext {
     regexes: RegexCache,
+    /// Set only at the gateway, so that a volatile function fails anywhere else.
     pub(crate) rng: Option<RefCell<Rng>>,
 }
 
+/// A column of the rows that a set-returning function yields.
+#[derive(Clone, Copy, Debug)]
+pub struct OutputColumn {
+    pub name: &'static str,
+    pub declared_type: Param,
+}
+
+/// Keeps the `BUILTINS` tables short.
+const fn column(name: &'static str, declared_type: Param) -> OutputColumn {
+    OutputColumn { name, declared_type }
+}
+
+/// The implementation of a [`Builtin`].
 #[derive(Clone, Copy)]
 pub enum Body {
     Scalar(ScalarFn),
@@ -85,9 +110,9 @@ pub enum Body {
     Shared(Function),
     Regex(RegexFn),
     Volatile(fn(&mut Rng) -> SqlResult<Value>),
-    /// A set-returning function, with the names and types of its output columns.
+    /// A set-returning function that computes all its rows at once.
     Set {
-        columns: &'static [(&'static str, Param)],
+        columns: &'static [OutputColumn],
         rows: SetFn,
     },
     /// A set-returning function with one column, whose rows are computed on demand.
@@ -129,10 +154,10 @@ impl Builtin {
     pub const fn set(
         name: &'static str,
         params: &'static [Param],
-        columns: &'static [(&'static str, Param)],
+        columns: &'static [OutputColumn],
         rows: SetFn,
     ) -> Self {
-        Self::new(name, params, columns[0].1, Body::Set { columns, rows })
+        Self::new(name, params, columns[0].declared_type, Body::Set { columns, rows })
     }
 
     #[must_use]
@@ -171,6 +196,7 @@ impl Builtin {
         self.is_strict && args.iter().any(Value::is_null)
     }
 
+    /// Calls a scalar function outside any plan. A volatile function fails.
     pub fn call(&self, args: &[Value]) -> SqlResult<Value> {
         self.call_in(&CallContext::default(), args)
     }
@@ -197,27 +223,28 @@ impl Builtin {
         matches!(self.body, Body::Set { .. } | Body::Stream(_))
     }
 
-    pub(crate) fn output_columns(&self) -> Vec<(&'static str, Param)> {
+    pub(crate) fn output_columns(&self) -> Vec<OutputColumn> {
         match self.body {
             Body::Set { columns, .. } => columns.to_vec(),
-            _ => alloc::vec![(self.name, self.result)],
+            _ => alloc::vec![column(self.name, self.result)],
         }
     }
 
-    /// Calls a set-returning function.
+    /// Calls a set-returning function, and charges `memory` for the rows that it holds.
     pub(crate) fn call_set(&self, args: &[Value], memory: &MemoryBudget) -> SqlResult<ValueStream> {
-        match (self.body, self.skips_call(args)) {
-            (Body::Set { rows, .. }, false) => {
+        match self.body {
+            Body::Set { rows, .. } if !self.skips_call(args) => {
                 let rows = rows(args)?;
                 rows.iter().try_for_each(|row| memory.charge(row_bytes(row)))?;
                 Ok(Box::new(rows.into_iter().flatten().map(Ok)))
             }
-            (Body::Stream(open), false) => open(args),
+            Body::Stream(open) if !self.skips_call(args) => open(args),
             _ => Ok(Box::new(core::iter::empty())),
         }
     }
 }
 
+/// The name and the parameters identify an overload.
 impl PartialEq for Builtin {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name && self.params == other.params
@@ -254,6 +281,7 @@ pub(crate) fn builtins() -> impl Iterator<Item = &'static Builtin> {
     .flatten()
 }
 
+/// The overloads of `name`, which may be an alias of another function or operator.
 pub(crate) fn overloads(name: &str) -> impl Iterator<Item = &'static Builtin> {
     let name = match name {
         "ceiling" => "ceil",
@@ -264,7 +292,7 @@ pub(crate) fn overloads(name: &str) -> impl Iterator<Item = &'static Builtin> {
         "^@" => "starts_with",
         _ => name,
     };
-    builtins().filter(move |it| it.name == name)
+    builtins().filter(move |builtin| builtin.name == name)
 }
 
 /// Whether `name` is a built-in scalar or set-returning function whose result can be more than a
@@ -276,13 +304,14 @@ pub fn can_return_text(name: &str) -> bool {
 
 /// Whether a builtin's name is the symbol of an operator.
 pub(crate) fn is_operator(name: &str) -> bool {
-    name.starts_with(|it: char| it.is_ascii_punctuation() && it != '_')
+    name.starts_with(|ch: char| ch.is_ascii_punctuation() && ch != '_')
 }
 
 fn invalid_parameter(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
 }
 
+/// Fails if a string of this many bytes would be too long. Bodies call this before they allocate.
 pub(crate) fn check_length(bytes: usize) -> SqlResult<()> {
     if bytes > MAX_TEXT_BYTES {
         let message = format!("string length exceeds the maximum of {MAX_TEXT_BYTES} bytes");
@@ -291,11 +320,13 @@ pub(crate) fn check_length(bytes: usize) -> SqlResult<()> {
     Ok(())
 }
 
+/// A TEXT result.
 fn text(result: &str) -> SqlResult<Value> {
     check_length(result.len())?;
     Ok(Value::text(result))
 }
 
+/// An integer result.
 fn count(result: usize) -> SqlResult<Value> {
     Ok(Value::Integer(result as i64))
 }

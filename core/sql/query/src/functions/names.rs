@@ -1,4 +1,7 @@
-//! Names that PostgreSQL 15 defines, whether or not we implement them.
+//! The names of the functions that PostgreSQL 15 defines, whether or not we implement them.
+//!
+//! When a call does not resolve, the binder looks here to tell a function that this engine lacks
+//! from one that is misspelled, and reports the first as unsupported.
 
 /// Families of system, text search, XML and type support functions.
 const FUNCTION_PREFIXES: &str = "\
@@ -64,6 +67,6 @@ const FUNCTIONS: &str = "\
     variance version websearch_to_tsquery width width_bucket xid xpath xpath_exists";
 
 pub(crate) fn is_postgres_function(name: &str) -> bool {
-    FUNCTION_PREFIXES.split(' ').any(|it| name.starts_with(it))
-        || FUNCTIONS.split(' ').any(|it| it == name)
+    FUNCTION_PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))
+        || FUNCTIONS.split(' ').any(|known| known == name)
 }

@@ -1,4 +1,22 @@
-//! `to_char` for numbers, in the C locale.
+//! `to_char` for numbers, in the C locale (section 9.8 of the PostgreSQL manual).
+//!
+//! A template such as `9,990.00` is a sequence of *patterns* and literal characters. Formatting
+//! takes three steps. The template is parsed, which counts its digits on each side of the point.
+//! The number is rounded to that many decimals and printed. Then a `Writer` walks the template, and
+//! fills each digit pattern with the corresponding digit, or with padding where the number is
+//! shorter. For example, `to_char(-12.5, '9990.00')` is two spaces followed by `-12.50`.
+//!
+//! | Pattern | Output |
+//! | --- | --- |
+//! | `9` | a digit, or a space instead of a leading zero |
+//! | `0` | a digit, even if it is a leading zero |
+//! | `.` or `D` | the decimal point |
+//! | `,` or `G` | a group separator, if a digit precedes it |
+//! | `S` | `+` or `-`, next to the number |
+//! | `MI`, `PL`, `SG` | a minus, a plus or either sign, at this place |
+//! | `PR` | angle brackets around a negative number |
+//! | `L` | the currency symbol, which is a space in the C locale |
+//! | `FM` | nothing; it turns off padding and trailing zeros |
 
 use super::args::Args;
 use super::{BIGINT, Builtin, FLOAT8, INT, NUMERIC, Param, TEXT, text};
@@ -19,16 +37,22 @@ pub(super) static BUILTINS: &[Builtin] = &[
     }),
 ];
 
+/// All of PostgreSQL's patterns, so that those we lack are refused instead of copied as literals.
+/// The first match wins, so `S` must follow `SG` and `SP`.
 const PATTERNS: [&str; 20] = [
     "9", "0", ".", ",", "D", "G", "L", "FM", "MI", "PL", "PR", "SG", "SP", "S", "B", "C", "EEEE",
     "RN", "TH", "V",
 ];
+
+/// Written for a position that has no digit left. As in PostgreSQL, the result ends there.
+const END_MARKER: u8 = 0;
 
 enum Item {
     Pattern(&'static str),
     Literal(char),
 }
 
+/// A parsed template, with what the writer must know before it reaches the items.
 #[derive(Default)]
 struct Template {
     items: Vec<Item>,
@@ -43,15 +67,21 @@ struct Template {
     zeros_end: usize,
     /// The sign pattern, or the empty string.
     sign: &'static str,
+    /// The number of integer digits that precede the sign pattern.
     digits_before_sign: usize,
 }
 
 impl Template {
+    /// Text in double quotes is literal, even if it looks like a pattern.
     fn parse(source: &str) -> SqlResult<Self> {
-        let (mut template, mut chars, mut is_quoted) = (Self::default(), source.chars(), false);
+        let mut template = Self::default();
+        let mut chars = source.chars();
+        let mut is_quoted = false;
         loop {
             let rest = chars.as_str();
-            let is_next = |it: &&str| rest.starts_with(it) || rest.starts_with(&it.to_lowercase());
+            let is_next = |pattern: &&str| {
+                rest.starts_with(pattern) || rest.starts_with(&pattern.to_lowercase())
+            };
             if !is_quoted && let Some(pattern) = PATTERNS.into_iter().find(is_next) {
                 template.add_pattern(pattern)?;
                 chars = rest[pattern.len()..].chars();
@@ -88,7 +118,9 @@ impl Template {
         }
         if pattern == "0" {
             self.zeros_end = self.integer_digits + self.fraction_digits;
-            self.first_zero = self.first_zero.or((!self.has_point).then(|| self.zeros_end - 1));
+            if self.first_zero.is_none() && !self.has_point {
+                self.first_zero = Some(self.zeros_end - 1);
+            }
         }
         self.items.push(Item::Pattern(pattern));
         Ok(())
@@ -102,6 +134,7 @@ fn format_exact(args: &[Value]) -> SqlResult<Value> {
     Writer::new(&template, &number.to_string()).write()
 }
 
+/// Shows no more than `precision` significant digits, by dropping decimals from the template.
 fn format_float(args: &[Value], precision: u32) -> SqlResult<Value> {
     let mut template = Template::parse(args.text(1)?)?;
     let number = [cast(&args[0], Type::Real, Dialect::Postgres)?].float(0)?;
@@ -113,7 +146,7 @@ fn format_float(args: &[Value], precision: u32) -> SqlResult<Value> {
     Writer::new(&template, &format!("{number:.*}", template.fraction_digits)).write()
 }
 
-/// A *position* is a digit or the decimal point of the template.
+/// Writes one number by a template. A *position* is a digit or the decimal point of the template.
 struct Writer<'t> {
     template: &'t Template,
     is_negative: bool,
@@ -123,8 +156,11 @@ struct Writer<'t> {
     padding: usize,
     /// With FM, the index in `digits` after which zeros are omitted.
     last_shown: Option<usize>,
+    /// Whether the sign, or the space for it, is still to be written before the first digit.
     needs_leading_sign: bool,
+    /// Whether the latest position showed a digit, so that a group separator is shown too.
     follows_digit: bool,
+    /// The index of the next position.
     position: usize,
     output: String,
 }
@@ -133,6 +169,7 @@ impl<'t> Writer<'t> {
     fn new(template: &'t Template, number: &str) -> Self {
         let mut digits = number.trim_start_matches('-').to_string();
         let integer_digits = digits.find('.').unwrap_or(digits.len());
+        // A number that does not fit is shown as `###.##`.
         if integer_digits > template.integer_digits {
             digits =
                 "#".repeat(template.integer_digits) + "." + &"#".repeat(template.fraction_digits);
@@ -177,33 +214,37 @@ impl<'t> Writer<'t> {
                 }
             }
         }
-        // As in PostgreSQL, the result ends at the first position for which no digit is left.
-        text(self.output.split('\0').next().unwrap_or_default())
+        text(self.output.split(char::from(END_MARKER)).next().unwrap_or_default())
     }
 
+    /// Writes `ch` if it is shown, and otherwise a space, which FM omits.
     fn write_or_pad(&mut self, is_shown: bool, ch: char) {
-        self.output.extend(if is_shown {
-            Some(ch)
-        } else {
-            (!self.template.is_compact).then_some(' ')
-        });
+        if is_shown {
+            self.output.push(ch);
+        } else if !self.template.is_compact {
+            self.output.push(' ');
+        }
     }
 
     fn write_sign(&mut self) {
         self.output.push(if self.is_negative { '-' } else { '+' });
     }
 
+    /// Writes the digit or the decimal point at the current position, preceded by the sign if it is
+    /// the first to be shown.
     fn write_position(&mut self, pattern: &str) {
         let template = self.template;
+        // The index in `digits`, or `None` within the padding.
         let index = self.position.checked_sub(self.padding);
-        let digit = index.map_or(b'0', |it| self.digits.get(it).copied().unwrap_or(0));
+        let digit =
+            index.map_or(b'0', |index| self.digits.get(index).copied().unwrap_or(END_MARKER));
         // The zero of `0.5` is dropped, unless FM leaves no other digit.
         let is_lone_zero = index == Some(0)
             && digit == b'0'
             && template.first_zero.is_none()
             && template.fraction_digits > 0;
         let is_shown = match index {
-            None => template.first_zero.is_some_and(|it| it <= self.position),
+            None => template.first_zero.is_some_and(|first_zero| first_zero <= self.position),
             Some(_) if is_lone_zero => self.last_shown == Some(1),
             Some(index) => pattern == "0" || self.last_shown.is_none_or(|last| index <= last),
         };
@@ -218,6 +259,7 @@ impl<'t> Writer<'t> {
         self.follows_digit = is_shown && !is_lone_zero && digit != b'.';
     }
 
+    /// After the last position, writes the sign if the template puts it there.
     fn write_trailing_sign(&mut self) {
         let template = self.template;
         let end =

@@ -1,4 +1,5 @@
-//! Mathematical functions on integers and NUMERIC.
+//! Mathematical functions on integers and NUMERIC. The exact arithmetic itself is in `Decimal`; the
+//! bodies here add PostgreSQL's checks of the arguments, some of which `float` shares.
 
 use super::args::Args;
 use super::{BIGINT, Builtin, INT, NUMERIC, Param};
@@ -27,14 +28,18 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("#", &[INT, INT], INT, xor),
     Builtin::scalar("#", &[BIGINT, BIGINT], BIGINT, xor),
     Builtin::scalar("<<", &[SMALLINT, INT], SMALLINT, |args| {
-        shift(args, |it, by| ((it << (by % 32)) as i16).into())
+        shift(args, |number, distance| ((number << (distance % 32)) as i16).into())
     }),
     Builtin::scalar("<<", &[INT, INT], INT, |args| {
-        shift(args, |it, by| ((it << (by % 32)) as i32).into())
+        shift(args, |number, distance| ((number << (distance % 32)) as i32).into())
     }),
     Builtin::scalar("<<", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shl)),
-    Builtin::scalar(">>", &[SMALLINT, INT], SMALLINT, |args| shift(args, |it, by| it >> (by % 32))),
-    Builtin::scalar(">>", &[INT, INT], INT, |args| shift(args, |it, by| it >> (by % 32))),
+    Builtin::scalar(">>", &[SMALLINT, INT], SMALLINT, |args| {
+        shift(args, |number, distance| number >> (distance % 32))
+    }),
+    Builtin::scalar(">>", &[INT, INT], INT, |args| {
+        shift(args, |number, distance| number >> (distance % 32))
+    }),
     Builtin::scalar(">>", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shr)),
     Builtin::scalar("sqrt", &[NUMERIC], NUMERIC, sqrt),
     Builtin::scalar("exp", &[NUMERIC], NUMERIC, |args| args.decimal(0)?.exp().map(Value::Numeric)),
@@ -60,6 +65,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("width_bucket", &[NUMERIC, NUMERIC, NUMERIC, INT], INT, width_bucket),
 ];
 
+/// Converts a result to an integer type, and fails if it does not fit.
 fn narrow(number: &Value, data_type: Type) -> SqlResult<Value> {
     cast(number, data_type, Dialect::Postgres)
 }
@@ -72,7 +78,8 @@ fn xor(args: &[Value]) -> SqlResult<Value> {
     Ok(Value::Integer(args.int(0)? ^ args.int(1)?))
 }
 
-/// PostgreSQL uses the processor's shifts, which reduce the distance modulo the word size.
+/// PostgreSQL uses the processor's shifts, which reduce the distance modulo the word size. That is
+/// 32 even for SMALLINT, because C promotes it first.
 fn shift(args: &[Value], apply: fn(i64, u32) -> i64) -> SqlResult<Value> {
     Ok(Value::Integer(apply(args.int(0)?, args.int(1)? as u32)))
 }
@@ -99,6 +106,7 @@ pub(super) fn check_log_domain(number: &Value) -> SqlResult<()> {
     Err(SqlError::new(SqlState::InvalidArgumentForLogarithm, message))
 }
 
+/// Checks the base and the exponent, which are the two `args`.
 pub(super) fn check_power_domain(args: &[Value], is_fractional_power: bool) -> SqlResult<()> {
     let message = match sign(&args[0]) {
         Ordering::Equal if sign(&args[1]).is_lt() => "zero raised to a negative power is undefined",
@@ -115,11 +123,13 @@ fn sqrt(args: &[Value]) -> SqlResult<Value> {
     args.decimal(0)?.sqrt().map(Value::Numeric)
 }
 
+/// An argument of a logarithm, which must be positive.
 fn positive(args: &[Value], pos: usize) -> SqlResult<Decimal> {
     check_log_domain(&args[pos])?;
     args.decimal(pos)
 }
 
+/// `log([base,] number)`, where the base defaults to 10.
 fn log(args: &[Value]) -> SqlResult<Value> {
     let base = if args.len() == 2 { positive(args, 0)? } else { Decimal::from(10) };
     let number = positive(args, args.len() - 1)?;
@@ -132,12 +142,16 @@ fn log(args: &[Value]) -> SqlResult<Value> {
 
 fn power(args: &[Value]) -> SqlResult<Value> {
     let exponent = args.decimal(1)?;
-    check_power_domain(args, exponent.min_scale() > 0)?;
+    let is_fractional_power = exponent.min_scale() > 0;
+    check_power_domain(args, is_fractional_power)?;
     args.decimal(0)?.power(&exponent).map(Value::Numeric)
 }
 
 fn div(args: &[Value]) -> SqlResult<Value> {
-    let divisor = Some(args.decimal(1)?).filter(|it| !it.is_zero()).ok_or_else(division_by_zero)?;
+    let divisor = args.decimal(1)?;
+    if divisor.is_zero() {
+        return Err(division_by_zero());
+    }
     args.decimal(0)?.div_trunc(&divisor).map(Value::Numeric)
 }
 
@@ -170,12 +184,15 @@ fn trim_scale(args: &[Value]) -> SqlResult<Value> {
     number.rounded(number.min_scale() as i64, RoundingMode::Nearest).map(Value::Numeric)
 }
 
-/// Takes either NUMERIC or DOUBLE PRECISION arguments.
+/// `width_bucket(operand, first, last, count)` divides the range from `first` to `last` into
+/// `count` equal buckets, and returns the number of the one that holds `operand`. The buckets 0 and
+/// `count + 1` lie before and after the range. Takes either NUMERIC or DOUBLE PRECISION arguments.
 pub(super) fn width_bucket(args: &[Value]) -> SqlResult<Value> {
     let (operand, first, last, count) = (&args[0], &args[1], &args[2], args.int(3)?);
     let error =
         |message| Err(SqlError::new(SqlState::InvalidArgumentForWidthBucketFunction, message));
-    let is_infinite = |it: &Value| matches!(it, Value::Real(it) if it.is_infinite());
+    let is_infinite = |bound: &Value| matches!(bound, Value::Real(number) if number.is_infinite());
+    // The range may descend, so "before" means this ordering instead of `Less`.
     let direction = first.cmp(last);
     let bucket = if count <= 0 {
         return error("count must be greater than zero");
@@ -190,6 +207,7 @@ pub(super) fn width_bucket(args: &[Value]) -> SqlResult<Value> {
     } else if operand.cmp(last) != direction {
         Value::Integer(count + 1)
     } else {
+        // floor((operand - first) * count / (last - first) + 1)
         let apply = |op, left: &Value, right: &Value| {
             shardlab_sql_value::binary_op(op, left, right, Dialect::Postgres)
         };

@@ -1,7 +1,8 @@
-//! Volatile functions.
+//! The volatile functions, which return random values.
 //!
-//! Only a query's stages at the gateway have a random number generator. Evaluation fails anywhere
-//! else, so a call is never folded into a constant, and the replicas of a shard cannot disagree.
+//! Only the parts of a query that run at the gateway have a random number generator. Evaluation
+//! fails anywhere else, so a call is never folded into a constant, and the replicas of a shard
+//! cannot disagree.
 
 use super::binary::hex;
 use super::{Body, Builtin, FLOAT8, Param};
@@ -14,6 +15,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::new("gen_random_uuid", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
 ];
 
+/// Scales 52 random bits, as many as a double's mantissa stores, into the range from 0 to 1.
 fn random(rng: &mut Rng) -> SqlResult<Value> {
     Ok(Value::Real(libm::scalbn((rng.next_u64() >> 12) as f64, -52)))
 }

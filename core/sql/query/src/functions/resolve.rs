@@ -1,28 +1,39 @@
 //! Overload resolution, after chapter 10 of the PostgreSQL manual.
 //!
+//! The overloads that can take the arguments, if necessary through implicit casts, each get a
+//! `Score`, and the best one wins. Exact matches count most. Ties go to the *preferred types*,
+//! which are TEXT among strings, DOUBLE PRECISION among numbers and TIMESTAMPTZ among times.
+//!
+//! For example, `sqrt(2)` could convert its INTEGER to NUMERIC or to DOUBLE PRECISION, and takes
+//! the second because that is preferred. `sqrt(2.0)` matches the NUMERIC overload exactly.
+//!
 //! An argument type of `None` is unknown, as for NULL or a string literal.
 
 use super::{Builtin, Param, is_operator, overloads};
-use core::cmp::Reverse;
 use shardlab_sql_value::Type;
 
 /// How well an overload fits the arguments. Earlier fields take priority.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Score {
+    /// Arguments that need no conversion.
     exact: usize,
     /// Arguments converted to the preferred type of their category.
     preferred: usize,
+    /// Arguments of unknown type that become TEXT.
     unknown_as_text: usize,
+    /// Arguments of unknown type that become another preferred type.
     unknown_as_preferred: usize,
 }
 
 /// The best overload of `name`. Of equally good ones, the first listed wins.
 pub(crate) fn resolve(name: &str, types: &[Option<Type>]) -> Option<&'static Builtin> {
-    let candidates = overloads(name).filter_map(|it| Some((it, it.score(types)?)));
-    let ranked = candidates.map(|(builtin, score)| (builtin, Reverse(score)));
-    ranked.min_by(|left, right| left.1.cmp(&right.1)).map(|(builtin, _)| builtin)
+    let candidates = overloads(name).filter_map(|builtin| Some((builtin, builtin.score(types)?)));
+    // `max_by` would return the last of equal scores, so this takes the minimum in reverse order.
+    let best = candidates.min_by(|(_, left), (_, right)| right.cmp(left));
+    best.map(|(builtin, _)| builtin)
 }
 
+/// Whether a call may convert `from` to `to`, which holds between strings and where `to` is wider.
 fn casts_implicitly(from: Type, to: Type) -> bool {
     if let (Some(from), Some(to)) = (from.element(), to.element()) {
         return casts_implicitly(from, to);
@@ -52,9 +63,9 @@ impl Builtin {
 
     /// The type that `AnyElement` stands for in a call; TEXT if no argument determines it.
     pub(crate) fn element_type(&self, types: &[Option<Type>]) -> Type {
-        let elements = types.iter().enumerate().filter_map(|(pos, it)| match self.param(pos) {
-            Param::AnyElement => *it,
-            Param::AnyArray => (*it)?.element(),
+        let elements = types.iter().enumerate().filter_map(|(pos, actual)| match self.param(pos) {
+            Param::AnyElement => *actual,
+            Param::AnyArray => (*actual)?.element(),
             _ => None,
         });
         elements.reduce(Type::common_type).map_or(Type::Text, Type::without_precision)
@@ -73,7 +84,7 @@ impl Builtin {
                 continue;
             }
             let expected = self.param(pos).instantiate(element)?;
-            let is_expected = |it: &Type| it.without_precision() == expected;
+            let is_expected = |found: &Type| found.without_precision() == expected;
             let is_preferred = matches!(expected, Type::Text | Type::Real | Type::TimestampTz);
             match actual {
                 Some(actual) if is_expected(actual) => score.exact += 1,

@@ -1,4 +1,5 @@
-//! `generate_series`.
+//! `generate_series(start, stop [, step])` for numbers and timestamps. Its rows are computed on
+//! demand, so a long series takes no memory and a LIMIT can end it early.
 
 use super::{BIGINT, Body, Builtin, INT, NUMERIC, Param, ValueStream};
 use alloc::boxed::Box;
@@ -44,12 +45,13 @@ fn generate_series(args: &[Value]) -> SqlResult<ValueStream> {
     let values = successors(Some(Ok(start)), move |previous: &SqlResult<Value>| {
         Some(binary_op(BinaryOp::Add, previous.as_ref().ok()?, &step, Dialect::Postgres))
     });
-    Ok(Box::new(
-        values.take_while(move |it| !it.as_ref().is_ok_and(|it| it.cmp(&stop) == direction)),
-    ))
+    // An overflow is passed on as the last item, so that it fails the query.
+    let is_past_stop = move |value: &Value| value.cmp(&stop) == direction;
+    Ok(Box::new(values.take_while(move |next| !next.as_ref().is_ok_and(&is_past_stop))))
 }
 
-/// The stream reports its length, which row estimates use.
+/// Unlike the general series, this one knows its length, which row estimates use. It computes in
+/// 128 bits, so that bounds near the limits of BIGINT do not overflow.
 fn integer_series(start: i128, stop: i128, step: i128) -> ValueStream {
     let count = ((stop - start + step) / step).max(0);
     Box::new((0..count).map(move |i| Ok(Value::Integer((start + i * step) as i64))))

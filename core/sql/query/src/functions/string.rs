@@ -1,4 +1,7 @@
 //! String functions. Positions count characters from 1.
+//!
+//! See the parent module for how to read `BUILTINS`. The `shared` entries are implemented by the
+//! executor, because the SQLite dialect has them too.
 
 use super::args::Args;
 use super::{BIGINT, BOOL, Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
@@ -6,6 +9,7 @@ use crate::plan::Function;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
+use core::ops::Range;
 use shardlab_sql_value::{
     SqlError, SqlResult, SqlState, Type, Value, check_integer_range, checked_like,
 };
@@ -33,7 +37,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     }),
     Builtin::scalar("chr", &[INT], TEXT, chr),
     Builtin::scalar("initcap", &[TEXT], TEXT, initcap),
-    Builtin::scalar("left", &[TEXT, INT], TEXT, |args| text(split(args.text(0)?, args.int(1)?).0)),
+    Builtin::scalar("left", &[TEXT, INT], TEXT, left),
     Builtin::scalar("right", &[TEXT, INT], TEXT, right),
     Builtin::scalar("lpad", &[TEXT, INT], TEXT, lpad),
     Builtin::scalar("lpad", &[TEXT, INT, TEXT], TEXT, lpad),
@@ -52,10 +56,10 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("translate", &[TEXT, TEXT, TEXT], TEXT, translate),
     Builtin::scalar("to_hex", &[INT], TEXT, |args| text(&format!("{:x}", args.int(0)? as i32))),
     Builtin::scalar("to_hex", &[BIGINT], TEXT, |args| text(&format!("{:x}", args.int(0)?))),
-    Builtin::scalar("~~", &[TEXT, TEXT], BOOL, like_operator::<false, false>),
-    Builtin::scalar("~~*", &[TEXT, TEXT], BOOL, like_operator::<false, true>),
-    Builtin::scalar("!~~", &[TEXT, TEXT], BOOL, like_operator::<true, false>),
-    Builtin::scalar("!~~*", &[TEXT, TEXT], BOOL, like_operator::<true, true>),
+    Builtin::scalar("~~", &[TEXT, TEXT], BOOL, |args| like(args).map(Value::Boolean)),
+    Builtin::scalar("~~*", &[TEXT, TEXT], BOOL, |args| ilike(args).map(Value::Boolean)),
+    Builtin::scalar("!~~", &[TEXT, TEXT], BOOL, |args| Ok(Value::Boolean(!like(args)?))),
+    Builtin::scalar("!~~*", &[TEXT, TEXT], BOOL, |args| Ok(Value::Boolean(!ilike(args)?))),
 ];
 
 /// Maps one character to one, like `towupper`: `ß` stays as it is.
@@ -74,14 +78,27 @@ fn split(string: &str, count: i64) -> (&str, &str) {
     string.split_at(string.char_indices().nth(count as usize).map_or(string.len(), |(pos, _)| pos))
 }
 
-fn right(args: &[Value]) -> SqlResult<Value> {
-    text(if args.int(1)? == 0 { "" } else { split(args.text(0)?, -args.int(1)?).1 })
+fn left(args: &[Value]) -> SqlResult<Value> {
+    let (prefix, _) = split(args.text(0)?, args.int(1)?);
+    text(prefix)
 }
 
-fn like_operator<const NEGATED: bool, const IGNORE_CASE: bool>(args: &[Value]) -> SqlResult<Value> {
-    Ok(Value::Boolean(
-        checked_like(args.text(0)?, args.text(1)?, Some('\\'), IGNORE_CASE)? != NEGATED,
-    ))
+fn right(args: &[Value]) -> SqlResult<Value> {
+    let count = args.int(1)?;
+    // Zero has no negative, so `split` would count it from the start.
+    if count == 0 {
+        return text("");
+    }
+    let (_, suffix) = split(args.text(0)?, -count);
+    text(suffix)
+}
+
+fn like(args: &[Value]) -> SqlResult<bool> {
+    checked_like(args.text(0)?, args.text(1)?, Some('\\'), /* ignore_case */ false)
+}
+
+fn ilike(args: &[Value]) -> SqlResult<bool> {
+    checked_like(args.text(0)?, args.text(1)?, Some('\\'), /* ignore_case */ true)
 }
 
 fn chr(args: &[Value]) -> SqlResult<Value> {
@@ -103,39 +120,53 @@ fn initcap(args: &[Value]) -> SqlResult<Value> {
     text(&result)
 }
 
-/// The string truncated to the requested width, and the padding that it lacks.
-fn padding(args: &[Value]) -> SqlResult<(&str, String)> {
+/// The two parts of the result of `lpad` or `rpad`.
+struct Padded<'a> {
+    /// The string, truncated to the requested width.
+    kept: &'a str,
+    padding: String,
+}
+
+/// Takes a string, a width and an optional fill, which is repeated as often as necessary.
+fn pad(args: &[Value]) -> SqlResult<Padded<'_>> {
     let width = args.int(1)?.max(0);
     check_length(width as usize)?;
     let (kept, _) = split(args.text(0)?, width);
     let fill = args.text(2).unwrap_or(" ").chars().cycle();
-    Ok((kept, fill.take(width as usize - kept.chars().count()).collect()))
+    Ok(Padded { kept, padding: fill.take(width as usize - kept.chars().count()).collect() })
 }
 
 fn lpad(args: &[Value]) -> SqlResult<Value> {
-    padding(args).and_then(|(kept, padding)| text(&(padding + kept)))
+    let Padded { kept, padding } = pad(args)?;
+    text(&(padding + kept))
 }
 
 fn rpad(args: &[Value]) -> SqlResult<Value> {
-    padding(args).and_then(|(kept, padding)| text(&[kept, &padding].concat()))
+    let Padded { kept, padding } = pad(args)?;
+    text(&[kept, &padding].concat())
 }
 
 pub(super) fn negative_length_error() -> SqlError {
     SqlError::new(SqlState::SubstringError, "negative substring length not allowed")
 }
 
-/// The zero-based start and end of the part that OVERLAY replaces.
-pub(super) fn overlay_bounds(args: &[Value], default_length: usize) -> SqlResult<(i64, i64)> {
-    let start = Some(args.int(2)?).filter(|it| *it > 0).ok_or_else(negative_length_error)?;
+/// The zero-based range that `overlay(string, replacement, start [, length])` replaces.
+pub(super) fn overlay_bounds(args: &[Value], default_length: usize) -> SqlResult<Range<i64>> {
+    let start = args.int(2)?;
+    if start < 1 {
+        return Err(negative_length_error());
+    }
     let end = start + args.int(3).unwrap_or(default_length as i64);
     check_integer_range(Value::Integer(end), Type::Integer)?;
-    Ok((start - 1, end.max(1) - 1))
+    Ok(start - 1..end.max(1) - 1)
 }
 
 fn overlay(args: &[Value]) -> SqlResult<Value> {
     let (string, replacement) = (args.text(0)?, args.text(1)?);
-    let (start, end) = overlay_bounds(args, replacement.chars().count())?;
-    text(&[split(string, start).0, replacement, split(string, end).1].concat())
+    let replaced = overlay_bounds(args, replacement.chars().count())?;
+    let (before, _) = split(string, replaced.start);
+    let (_, after) = split(string, replaced.end);
+    text(&[before, replacement, after].concat())
 }
 
 fn repeat(args: &[Value]) -> SqlResult<Value> {
@@ -144,6 +175,7 @@ fn repeat(args: &[Value]) -> SqlResult<Value> {
     text(&string.repeat(times))
 }
 
+/// `split_part(string, delimiter, field)`. A negative field counts from the end.
 fn split_part(args: &[Value]) -> SqlResult<Value> {
     let (string, delimiter, field) = (args.text(0)?, args.text(1)?, args.int(2)?);
     let index = match field {
@@ -152,9 +184,12 @@ fn split_part(args: &[Value]) -> SqlResult<Value> {
         1.. => field - 1,
         _ => string.split(delimiter).count() as i64 + field,
     };
-    text(usize::try_from(index).ok().and_then(|it| string.split(delimiter).nth(it)).unwrap_or(""))
+    let part = usize::try_from(index).ok().and_then(|index| string.split(delimiter).nth(index));
+    text(part.unwrap_or(""))
 }
 
+/// `translate(string, from, to)` replaces each character of `from` with the one at the same
+/// position in `to`, or deletes it if `to` is too short.
 fn translate(args: &[Value]) -> SqlResult<Value> {
     let (mut mapping, mut replacements) = (BTreeMap::new(), args.text(2)?.chars());
     for ch in args.text(1)?.chars() {

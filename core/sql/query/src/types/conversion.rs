@@ -1,16 +1,21 @@
-//! Converts values to declared types: enum labels, domain constraints, lengths and precisions.
+//! Converts values to declared types, in a cast or when a value is stored in a column.
+//!
+//! The function `cast` of the value crate knows only the plain `Type`. This module adds what a
+//! [`Refinement`] demands: it looks up enum labels, checks the constraints of domains and rounds
+//! fractional seconds. An array is converted element by element.
 
-use super::{DeclaredType, Domain, Refinement, UserType, UserTypeKind};
+use super::{DeclaredType, Domain, DomainCheck, Refinement, UserType, UserTypeKind};
 use crate::Settings;
 use crate::executor::Executor;
 use alloc::format;
+use shardlab_sql_value::datetime::calendar::MICROS_PER_SECOND;
 use shardlab_sql_value::{
     CastContext, Dialect, ElementType, SqlError, SqlResult, SqlState, Type, Value, cast,
     check_length,
 };
 
 impl DeclaredType {
-    /// An explicit cast.
+    /// Converts `value` as `CAST(value AS type)` does.
     pub fn cast(&self, value: &Value, dialect: Dialect) -> SqlResult<Value> {
         match &self.refinement {
             Refinement::None => cast(value, self.data_type, dialect),
@@ -23,16 +28,19 @@ impl Refinement {
     /// Converts `value` to `target`, the type that `self` refines.
     pub fn convert(&self, value: &Value, target: Type, context: CastContext) -> SqlResult<Value> {
         match (self, target.element()) {
+            // A domain over an array converts the whole array. `UserArray` reaches this case once
+            // the next one has descended to the elements.
             (Self::User(user_type), _) | (Self::UserArray(user_type), None) => {
                 user_type.convert(value, context)
             }
             (_, Some(element)) => {
-                map_elements(value, element, |it| self.convert(it, element, context))
+                map_elements(value, element, |item| self.convert(item, element, context))
             }
             (Self::Precision(digits), None) => {
                 Ok(round_seconds(cast(value, target, Dialect::Postgres)?, *digits))
             }
             (Self::None, None) => {
+                // A cast truncates a string that is too long, but an assignment rejects it.
                 if context == CastContext::Assignment {
                     check_length(value, target)?;
                 }
@@ -72,7 +80,7 @@ fn check_constraints(domain: &Domain, name: &str, value: &Value) -> SqlResult<()
     }
     let meter = Settings::default().meter();
     let executor = Executor::scalar(Dialect::Postgres, &meter);
-    for (constraint, condition) in &domain.checks {
+    for DomainCheck { name: constraint, condition } in &domain.checks {
         if executor.evaluate_predicate(condition, core::slice::from_ref(value))? == Some(false) {
             let message =
                 format!("value for domain {name} violates check constraint \"{constraint}\"");
@@ -92,17 +100,20 @@ fn map_elements(
         Value::Array(_) => value.clone(),
         _ => cast(value, Type::Array(ElementType::Text), Dialect::Postgres)?,
     };
-    array.as_array().map_or(Ok(Value::Null), |it| it.try_map(element, convert).map(Value::from))
+    array
+        .as_array()
+        .map_or(Ok(Value::Null), |array| array.try_map(element, convert).map(Value::from))
 }
 
-/// Rounds half away from zero.
+/// Rounds the seconds of a time, timestamp or interval to `digits` places, half away from zero.
 fn round_seconds(mut value: Value, digits: u8) -> Value {
     let micros = match &mut value {
         Value::Timestamp(micros) | Value::TimestampTz(micros) | Value::Time(micros) => micros,
         Value::Interval(interval) => &mut interval.micros,
         _ => return value,
     };
-    let unit = 1_000_000 / 10_i64.pow(digits.into());
+    let unit = MICROS_PER_SECOND / 10_i64.pow(digits.into());
+    // The infinite timestamps overflow here, and so stay as they are.
     if let Some(shifted) = micros.checked_add(micros.signum() * (unit / 2)) {
         *micros = shifted / unit * unit;
     }

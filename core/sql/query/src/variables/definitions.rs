@@ -1,4 +1,8 @@
-//! The known variables and the values that each accepts.
+//! The known configuration variables, and the values that SET accepts for each.
+//!
+//! Drivers and dumps set many of PostgreSQL's variables, so those must be accepted even though most
+//! have no effect here. A value is refused if it would change PostgreSQL's results, as
+//! `DateStyle = 'German'` would.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,12 +11,14 @@ use shardlab_base::text::nearest;
 use shardlab_sql_syntax::statement::IsolationLevel;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
 
+/// One variable. Its name is capitalized as PostgreSQL shows it.
 pub(super) struct Definition {
     pub(super) name: &'static str,
     pub(super) default: &'static str,
     domain: Domain,
 }
 
+/// The values that a variable accepts.
 enum Domain {
     Text,
     Boolean,
@@ -111,34 +117,39 @@ pub(super) static DEFINITIONS: &[Definition] = &[
 pub(super) const ISOLATION_LEVELS: [IsolationLevel; 3] =
     [IsolationLevel::ReadCommitted, IsolationLevel::RepeatableRead, IsolationLevel::Serializable];
 
+/// The units of a duration, largest first. A number without a unit counts milliseconds.
 const MILLIS_PER_UNIT: [(&str, u64); 6] =
     [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1), ("", 1)];
 
+/// Looks up a built-in variable. A name with a dot is that of a custom variable, so it is reported
+/// as undefined instead of as unsupported.
 pub(super) fn find(name: &str) -> SqlResult<&'static Definition> {
-    DEFINITIONS.iter().find(|it| it.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
-        if name.contains('.') {
-            let message = format!("unrecognized configuration parameter \"{name}\"");
-            return SqlError::new(SqlState::UndefinedObject, message);
-        }
-        let names = DEFINITIONS.iter().map(|it| it.name).chain(crate::variables::OPTION_NAMES);
-        let message = format!("configuration parameter \"{name}\" is not supported");
-        SqlError::new(SqlState::FeatureNotSupported, message).with_suggestion(nearest(name, names))
-    })
+    let has_name = |definition: &&Definition| definition.name.eq_ignore_ascii_case(name);
+    if let Some(definition) = DEFINITIONS.iter().find(has_name) {
+        return Ok(definition);
+    }
+    if name.contains('.') {
+        let message = format!("unrecognized configuration parameter \"{name}\"");
+        return Err(SqlError::new(SqlState::UndefinedObject, message));
+    }
+    let names = DEFINITIONS.iter().map(|definition| definition.name).chain(super::OPTION_NAMES);
+    let message = format!("configuration parameter \"{name}\" is not supported");
+    Err(SqlError::new(SqlState::FeatureNotSupported, message).with_suggestion(nearest(name, names)))
 }
 
 impl Definition {
     /// Validates `value` and returns it as SHOW would.
     pub(super) fn canonical_value(&self, value: &str) -> SqlResult<String> {
         let Self { name, default, domain } = self;
-        let is_value = |it: &&&str| it.eq_ignore_ascii_case(value);
+        let is_value = |spelling: &&&str| spelling.eq_ignore_ascii_case(value);
         let canonical = match domain {
             Domain::Text => Some(value.into()),
             Domain::Boolean => cast(&Value::text(value), Type::Boolean, Dialect::Postgres)
                 .ok()
-                .map(|it| if it == Value::Boolean(true) { "on" } else { "off" }.into()),
+                .map(|truth| if truth == Value::Boolean(true) { "on" } else { "off" }.into()),
             Domain::Duration => parse_millis(value).map(format_millis),
-            Domain::Quantity => split_unit(value).map(|_| value.into()),
-            Domain::OneOf(values) => values.iter().find(is_value).map(|it| (*it).into()),
+            Domain::Quantity => Quantity::parse(value).map(|_| value.into()),
+            Domain::OneOf(values) => values.iter().find(is_value).map(|allowed| (*allowed).into()),
             Domain::Fixed(spellings) => {
                 spellings.iter().chain([default]).find(is_value).map(|_| (*default).into())
             }
@@ -159,26 +170,40 @@ impl Definition {
     }
 }
 
+/// Normalizes a list of schemas. Returns `None` unless it includes `public`.
 fn search_path(value: &str) -> Option<String> {
-    let schemas = value.split(',').map(|it| it.trim().trim_matches('"'));
+    let schemas = value.split(',').map(|schema| schema.trim().trim_matches('"'));
     let schemas: Vec<&str> =
-        schemas.map(|it| if it == "$user" { "\"$user\"" } else { it }).collect();
+        schemas.map(|schema| if schema == "$user" { "\"$user\"" } else { schema }).collect();
     schemas.contains(&"public").then(|| schemas.join(", "))
 }
 
-fn split_unit(value: &str) -> Option<(f64, &str)> {
-    let (number, unit) = value.split_at(value.find(char::is_alphabetic).unwrap_or(value.len()));
-    Some((number.trim().parse().ok().filter(|it| *it >= 0.0)?, unit.trim()))
+/// A non-negative number and its unit, which may be empty.
+struct Quantity<'v> {
+    number: f64,
+    unit: &'v str,
 }
 
+impl<'v> Quantity<'v> {
+    fn parse(value: &'v str) -> Option<Self> {
+        let (number, unit) = value.split_at(value.find(char::is_alphabetic).unwrap_or(value.len()));
+        let number: f64 = number.trim().parse().ok()?;
+        (number >= 0.0).then_some(Self { number, unit: unit.trim() })
+    }
+}
+
+/// Parses a duration such as `1.5s`. As in PostgreSQL, its milliseconds must fit into 31 bits.
 pub(super) fn parse_millis(value: &str) -> Option<u64> {
-    let (number, unit) = split_unit(value)?;
-    let (_, factor) = MILLIS_PER_UNIT.into_iter().find(|it| it.0 == unit)?;
+    let Quantity { number, unit } = Quantity::parse(value)?;
+    let (_, factor) = MILLIS_PER_UNIT.into_iter().find(|(name, _)| *name == unit)?;
     let millis = libm::rint(number * factor as f64);
     (millis <= f64::from(i32::MAX)).then_some(millis as u64)
 }
 
+/// Formats a duration in the largest unit that divides it.
 fn format_millis(millis: u64) -> String {
-    let unit = MILLIS_PER_UNIT.into_iter().find(|it| millis > 0 && millis.is_multiple_of(it.1));
+    let unit = MILLIS_PER_UNIT
+        .into_iter()
+        .find(|(_, factor)| millis > 0 && millis.is_multiple_of(*factor));
     unit.map_or_else(|| "0".into(), |(unit, factor)| format!("{}{unit}", millis / factor))
 }

@@ -1,5 +1,9 @@
 //! A session's configuration parameters, called variables here to tell them from `$1`.
 //!
+//! A value is looked up in four layers: SET LOCAL, SET, the settings with which the client
+//! connected, and the built-in defaults. A name with a dot, such as `app.tenant`, is a *custom
+//! variable*, which needs no definition and accepts any text.
+//!
 //! SET refuses any value under which PostgreSQL would return different results than this engine.
 
 mod definitions;
@@ -11,20 +15,23 @@ use definitions::{DEFINITIONS, ISOLATION_LEVELS, find, parse_millis};
 use shardlab_sql_syntax::statement::IsolationLevel;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
-/// The keys are names in lower case.
+/// The variables of one session. The keys of the maps are names in lower case.
 #[derive(Clone, Debug, Default)]
 pub struct Variables {
     /// The values that RESET restores, where they differ from the built-in defaults.
     defaults: BTreeMap<String, String>,
+    /// Values that last until the end of the session.
     session: BTreeMap<String, String>,
     /// Values that last until the end of the transaction.
     local: BTreeMap<String, String>,
     database: Option<String>,
+    /// The number that `pg_backend_pid()` returns.
     pub(crate) backend_pid: u32,
 }
 
 impl Variables {
-    /// The variables of a client that connects with these names and settings.
+    /// The variables of a client that connects with these names. The `settings` are pairs of a name
+    /// and a value, and become the session's defaults.
     pub fn for_client(
         backend_pid: u32,
         user: &str,
@@ -43,33 +50,37 @@ impl Variables {
 
     pub fn get(&self, name: &str) -> SqlResult<&str> {
         let name = name.to_lowercase();
-        match [&self.local, &self.session, &self.defaults].iter().find_map(|it| it.get(&name)) {
+        let layers = [&self.local, &self.session, &self.defaults];
+        match layers.iter().find_map(|layer| layer.get(&name)) {
             Some(value) => Ok(value),
             None if name == "transaction_isolation" => self.get("default_transaction_isolation"),
-            None => find(&name).map(|it| it.default),
+            None => find(&name).map(|definition| definition.default),
         }
     }
 
     /// The value of a variable such as `lock_timeout`; `None` if the timeout is disabled.
     #[must_use]
     pub fn timeout_millis(&self, name: &str) -> Option<u64> {
-        parse_millis(self.get(name).ok()?).filter(|it| *it > 0)
+        parse_millis(self.get(name).ok()?).filter(|millis| *millis > 0)
     }
 
     pub(crate) fn database(&self) -> &str {
         self.database.as_deref().unwrap_or("postgres")
     }
 
+    /// The isolation level that the session has chosen for its transactions, if any.
     pub fn default_isolation(&self) -> Option<IsolationLevel> {
         let name = "default_transaction_isolation";
         let value = self.session.get(name).or_else(|| self.defaults.get(name))?;
-        ISOLATION_LEVELS.into_iter().find(|it| it.name() == value)
+        ISOLATION_LEVELS.into_iter().find(|level| level.name() == value)
     }
 
-    /// Without a value, restores the default.
+    /// Performs SET, or SET LOCAL if `is_local`. Without a value, restores the default.
     pub fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<()> {
         let name = name.to_lowercase();
-        if name.contains('.') && !self.defaults.contains_key(&name) {
+        let is_custom = name.contains('.');
+        // The first use of a custom variable defines it, with the empty string as its default.
+        if is_custom && !self.defaults.contains_key(&name) {
             if self.defaults.len() >= limits::MAX_SESSION_OBJECTS {
                 let message = format!("session has {} variables", self.defaults.len());
                 return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
@@ -77,17 +88,18 @@ impl Variables {
             self.defaults.insert(name.clone(), String::new());
         }
         let value = match (value, self.defaults.get(&name)) {
-            (Some(value), _) if name.contains('.') => value.into(),
+            (Some(value), _) if is_custom => value.into(),
             (Some(value), _) => find(&name)?.canonical_value(value)?,
             (None, Some(default)) => default.clone(),
             (None, None) => find(&name)?.default.into(),
         };
         self.local.remove(&name);
-        if is_local { &mut self.local } else { &mut self.session }.insert(name, value);
+        let layer = if is_local { &mut self.local } else { &mut self.session };
+        layer.insert(name, value);
         Ok(())
     }
 
-    /// Publishes a mode of the current transaction.
+    /// Makes a mode of the current transaction, such as its isolation level, visible to SHOW.
     pub fn set_transaction_mode(&mut self, name: &str, value: &str) {
         self.local.insert(name.into(), value.into());
     }
@@ -109,7 +121,11 @@ impl Variables {
 
 /// The name as PostgreSQL capitalizes it, such as `TimeZone`.
 pub fn display_name(name: &str) -> &str {
-    DEFINITIONS.iter().map(|it| it.name).find(|it| it.eq_ignore_ascii_case(name)).unwrap_or(name)
+    DEFINITIONS
+        .iter()
+        .map(|definition| definition.name)
+        .find(|known| known.eq_ignore_ascii_case(name))
+        .unwrap_or(name)
 }
 
 /// The session variables that control the gateway instead of the meaning of SQL.

@@ -9,7 +9,7 @@ use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::column_position;
 use alloc::format;
 use alloc::rc::Rc;
-use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::catalog::{ChildKey, Index, Table};
 use shardlab_sql_query::clock::timestamp_at;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::time_partitions::{MAX_PARTITIONS, TimePartitions, position};
@@ -117,7 +117,9 @@ impl SessionContext<'_> {
         let boundary = old.round_down(self.eval_position(bound, old.is_integer)? + excess);
         let mut new = TimePartitions { cold_before: old.cold_before.max(boundary), ..old };
         if action == PartitionAction::Drop {
-            if let Some((child, _)) = self.gateway.catalog.referencing(&table.name).next() {
+            if let Some(ChildKey { child, .. }) =
+                self.gateway.catalog.referencing(&table.name).next()
+            {
                 let message =
                     format!("cannot drop partitions that table \"{}\" may reference", child.name);
                 return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message));

@@ -11,7 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, Table};
-use shardlab_sql_query::types::{Domain, EnumType, UserType, UserTypeKind};
+use shardlab_sql_query::types::{Domain, DomainCheck, EnumType, UserType, UserTypeKind};
 use shardlab_sql_syntax::TypeName;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::type_ddl::{
@@ -126,19 +126,18 @@ impl SessionContext<'_> {
             DomainChange::Default(default) => domain.default.clone_from(default),
             DomainChange::AddCheck { name, condition, .. } => {
                 let name = new_check_name(domain, domain_name, name.as_ref())?;
-                domain
-                    .checks
-                    .push((name, binder.bind_domain_check(condition, domain.base.data_type)?));
+                let condition = binder.bind_domain_check(condition, domain.base.data_type)?;
+                domain.checks.push(DomainCheck { name, condition });
             }
             DomainChange::DropCheck { name, if_exists } => {
                 if !if_exists {
                     check_position(domain, name)?;
                 }
-                domain.checks.retain(|(it, _)| *it != name.text);
+                domain.checks.retain(|check| check.name != name.text);
             }
             DomainChange::RenameCheck { old, new } => {
                 let position = check_position(domain, old)?;
-                domain.checks[position].0 = new_check_name(domain, domain_name, Some(new))?;
+                domain.checks[position].name = new_check_name(domain, domain_name, Some(new))?;
             }
         }
         Ok(())
@@ -228,7 +227,7 @@ fn action_on_stored_data(change: &TypeChange) -> Option<&'static str> {
 
 /// The position of the named CHECK constraint in the domain's list.
 fn check_position(domain: &Domain, name: &Ident) -> SqlResult<usize> {
-    domain.checks.iter().position(|(it, _)| *it == name.text).ok_or_else(|| {
+    domain.checks.iter().position(|check| check.name == name.text).ok_or_else(|| {
         SqlError::at(
             SqlState::UndefinedObject,
             name.span,
@@ -248,7 +247,7 @@ fn new_check_name(domain: &Domain, domain_name: &str, name: Option<&Ident>) -> S
         None => {
             // Dropped constraints leave gaps in the numbering, which PostgreSQL fills first.
             let (mut candidate, mut number) = (format!("{domain_name}_check"), 0);
-            while domain.checks.iter().any(|(taken, _)| *taken == candidate) {
+            while domain.checks.iter().any(|check| check.name == candidate) {
                 number += 1;
                 candidate = format!("{domain_name}_check{number}");
             }

@@ -15,6 +15,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::DmlTarget;
 use shardlab_sql_query::catalog::{Index, Table, View};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
@@ -114,7 +115,8 @@ impl SessionContext<'_> {
     ) -> SqlResult<Option<IndexPredicate>> {
         let Some(filter) = filter else { return Ok(None) };
         let mut binder = self.binder();
-        let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
+        let DmlTarget { plan, scope } =
+            binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
         // The scan's last column is the hidden row ID, which is left out.
         let (condition, column_ids) =
             (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
@@ -135,7 +137,7 @@ impl SessionContext<'_> {
             self.gateway.catalog.views.get(&name.text).and_then(|it| columns(it).ok()),
         );
         if !self.gateway.settings.dialect.is_sqlite()
-            && (1..new.len()).any(|i| new[..i].iter().any(|it| it.0 == new[i].0))
+            && (1..new.len()).any(|i| new[..i].iter().any(|it| it.name == new[i].name))
         {
             return Err(SqlError::at(
                 SqlState::DuplicateColumn,
@@ -156,7 +158,7 @@ impl SessionContext<'_> {
     /// Builds an index definition, as yet without a backing table. Its key is either a list of
     /// columns or a list of expressions, never both.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
-        let keys = create.keys.iter().map(|it| Ok(self.binder().bind_row_expr(table, it)?.0));
+        let keys = create.keys.iter().map(|it| Ok(self.binder().bind_row_expr(table, it)?.expr));
         let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
         let mut columns: Vec<usize> = key_exprs
             .iter()

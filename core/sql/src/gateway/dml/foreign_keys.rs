@@ -18,7 +18,7 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::catalog::{ForeignKeyConstraint, Table};
+use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
 use shardlab_sql_syntax::ast::{
     Expr, ExprKind, FunctionCall, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
@@ -459,14 +459,15 @@ impl SessionContext<'_> {
                 is_sqlite: self.gateway.settings.dialect.is_sqlite(),
             })
         });
-        let children = self.gateway.catalog.referencing(&table.name).map(|(child, key)| Link {
-            child,
-            parent: table,
-            key,
-            is_compound,
-            is_deferred: self.is_deferred(key),
-            is_sqlite: self.gateway.settings.dialect.is_sqlite(),
-        });
+        let children =
+            self.gateway.catalog.referencing(&table.name).map(|ChildKey { child, key }| Link {
+                child,
+                parent: table,
+                key,
+                is_compound,
+                is_deferred: self.is_deferred(key),
+                is_sqlite: self.gateway.settings.dialect.is_sqlite(),
+            });
         let mut children: Vec<_> = children.collect();
         children.sort_by_key(|link| link.key.created_at);
         let mut actions = Vec::new();

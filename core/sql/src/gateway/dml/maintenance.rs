@@ -9,7 +9,7 @@ use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
-use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::catalog::{ChildKey, Table};
 use shardlab_sql_syntax::schema::{Maintenance, Truncate};
 use shardlab_sql_syntax::{parse, quote_identifier, quote_regclass};
 use shardlab_sql_value::error::unsupported;
@@ -34,7 +34,7 @@ impl SessionContext<'_> {
         for (name, sequence) in
             self.gateway.catalog.sequences.iter().filter(|_| truncate.restart_identity)
         {
-            let owner = sequence.owner.as_ref().map(|(table, _)| *table);
+            let owner = sequence.owner.as_ref().map(|owner| owner.table_created_at);
             if tables
                 .values()
                 .any(|it| it.target_partition.is_none() && Some(it.created_at) == owner)
@@ -76,7 +76,7 @@ impl SessionContext<'_> {
         }
         let mut unvisited: Vec<_> = tables.values().cloned().collect();
         while let Some(parent) = unvisited.pop() {
-            for (child, _) in self.gateway.catalog.referencing(&parent.name) {
+            for ChildKey { child, .. } in self.gateway.catalog.referencing(&parent.name) {
                 if tables.insert(child.name.clone(), Rc::clone(child)).is_some() {
                     continue;
                 }

@@ -110,7 +110,7 @@ impl SessionContext<'_> {
         let ConflictTarget::Keys(keys) = target else { return Ok(Vec::new()) };
         let bind = |key: &Expr| match &key.kind {
             ExprKind::Column { table: None, name } => column_position(table, name).map(column_key),
-            _ => Ok(self.binder().bind_row_expr(table, key)?.0),
+            _ => Ok(self.binder().bind_row_expr(table, key)?.expr),
         };
         keys.iter().map(bind).collect()
     }

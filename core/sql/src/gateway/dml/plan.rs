@@ -24,8 +24,8 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::{Binder, DeferredOutputs, LockingSelect};
-use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::bind::{Binder, DeferredOutputs, DmlTarget, LockingQuery, LockingSelect};
+use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::distributed_planner::Planner;
 use shardlab_sql_query::optimizer::optimize;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
@@ -146,7 +146,7 @@ impl SessionContext<'_> {
         // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
         if !query.locks.is_empty() && explain.is_none() {
             let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-            let (bound, locking) = binder.bind_locking(query)?;
+            let LockingQuery { query: bound, locking } = binder.bind_locking(query)?;
             self.session.txn.named_columns.append(&mut binder.named_columns);
             return self.plan_locking_select(bound.plan, &binder.columns, locking);
         }
@@ -226,7 +226,7 @@ impl SessionContext<'_> {
             None
         } else {
             let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-            let (plan, scope) =
+            let DmlTarget { plan, scope } =
                 binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
             let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
             self.session.txn.named_columns.append(&mut binder.named_columns);
@@ -263,7 +263,9 @@ impl SessionContext<'_> {
         let updates = on_conflict.into_iter().flat_map(|it| &it.do_update).flat_map(|it| &it.0);
         for name in insert.columns.iter().chain(updates.map(|(name, _)| name)) {
             let position = table.column_position(&name.text);
-            self.session.txn.named_columns.extend(position.map(|it| (Rc::clone(&table), it)));
+            self.session.txn.named_columns.extend(
+                position.map(|position| TableColumn { table: Rc::clone(&table), position }),
+            );
         }
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.

@@ -20,7 +20,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::DeferredOutputs;
+use shardlab_sql_query::bind::{DeferredOutput, DeferredOutputs};
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::executor::{Evaluation, Executor, PhysicalExpr};
 use shardlab_sql_query::sequence::{Position, Sequence, SequenceId};
@@ -125,7 +125,9 @@ impl SequenceCalls {
         let (outputs, row_count) = (Rc::clone(&self.outputs), self.rows.len());
         while let Some(row) = self.rows.get_mut(self.finished_rows) {
             let list = outputs.lists.get(self.finished_rows).or(outputs.lists.first());
-            let Some((position, expr)) = list.and_then(|it| it.get(self.finished_outputs)) else {
+            let Some(DeferredOutput { position, expr }) =
+                list.and_then(|it| it.get(self.finished_outputs))
+            else {
                 *row = row[..outputs.width].into();
                 (self.finished_rows, self.finished_outputs) = (self.finished_rows + 1, 0);
                 continue;

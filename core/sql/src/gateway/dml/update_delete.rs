@@ -12,7 +12,8 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::bind::{Binder, DmlTarget};
+use shardlab_sql_query::catalog::TableColumn;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -46,7 +47,7 @@ impl SessionContext<'_> {
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
         }
         let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-        let (mut plan, scope) =
+        let DmlTarget { mut plan, scope } =
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
@@ -73,7 +74,7 @@ impl SessionContext<'_> {
                 return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
             }
             positions.push(position);
-            binder.named_columns.push((Rc::clone(&table), position));
+            binder.named_columns.push(TableColumn { table: Rc::clone(&table), position });
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
             exprs.push(binder.bind_scalar(
                 &*column_defaults::expand_expr(expr, &table, position, &self.settings())?,
@@ -118,7 +119,7 @@ impl SessionContext<'_> {
     ) -> SqlResult<JobState> {
         let table = self.resolve_target(&delete.table)?;
         let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-        let (mut plan, scope) =
+        let DmlTarget { mut plan, scope } =
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;

@@ -49,8 +49,7 @@ impl SessionContext<'_> {
     fn sample_next(&self, mut remaining: Vec<Rc<Table>>) -> SqlResult<JobState> {
         let Some(table) = remaining.pop() else { return Ok(command_complete("ANALYZE")) };
         let mut binder = self.binder();
-        let (scan, _) =
-            binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?;
+        let scan = binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?.plan;
         let row_count =
             shardlab_sql_query::statistics::row_count(&self.gateway.estimates.row_counts, &table);
         let condition = is_sampled(scan.columns[table.columns.len()], row_count);

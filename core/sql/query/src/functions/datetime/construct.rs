@@ -1,4 +1,7 @@
 //! Builds dates and times from fields, templates and Unix time.
+//!
+//! A date is a number of days since 2000-01-01, and a timestamp a number of microseconds since that
+//! day began.
 
 use super::{DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ};
 use crate::functions::args::Args;
@@ -8,6 +11,8 @@ use shardlab_sql_value::datetime::calendar::{
 };
 use shardlab_sql_value::datetime::{Interval, from_char, out_of_range, resolve_iso_zone};
 use shardlab_sql_value::{SqlResult, Value};
+
+const SECONDS_PER_DAY: i64 = 86_400;
 
 pub(crate) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("make_date", &[INT, INT, INT], DATE, |args| date(day_number_of(args)?)),
@@ -37,7 +42,8 @@ pub(crate) static BUILTINS: &[Builtin] = &[
         make_interval,
     ),
     Builtin::scalar("to_date", &[TEXT, TEXT], DATE, |args| {
-        date(from_char(args.text(0)?, args.text(1)?)?.0)
+        let (day, _) = from_char(args.text(0)?, args.text(1)?)?;
+        date(day)
     }),
     Builtin::scalar("to_timestamp", &[TEXT, TEXT], TIMESTAMPTZ, from_template),
     Builtin::scalar("to_timestamp", &[FLOAT8], TIMESTAMPTZ, from_epoch),
@@ -59,11 +65,13 @@ fn to_micros(seconds: f64) -> SqlResult<i64> {
 /// Reads a year, month and day. Negative years are BC.
 fn day_number_of(args: &[Value]) -> SqlResult<i64> {
     let year = args.int(0)?;
+    // There is no year 0 in SQL, but the calendar counts 1 BC as year 0.
     let day = day_number(year + i64::from(year < 0), args.int(1)?, args.int(2)?);
     day.filter(|_| year != 0).ok_or_else(out_of_range)
 }
 
-/// Reads hours, minutes and seconds.
+/// Reads hours, minutes and seconds, and returns microseconds since midnight. As in PostgreSQL,
+/// second 60 and the time 24:00:00 are valid.
 fn time_of(args: &[Value]) -> SqlResult<i64> {
     let fields = (args.int(0)?, args.int(1)?, to_micros(args.float(2)?)?);
     let (hours @ 0..=24, minutes @ 0..60, micros @ 0..=MICROS_PER_MINUTE) = fields else {
@@ -77,6 +85,7 @@ fn make_timestamp(args: &[Value]) -> SqlResult<Value> {
     timestamp(day_number_of(args)?, time_of(&args[3..])?).map(Value::Timestamp)
 }
 
+/// Takes the six fields of `make_timestamp`, and an optional time zone.
 fn make_timestamptz(args: &[Value]) -> SqlResult<Value> {
     let local = timestamp(day_number_of(args)?, time_of(&args[3..])?)?;
     let offset =
@@ -86,10 +95,11 @@ fn make_timestamptz(args: &[Value]) -> SqlResult<Value> {
 
 /// Reads years, months, weeks, days, hours, minutes and seconds.
 fn make_interval(args: &[Value]) -> SqlResult<Value> {
-    let pair = |pos, ratio: i64| SqlResult::Ok(args.int(pos)? * ratio + args.int(pos + 1)?);
-    let micros = (pair(4, 60)? * MICROS_PER_MINUTE).checked_add(to_micros(args.float(6)?)?);
-    let interval =
-        Interval::from_parts(pair(0, 12)?, pair(2, 7)?, micros.ok_or_else(out_of_range)?);
+    let months = args.int(0)? * 12 + args.int(1)?;
+    let days = args.int(2)? * 7 + args.int(3)?;
+    let minutes = args.int(4)? * 60 + args.int(5)?;
+    let micros = (minutes * MICROS_PER_MINUTE).checked_add(to_micros(args.float(6)?)?);
+    let interval = Interval::from_parts(months, days, micros.ok_or_else(out_of_range)?);
     interval.map(Value::Interval).ok_or_else(out_of_range)
 }
 
@@ -98,8 +108,9 @@ fn from_template(args: &[Value]) -> SqlResult<Value> {
     timestamp(day, micros).map(Value::TimestampTz)
 }
 
+/// Converts seconds since 1970-01-01.
 fn from_epoch(args: &[Value]) -> SqlResult<Value> {
-    let seconds = args.float(0)? + (UNIX_EPOCH_DAY * 86_400) as f64;
+    let seconds = args.float(0)? + (UNIX_EPOCH_DAY * SECONDS_PER_DAY) as f64;
     // The conversion saturates to the infinite timestamps.
     let micros =
         if seconds.is_infinite() { seconds as i64 } else { timestamp(0, to_micros(seconds)?)? };

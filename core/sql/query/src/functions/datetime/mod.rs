@@ -1,4 +1,9 @@
-//! Date and time functions.
+//! Date and time functions. Most only unpack their arguments for the calendar code in the value
+//! crate.
+//!
+//! Both kinds of timestamp count microseconds. A TIMESTAMPTZ is an *instant*, counted in UTC,
+//! whereas a TIMESTAMP is a *local time* on a clock in some unstated zone. A zone's *offset* is its
+//! local time minus UTC.
 
 pub(super) mod construct;
 
@@ -110,11 +115,16 @@ fn timestamp_arg(args: &[Value], pos: usize) -> SqlResult<i64> {
 }
 
 fn interval_arg(args: &[Value], pos: usize) -> SqlResult<Interval> {
-    if let Value::Interval(it) = args[pos] { Ok(it) } else { Err(mismatch(pos, "interval")) }
+    if let Value::Interval(interval) = args[pos] {
+        Ok(interval)
+    } else {
+        Err(mismatch(pos, "interval"))
+    }
 }
 
 fn extract(args: &[Value]) -> SqlResult<Value> {
     match extract_field(args.text(0)?, &args[1])? {
+        // Only the fields of an infinite timestamp are returned as floats.
         Value::Real(_) => Err(unsupported("NUMERIC infinity").hint("use date_part")),
         field => Ok(field),
     }
@@ -132,6 +142,7 @@ fn truncate(args: &[Value]) -> SqlResult<Value> {
     date_trunc(args.text(0)?, &args[1])
 }
 
+/// `date_trunc(unit, instant, zone)` converts to local time, truncates, and converts back.
 fn truncate_in_zone(args: &[Value]) -> SqlResult<Value> {
     let (unit, instant) = (args.text(0)?, timestamp_arg(args, 1)?);
     let zone = match resolve_zone(args.text(2)?)? {
@@ -139,16 +150,16 @@ fn truncate_in_zone(args: &[Value]) -> SqlResult<Value> {
         zone => zone,
     };
     let offset = zone.offset_at_instant(instant);
-    let local =
-        timestamp_arg(&[date_trunc(unit, &shift(&Value::Timestamp(instant), offset)?)?], 0)?;
+    let truncated = date_trunc(unit, &shift(&Value::Timestamp(instant), offset)?)?;
+    let local = timestamp_arg(&[truncated], 0)?;
     // Keeping the offset within a day tells apart the two occurrences of a repeated hour.
-    let keeps_offset = Unit::from_name(&unit.to_ascii_lowercase()).is_some_and(|it| it < Unit::Day);
-    shift(
-        &Value::TimestampTz(local),
-        -if keeps_offset { offset } else { zone.offset_at_local(local) },
-    )
+    let keeps_offset =
+        Unit::from_name(&unit.to_ascii_lowercase()).is_some_and(|unit| unit < Unit::Day);
+    let new_offset = if keeps_offset { offset } else { zone.offset_at_local(local) };
+    shift(&Value::TimestampTz(local), -new_offset)
 }
 
+/// Adds microseconds to a timestamp of either kind, checking its range.
 fn shift(timestamp: &Value, micros: i64) -> SqlResult<Value> {
     datetime::binary_op(BinaryOp::Add, timestamp, &Value::Interval(Interval::from_time(micros)))
 }
@@ -174,6 +185,7 @@ fn at_zone(zone: &Value, timestamp: &Value) -> SqlResult<Value> {
     }
 }
 
+/// `date_bin(stride, timestamp, origin)` rounds down to a whole number of strides from `origin`.
 fn date_bin(args: &[Value]) -> SqlResult<Value> {
     let (stride, timestamp) = (interval_arg(args, 0)?, timestamp_arg(args, 1)?);
     if !is_finite(timestamp) {
@@ -186,7 +198,8 @@ fn date_bin(args: &[Value]) -> SqlResult<Value> {
         return Err(SqlError::new(SqlState::DatetimeFieldOverflow, "stride is out of range"));
     };
     let origin = checked_timestamp(0, timestamp_arg(args, 2)?);
-    let elapsed = origin.and_then(|it| timestamp.checked_sub(it)).ok_or_else(out_of_range)?;
+    let elapsed =
+        origin.and_then(|origin| timestamp.checked_sub(origin)).ok_or_else(out_of_range)?;
     shift(&args[1], -elapsed.rem_euclid(stride))
 }
 
@@ -203,7 +216,7 @@ fn justify(args: &[Value], adjust: fn(Interval) -> Option<Interval>) -> SqlResul
     adjust(interval_arg(args, 0)?).map(Value::Interval).ok_or_else(out_of_range)
 }
 
-/// The bounds of a period in ascending order, with NULL last.
+/// The bounds of a period in ascending order, with NULL last. `end` may be a length instead.
 fn period(start: &Value, end: &Value) -> SqlResult<[Value; 2]> {
     let end = match end {
         Value::Interval(_) => binary_op(BinaryOp::Add, start, end, Dialect::Postgres)?,
@@ -213,8 +226,11 @@ fn period(start: &Value, end: &Value) -> SqlResult<[Value; 2]> {
     Ok(if is_reversed { [end, start.clone()] } else { [start.clone(), end] })
 }
 
+/// `(start, end) OVERLAPS (start, end)`. A period excludes its end, but two periods with the same
+/// start always overlap. The result is NULL if it depends on an unknown bound.
 fn overlaps(args: &[Value]) -> SqlResult<Value> {
     let mut periods = [period(&args[0], &args[1])?, period(&args[2], &args[3])?];
+    // `Value` orders NULL first, so `later_start < end` below is false if `end` is unknown.
     periods.sort();
     let [[start, end], [later_start, later_end]] = periods;
     Ok(if start < later_start && later_start < end {

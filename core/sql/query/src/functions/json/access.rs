@@ -1,8 +1,12 @@
 //! Reads parts of a `json` or `jsonb` document. A part has the type of its document.
+//!
+//! A `jsonb` value is a parsed tree. A `json` value is the original text, which is parsed one level
+//! at a time so that its parts keep their formatting. `Node` hides that difference, so one body
+//! serves both types. Bodies whose names end in `_text` return TEXT instead of a document.
 
 use super::{JSON, JSONB, invalid};
 use crate::functions::args::mismatch;
-use crate::functions::{Builtin, INT, TEXT, TEXT_ARRAY};
+use crate::functions::{Builtin, INT, TEXT, TEXT_ARRAY, column};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::json::{Json, RawNode, check_depth, parse_index, resolve_index};
@@ -19,11 +23,21 @@ pub(crate) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("jsonb_extract_path_text", &[JSONB, TEXT], TEXT, path_text).variadic(),
     Builtin::scalar("jsonb_typeof", &[JSONB], TEXT, |args| type_name(&args[0]).map(Value::text)),
     Builtin::scalar("jsonb_array_length", &[JSONB], INT, array_length),
-    Builtin::set("jsonb_each", &[JSONB], &[("key", TEXT), ("value", JSONB)], each),
-    Builtin::set("jsonb_each_text", &[JSONB], &[("key", TEXT), ("value", TEXT)], each_text),
-    Builtin::set("jsonb_object_keys", &[JSONB], &[("jsonb_object_keys", TEXT)], object_keys),
-    Builtin::set("jsonb_array_elements", &[JSONB], &[("value", JSONB)], array_elements),
-    Builtin::set("jsonb_array_elements_text", &[JSONB], &[("value", TEXT)], array_elements_text),
+    Builtin::set("jsonb_each", &[JSONB], &[column("key", TEXT), column("value", JSONB)], each),
+    Builtin::set(
+        "jsonb_each_text",
+        &[JSONB],
+        &[column("key", TEXT), column("value", TEXT)],
+        each_text,
+    ),
+    Builtin::set("jsonb_object_keys", &[JSONB], &[column("jsonb_object_keys", TEXT)], object_keys),
+    Builtin::set("jsonb_array_elements", &[JSONB], &[column("value", JSONB)], array_elements),
+    Builtin::set(
+        "jsonb_array_elements_text",
+        &[JSONB],
+        &[column("value", TEXT)],
+        array_elements_text,
+    ),
     Builtin::scalar("->", &[JSON, TEXT], JSON, child),
     Builtin::scalar("->", &[JSON, INT], JSON, child),
     Builtin::scalar("->>", &[JSON, TEXT], TEXT, child_text),
@@ -34,15 +48,26 @@ pub(crate) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("json_extract_path_text", &[JSON, TEXT], TEXT, path_text).variadic(),
     Builtin::scalar("json_typeof", &[JSON], TEXT, |args| type_name(&args[0]).map(Value::text)),
     Builtin::scalar("json_array_length", &[JSON], INT, array_length),
-    Builtin::set("json_each", &[JSON], &[("key", TEXT), ("value", JSON)], each),
-    Builtin::set("json_each_text", &[JSON], &[("key", TEXT), ("value", TEXT)], each_text),
-    Builtin::set("json_object_keys", &[JSON], &[("json_object_keys", TEXT)], object_keys),
-    Builtin::set("json_array_elements", &[JSON], &[("value", JSON)], array_elements),
-    Builtin::set("json_array_elements_text", &[JSON], &[("value", TEXT)], array_elements_text),
+    Builtin::set("json_each", &[JSON], &[column("key", TEXT), column("value", JSON)], each),
+    Builtin::set(
+        "json_each_text",
+        &[JSON],
+        &[column("key", TEXT), column("value", TEXT)],
+        each_text,
+    ),
+    Builtin::set("json_object_keys", &[JSON], &[column("json_object_keys", TEXT)], object_keys),
+    Builtin::set("json_array_elements", &[JSON], &[column("value", JSON)], array_elements),
+    Builtin::set(
+        "json_array_elements_text",
+        &[JSON],
+        &[column("value", TEXT)],
+        array_elements_text,
+    ),
 ];
 
 type Rows = SqlResult<Vec<Vec<Value>>>;
 
+/// The top level of a `jsonb` tree or of `json` text.
 enum Node<'v> {
     Tree(&'v Json),
     Raw(RawNode<'v>),
@@ -61,12 +86,14 @@ impl<'v> Node<'v> {
         match self {
             Self::Tree(json) => json.field(key).map(tree),
             Self::Raw(RawNode::Object(members)) => {
-                members.iter().rfind(|it| it.0 == key).map(|it| raw(it.1))
+                // Text may repeat a key, in which case the last one counts.
+                members.iter().rfind(|(name, _)| *name == key).map(|(_, text)| raw(text))
             }
             Self::Raw(_) => None,
         }
     }
 
+    /// A negative index counts from the end.
     fn element(&self, index: i64) -> Option<Value> {
         match self {
             Self::Tree(Json::Array(items)) => {
@@ -108,6 +135,7 @@ pub(super) fn as_text(document: &Value) -> SqlResult<Value> {
     })
 }
 
+/// The `->` operator: the field or element that the second argument names, or else NULL.
 pub(super) fn child(args: &[Value]) -> SqlResult<Value> {
     let child = match (Node::of(&args[0])?, &args[1]) {
         (node, Value::Text(key)) => node.field(key),
@@ -123,9 +151,9 @@ fn child_text(args: &[Value]) -> SqlResult<Value> {
     as_text(&child(args)?)
 }
 
-/// The steps are either an array or the remaining arguments.
+/// Follows a path of keys and indexes, which is either an array or the remaining arguments.
 fn path(args: &[Value]) -> SqlResult<Value> {
-    let steps = args.get(1).and_then(Value::as_array).map_or(&args[1..], |it| &it.elements);
+    let steps = args.get(1).and_then(Value::as_array).map_or(&args[1..], |array| &array.elements);
     let mut document =
         if let Value::Json(text) = &args[0] { raw(text.trim()) } else { args[0].clone() };
     for (depth, step) in steps.iter().enumerate() {
@@ -152,13 +180,14 @@ pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
     }
 }
 
+/// The keys and values of an object.
 fn members(document: &Value) -> SqlResult<Vec<(Value, Value)>> {
     match Node::of(document)? {
         Node::Tree(Json::Object(members)) => {
-            Ok(members.iter().map(|(key, it)| (Value::Text(key.clone()), tree(it))).collect())
+            Ok(members.iter().map(|(key, json)| (Value::Text(key.clone()), tree(json))).collect())
         }
         Node::Raw(RawNode::Object(members)) => {
-            Ok(members.iter().map(|(key, it)| (Value::text(key), raw(it))).collect())
+            Ok(members.iter().map(|(key, text)| (Value::text(key), raw(text))).collect())
         }
         _ => Err(invalid("expected a JSON object")),
     }
@@ -181,9 +210,9 @@ fn object_keys(args: &[Value]) -> Rows {
 }
 
 fn array_elements(args: &[Value]) -> Rows {
-    Ok(elements(&args[0])?.into_iter().map(|it| vec![it]).collect())
+    Ok(elements(&args[0])?.into_iter().map(|element| vec![element]).collect())
 }
 
 fn array_elements_text(args: &[Value]) -> Rows {
-    elements(&args[0])?.iter().map(|it| Ok(vec![as_text(it)?])).collect()
+    elements(&args[0])?.iter().map(|element| Ok(vec![as_text(element)?])).collect()
 }

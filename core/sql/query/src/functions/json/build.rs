@@ -1,4 +1,7 @@
 //! Constructors of JSON documents. Each builds the `json` text, which its `jsonb` variant parses.
+//!
+//! The text of a `json` value is visible to clients, so it has exactly PostgreSQL's spacing, as in
+//! `{"a" : 1, "b" : 2}`.
 
 use super::{JSON, JSONB, array_arg, dimension_error, flag_arg, invalid, list_arg};
 use crate::functions::Param::{Any, AnyArray, Of};
@@ -47,14 +50,17 @@ fn jsonb(text: &str) -> SqlResult<Value> {
     Json::parse(text)?.into_value()
 }
 
+/// Converts the first argument. If a second is true, each outermost item gets a line of its own.
 fn convert(args: &[Value]) -> SqlResult<String> {
-    to_json_text(&args[0], if flag_arg(args, 1, false) { ",\n " } else { "," })
+    let is_pretty = flag_arg(args, 1).unwrap_or(false);
+    to_json_text(&args[0], if is_pretty { ",\n " } else { "," })
 }
 
 fn strip_nulls(args: &[Value]) -> SqlResult<String> {
-    RawNode::strip_nulls(&args[0].to_text(Dialect::Postgres), 0)
+    RawNode::strip_nulls(&args[0].to_text(Dialect::Postgres), /* depth */ 0)
 }
 
+/// Separates `items` by commas, and fails early if the text grows too large.
 fn join(mut items: impl Iterator<Item = SqlResult<String>>) -> SqlResult<String> {
     items.try_fold(String::new(), |text, item| {
         check_size(text.len() as u64)?;
@@ -63,18 +69,19 @@ fn join(mut items: impl Iterator<Item = SqlResult<String>>) -> SqlResult<String>
 }
 
 fn array(items: &[Value]) -> SqlResult<String> {
-    Ok(format!("[{}]", join(items.iter().map(|it| to_json_text(it, ",")))?))
+    Ok(format!("[{}]", join(items.iter().map(|item| to_json_text(item, ",")))?))
 }
 
 fn member(key: &Value, value: &Value) -> SqlResult<String> {
     Ok(format!("{} : {}", json_key(key)?, to_json_text(value, ",")?))
 }
 
+/// An object from alternating keys and values.
 fn object(args: &[Value]) -> SqlResult<String> {
     if args.len() % 2 == 1 {
         return Err(invalid("argument list must have even number of elements"));
     }
-    Ok(format!("{{{}}}", join(args.chunks(2).map(|it| member(&it[0], &it[1])))?))
+    Ok(format!("{{{}}}", join(args.chunks(2).map(|pair| member(&pair[0], &pair[1])))?))
 }
 
 /// `json_object` reports a NULL key with another SQLSTATE than `json_build_object`.
@@ -83,6 +90,7 @@ fn require_key(key: &Value) -> SqlResult<&Value> {
     if key.is_null() { Err(SqlError::new(SqlState::NullValueNotAllowed, message)) } else { Ok(key) }
 }
 
+/// An object from an array of alternating keys and values, or from an array of pairs.
 fn pairs(args: &[Value]) -> SqlResult<String> {
     let array = array_arg(args, 0)?;
     match array.dimensions[..] {
@@ -94,6 +102,7 @@ fn pairs(args: &[Value]) -> SqlResult<String> {
     object(&array.elements)
 }
 
+/// An object from an array of keys and an array of values.
 fn zip(args: &[Value]) -> SqlResult<String> {
     let (keys, values) = (list_arg(args, 0)?, list_arg(args, 1)?);
     if keys.len() != values.len() {

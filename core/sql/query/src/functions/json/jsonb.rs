@@ -1,4 +1,7 @@
 //! The searches and modifications that only `jsonb` has.
+//!
+//! A document is immutable, so a modification returns a new one. Those that follow a path, such as
+//! `jsonb_set`, describe their change as an `Edit`, which the value crate applies.
 
 use super::{JSONB, flag_arg, invalid, list_arg};
 use crate::functions::args::{Args, mismatch};
@@ -10,10 +13,10 @@ use shardlab_sql_value::json::{Edit, Json, check_size};
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(crate) static BUILTINS: &[Builtin] = &[
-    Builtin::scalar("@>", &[JSONB, JSONB], BOOL, |args| contains(args, 0, 1)),
-    Builtin::scalar("jsonb_contains", &[JSONB, JSONB], BOOL, |args| contains(args, 0, 1)),
-    Builtin::scalar("<@", &[JSONB, JSONB], BOOL, |args| contains(args, 1, 0)),
-    Builtin::scalar("jsonb_contained", &[JSONB, JSONB], BOOL, |args| contains(args, 1, 0)),
+    Builtin::scalar("@>", &[JSONB, JSONB], BOOL, contains),
+    Builtin::scalar("jsonb_contains", &[JSONB, JSONB], BOOL, contains),
+    Builtin::scalar("<@", &[JSONB, JSONB], BOOL, is_contained),
+    Builtin::scalar("jsonb_contained", &[JSONB, JSONB], BOOL, is_contained),
     Builtin::scalar("?", &[JSONB, TEXT], BOOL, has_any),
     Builtin::scalar("jsonb_exists", &[JSONB, TEXT], BOOL, has_any),
     Builtin::scalar("?|", &[JSONB, TEXT_ARRAY], BOOL, has_any),
@@ -49,14 +52,18 @@ fn document(args: &[Value], pos: usize) -> SqlResult<&Json> {
 
 /// A single key, or the keys in an array that are not NULL.
 fn keys(value: &Value) -> BTreeSet<&str> {
-    let keys = value.as_array().map_or(core::slice::from_ref(value), |it| &it.elements);
+    let keys = value.as_array().map_or(core::slice::from_ref(value), |array| &array.elements);
     keys.iter()
-        .filter_map(|it| if let Value::Text(key) = it { Some(&**key) } else { None })
+        .filter_map(|value| if let Value::Text(key) = value { Some(&**key) } else { None })
         .collect()
 }
 
-fn contains(args: &[Value], outer: usize, inner: usize) -> SqlResult<Value> {
-    document(args, outer)?.contains(document(args, inner)?).map(Value::Boolean)
+fn contains(args: &[Value]) -> SqlResult<Value> {
+    document(args, 0)?.contains(document(args, 1)?).map(Value::Boolean)
+}
+
+fn is_contained(args: &[Value]) -> SqlResult<Value> {
+    document(args, 1)?.contains(document(args, 0)?).map(Value::Boolean)
 }
 
 fn has_any(args: &[Value]) -> SqlResult<Value> {
@@ -67,6 +74,7 @@ fn has_all(args: &[Value]) -> SqlResult<Value> {
     Ok(Value::Boolean(keys(&args[1]).is_subset(&document(args, 0)?.keys())))
 }
 
+/// Merges two objects. Any other operands are joined as arrays.
 fn concat(args: &[Value]) -> SqlResult<Value> {
     let result = match (document(args, 0)?, document(args, 1)?) {
         (Json::Object(left), Json::Object(right)) => Json::object([&**left, &**right].concat()),
@@ -75,16 +83,17 @@ fn concat(args: &[Value]) -> SqlResult<Value> {
     result.into_value()
 }
 
+/// Removes the members of an object, or the strings of an array, that equal one of the keys.
 fn delete_keys(args: &[Value]) -> SqlResult<Value> {
     let keys = keys(&args[1]);
     let keeps = |key: &str| !keys.contains(key);
     let result = match document(args, 0)? {
         Json::Object(members) => {
-            Json::Object(members.iter().filter(|it| keeps(&it.0)).cloned().collect())
+            Json::Object(members.iter().filter(|(key, _)| keeps(key)).cloned().collect())
         }
-        Json::Array(items) => {
-            Json::Array(items.iter().filter(|it| it.as_str().is_none_or(keeps)).cloned().collect())
-        }
+        Json::Array(items) => Json::Array(
+            items.iter().filter(|item| item.as_str().is_none_or(keeps)).cloned().collect(),
+        ),
         _ => return Err(invalid("cannot delete from scalar")),
     };
     result.into_value()
@@ -97,6 +106,7 @@ fn delete_element(args: &[Value]) -> SqlResult<Value> {
     Edit::Delete.apply(array, &[Value::text(&args[1].to_text(Dialect::Postgres))])?.into_value()
 }
 
+/// Applies `edit` to the document in the first argument, at the path in the second.
 fn edit(args: &[Value], edit: Edit<'_>) -> SqlResult<Value> {
     let (json, path) = (document(args, 0)?, list_arg(args, 1)?);
     match edit {
@@ -106,16 +116,21 @@ fn edit(args: &[Value], edit: Edit<'_>) -> SqlResult<Value> {
     }
 }
 
+/// `jsonb_set(document, path, value [, create_if_missing])`.
 fn set(args: &[Value]) -> SqlResult<Value> {
     let value = if args[2].is_null() { &Json::Null } else { document(args, 2)? };
-    edit(args, if flag_arg(args, 3, true) { Edit::Set(value) } else { Edit::Replace(value) })
+    let creates_missing = flag_arg(args, 3).unwrap_or(true);
+    edit(args, if creates_missing { Edit::Set(value) } else { Edit::Replace(value) })
 }
 
+/// Like `set`, with a fifth argument that says what to do if the value is NULL.
 fn set_lax(args: &[Value]) -> SqlResult<Value> {
+    // The function is still strict in the document, the path and `create_if_missing`.
     if [0, 1, 3].iter().any(|pos| args.get(*pos).is_some_and(Value::is_null)) {
         return Ok(Value::Null);
     }
-    match if args.len() > 4 { args.text(4).ok() } else { Some("use_json_null") } {
+    let null_treatment = if args.len() > 4 { args.text(4).ok() } else { Some("use_json_null") };
+    match null_treatment {
         Some(treatment) if treatment == "use_json_null" || !args[2].is_null() => set(args),
         Some("delete_key") => edit(args, Edit::Delete),
         Some("return_target") => Ok(args[0].clone()),
@@ -126,8 +141,10 @@ fn set_lax(args: &[Value]) -> SqlResult<Value> {
     }
 }
 
+/// `jsonb_insert(document, path, value [, insert_after])`.
 fn insert(args: &[Value]) -> SqlResult<Value> {
-    edit(args, Edit::Insert { value: document(args, 2)?, after: flag_arg(args, 3, false) })
+    let after = flag_arg(args, 3).unwrap_or(false);
+    edit(args, Edit::Insert { value: document(args, 2)?, after })
 }
 
 fn pretty(args: &[Value]) -> SqlResult<Value> {
@@ -144,8 +161,9 @@ pub(crate) static ASSIGN: Builtin =
         .non_strict();
 
 fn assign(args: &[Value]) -> SqlResult<Value> {
-    let path = args[2..].iter().map(|it| cast(it, Type::Text, Dialect::Postgres));
+    let path = args[2..].iter().map(|subscript| cast(subscript, Type::Text, Dialect::Postgres));
     let path = path.collect::<SqlResult<Vec<_>>>()?;
+    // A NULL document starts as the empty container that suits the first subscript.
     let json = match args {
         [Value::Null, _, Value::Integer(_), ..] => &Json::Array([].into()),
         [Value::Null, ..] => &Json::Object([].into()),

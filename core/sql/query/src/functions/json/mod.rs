@@ -1,4 +1,6 @@
-//! JSON functions and operators.
+//! JSON functions and operators. `access` reads parts of a document, `build` constructs one,
+//! `jsonb` searches and modifies one, and `record` turns objects into rows. This file holds the
+//! helpers that they share.
 
 pub(super) mod access;
 pub(super) mod build;
@@ -30,6 +32,7 @@ fn list_arg(args: &[Value], pos: usize) -> SqlResult<&[Value]> {
     if array.dimensions.len() > 1 { Err(dimension_error()) } else { Ok(&array.elements) }
 }
 
-fn flag_arg(args: &[Value], pos: usize, default: bool) -> bool {
-    args.get(pos).map_or(default, |it| matches!(it, Value::Boolean(true)))
+/// An optional boolean argument, or `None` if the call omits it. NULL counts as false.
+fn flag_arg(args: &[Value], pos: usize) -> Option<bool> {
+    args.get(pos).map(|flag| matches!(flag, Value::Boolean(true)))
 }

@@ -1,10 +1,14 @@
-//! The two steps of `json_to_record` and its variants. Their columns come from the call site, so
-//! the binder assembles these builtins itself, and they are not in the registry.
+//! The two steps of `json_to_record` and its variants, which turn JSON objects into rows.
+//!
+//! The columns come from the call site, so the binder assembles these builtins itself, and they are
+//! not in the registry. `OBJECTS` yields one row for each object. `FIELD` then extracts each column
+//! as the text that a cast to the column's type accepts. For example, with `{"a": [1, 2]}` and the
+//! column `a int[]`, `FIELD` returns `{"1","2"}`.
 
 use super::access::{as_text, child, elements, type_name};
 use super::{flag_arg, invalid};
 use crate::functions::Param::Any;
-use crate::functions::{BOOL, Builtin, TEXT};
+use crate::functions::{BOOL, Builtin, TEXT, column};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -13,7 +17,7 @@ use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, ch
 
 /// Takes a document and whether it is an array of objects rather than one.
 pub(crate) static OBJECTS: Builtin =
-    Builtin::set("json_objects", &[Any, BOOL], &[("value", Any)], objects).non_strict();
+    Builtin::set("json_objects", &[Any, BOOL], &[column("value", Any)], objects).non_strict();
 
 /// The input text of a column. Takes an object, a key, an empty array of the column's scalar type,
 /// and whether the column is an array.
@@ -21,29 +25,34 @@ pub(crate) static FIELD: Builtin =
     Builtin::scalar("json_field", &[Any, TEXT, Any, BOOL], TEXT, field);
 
 fn objects(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
-    let objects = match (&args[0], flag_arg(args, 1, false)) {
-        (Value::Null, true) => Vec::new(),
-        (array, true) => elements(array)?,
-        (object, false) => vec![object.clone()],
+    let is_array = flag_arg(args, 1).unwrap_or(false);
+    let objects = match &args[0] {
+        object if !is_array => vec![object.clone()],
+        Value::Null => Vec::new(),
+        array => elements(array)?,
     };
-    let row = |it: Value| {
-        let is_object = it.is_null() || type_name(&it)? == "object";
-        if is_object { Ok(vec![it]) } else { Err(invalid("expected a JSON object")) }
+    let row = |object: Value| {
+        let is_object = object.is_null() || type_name(&object)? == "object";
+        if is_object { Ok(vec![object]) } else { Err(invalid("expected a JSON object")) }
     };
     objects.into_iter().map(row).collect()
 }
 
 fn field(args: &[Value]) -> SqlResult<Value> {
     let (value, scalar_type) = (child(args)?, super::array_arg(args, 2)?.element_type);
-    if value.is_null() || !flag_arg(args, 3, false) {
+    let is_array = flag_arg(args, 3).unwrap_or(false);
+    if value.is_null() || !is_array {
         return scalar_input(&value, scalar_type);
     }
     match type_name(&value)? {
+        // A string is taken to be an array literal already.
         "null" | "string" => as_text(&value),
         _ => Ok(Value::text(&array_input(&value, scalar_type, dimension_count(&value)?)?)),
     }
 }
 
+/// The text from which a value of type `target` is parsed. Only a JSON target keeps a string's
+/// quotes.
 fn scalar_input(value: &Value, target: Type) -> SqlResult<Value> {
     let text = as_text(value)?;
     check_length(&text, target)?;
@@ -51,12 +60,20 @@ fn scalar_input(value: &Value, target: Type) -> SqlResult<Value> {
     Ok(if keeps_quotes { Value::text(&value.to_text(Dialect::Postgres)) } else { text })
 }
 
-/// The first element at each level decides whether there is another.
+/// The depth of nested arrays, which is at least 1. The first element at each level decides whether
+/// there is another.
 fn dimension_count(array: &Value) -> SqlResult<usize> {
-    let levels = core::iter::successors(elements(array).ok(), |it| elements(it.first()?).ok());
-    levels.zip(1..).try_fold(1, |_, (_, depth)| check_depth(depth).map(|()| depth))
+    let levels =
+        core::iter::successors(elements(array).ok(), |items| elements(items.first()?).ok());
+    let mut depth = 0;
+    for _ in levels {
+        depth += 1;
+        check_depth(depth)?;
+    }
+    Ok(depth.max(1))
 }
 
+/// Formats nested JSON arrays as an SQL array literal with that many `dimensions`.
 fn array_input(value: &Value, element_type: Type, dimensions: usize) -> SqlResult<String> {
     if dimensions == 0 {
         return Ok(match scalar_input(value, element_type)? {
@@ -66,6 +83,6 @@ fn array_input(value: &Value, element_type: Type, dimensions: usize) -> SqlResul
     }
     let items = elements(value)
         .map_err(|_| SqlError::new(SqlState::InvalidTextRepresentation, "expected JSON array"))?;
-    let items = items.iter().map(|it| array_input(it, element_type, dimensions - 1));
+    let items = items.iter().map(|item| array_input(item, element_type, dimensions - 1));
     Ok(format!("{{{}}}", items.collect::<SqlResult<Vec<_>>>()?.join(",")))
 }

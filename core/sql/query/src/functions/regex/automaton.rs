@@ -1,7 +1,13 @@
 //! Runs a Thompson NFA from `regex-automata`.
 //!
-//! The crate's own engines report one match, chosen by Perl's rules. PostgreSQL's rules choose among
-//! all the places where a match can end.
+//! The crate's own engines report one match, chosen by Perl's rules. PostgreSQL's rules choose
+//! among all the places where a match can end. For example, Perl matches `a|ab` against `ab` as
+//! `a`, but PostgreSQL takes the longer `ab`. A search here therefore reports both ends.
+//!
+//! The search reads the text once, and keeps the set of states that the automaton can be in, each
+//! with the offset at which its match began (Thompson, 1968). If two such *threads* reach the same
+//! state, they will behave alike from then on, so only the one that began earlier is kept. The work
+//! is thus at most the length of the text times the number of states.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -21,6 +27,7 @@ pub(super) struct Haystack<'t> {
 }
 
 impl Haystack<'_> {
+    /// Counts `steps` of work, and fails once the call has done too much.
     pub(super) fn charge(&self, steps: usize) -> SqlResult<()> {
         self.steps.set(self.steps.get() + steps as u64);
         if self.steps.get() > MAX_REGEX_STEPS {
@@ -31,19 +38,37 @@ impl Haystack<'_> {
     }
 }
 
+/// The matches that a search looks for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Search {
     /// Only matches at the start of the range.
     Anchored,
+    /// The matches that start earliest.
     Leftmost,
-    /// Reports only the first end.
+    /// Like `Leftmost`, but reports only the first end.
     LeftmostShortest,
+}
+
+/// The matches that begin at the leftmost possible offset.
+pub(super) struct Matches {
+    /// Meaningless if `ends` is empty.
+    pub(super) start: usize,
+    /// In ascending order, and empty if nothing matches.
+    pub(super) ends: Vec<usize>,
+}
+
+/// A match in progress.
+struct Thread {
+    state: StateID,
+    /// The offset at which the match began.
+    start: usize,
 }
 
 /// A pattern in the syntax of `regex-automata`, compiled on first use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Automaton {
     pub(super) source: String,
+    /// Holds `None` if the automaton would be too large.
     nfa: OnceCell<Option<NFA>>,
 }
 
@@ -62,55 +87,60 @@ impl Automaton {
         nfa.as_ref().ok_or_else(too_complex)
     }
 
-    /// The leftmost start of a match, and the ends of the matches from there in ascending order.
-    /// There are no ends if nothing matches.
+    /// Finds the leftmost matches within `range`, which is in bytes.
     pub(super) fn search(
         &self,
         haystack: &Haystack<'_>,
         range: Range<usize>,
         search: Search,
-    ) -> SqlResult<(usize, Vec<usize>)> {
+    ) -> SqlResult<Matches> {
         let (nfa, bytes) = (self.nfa()?, haystack.text.as_bytes());
         haystack.charge(nfa.states().len())?;
+        // For each state, the latest offset at which a thread has reached it.
         let mut visited_at = vec![usize::MAX; nfa.states().len()];
         let (mut leftmost, mut ends) = (usize::MAX, Vec::new());
-        // A thread is a state and the start of its match. Threads run in the order of their starts.
-        let (mut threads, mut stack): (Vec<(StateID, usize)>, _) = (Vec::new(), Vec::new());
+        // `threads` will continue at the next offset, and `stack` holds those still to be followed
+        // at this one. Threads run in the order of their starts.
+        let (mut threads, mut stack): (Vec<Thread>, Vec<Thread>) = (Vec::new(), Vec::new());
         for pos in range.start..=range.end {
+            // Once a match has been found, a later start cannot be the leftmost.
             let may_start = pos == range.start || search != Search::Anchored && ends.is_empty();
             if may_start && haystack.text.is_char_boundary(pos) {
-                threads.push((nfa.start_anchored(), pos));
+                threads.push(Thread { state: nfa.start_anchored(), start: pos });
             } else if !may_start && threads.is_empty() {
                 break;
             }
             stack.extend(threads.drain(..).rev());
-            while let Some((id, start)) = stack.pop() {
+            while let Some(Thread { state: id, start }) = stack.pop() {
                 haystack.charge(1)?;
                 let is_beaten =
                     start > leftmost || start == leftmost && search == Search::LeftmostShortest;
                 if is_beaten || core::mem::replace(&mut visited_at[id.as_usize()], pos) == pos {
                     continue;
                 }
+                let thread = |state| Thread { state, start };
+                // A transition that reads no byte continues at this offset, through `stack`.
                 match nfa.state(id) {
                     State::Match { .. } if start == leftmost => ends.push(pos),
                     State::Match { .. } => (leftmost, ends) = (start, vec![pos]),
                     State::Look { look, next } if nfa.look_matcher().matches(*look, bytes, pos) => {
-                        stack.push((*next, start));
+                        stack.push(thread(*next));
                     }
                     State::Union { alternates } => {
-                        stack.extend(alternates.iter().map(|it| (*it, start)));
+                        stack.extend(alternates.iter().copied().map(thread));
                     }
                     State::BinaryUnion { alt1, alt2 } => {
-                        stack.extend([(*alt1, start), (*alt2, start)]);
+                        stack.extend([thread(*alt1), thread(*alt2)]);
                     }
-                    state => threads.extend(consume(state, bytes, pos).map(|next| (next, start))),
+                    state => threads.extend(consume(state, bytes, pos).map(thread)),
                 }
             }
         }
-        Ok((leftmost, ends))
+        Ok(Matches { start: leftmost, ends })
     }
 }
 
+/// The state that follows `state` on reading the byte at `pos`, if it accepts that byte.
 fn consume(state: &State, bytes: &[u8], pos: usize) -> Option<StateID> {
     match state {
         State::ByteRange { trans } => trans.matches(bytes, pos).then_some(trans.next),

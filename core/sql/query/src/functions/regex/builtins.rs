@@ -1,10 +1,14 @@
-//! The regular expression operators and functions. Each takes the text and the pattern first.
+//! The regular expression operators and functions (section 9.7.3 of the PostgreSQL manual).
+//!
+//! Each takes the text and the pattern first, builds a `Matcher` from them and reads as many
+//! matches as it needs. In SQL, positions count characters from 1, whereas a `Matcher` returns
+//! ranges of bytes.
 
 use super::similar::similar_to_escape;
 use super::{Flags, Matcher, RegexCache};
 use crate::functions::args::Args;
 use crate::functions::{
-    BOOL, Builtin, INT, TEXT, TEXT_ARRAY, check_length, count, invalid_parameter, text,
+    BOOL, Builtin, INT, TEXT, TEXT_ARRAY, check_length, column, count, invalid_parameter, text,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,10 +20,18 @@ use shardlab_sql_value::{Array, SqlResult, Type, Value};
 const STEPS_PER_SUBSTRING: usize = 64;
 
 pub(in crate::functions) static BUILTINS: &[Builtin] = &[
-    Builtin::regex("~", &[TEXT, TEXT], BOOL, |args, cache| test(args, cache, "", true)),
-    Builtin::regex("~*", &[TEXT, TEXT], BOOL, |args, cache| test(args, cache, "i", true)),
-    Builtin::regex("!~", &[TEXT, TEXT], BOOL, |args, cache| test(args, cache, "", false)),
-    Builtin::regex("!~*", &[TEXT, TEXT], BOOL, |args, cache| test(args, cache, "i", false)),
+    Builtin::regex("~", &[TEXT, TEXT], BOOL, |args, cache| {
+        is_match(args, cache, "").map(Value::Boolean)
+    }),
+    Builtin::regex("~*", &[TEXT, TEXT], BOOL, |args, cache| {
+        is_match(args, cache, "i").map(Value::Boolean)
+    }),
+    Builtin::regex("!~", &[TEXT, TEXT], BOOL, |args, cache| {
+        Ok(Value::Boolean(!is_match(args, cache, "")?))
+    }),
+    Builtin::regex("!~*", &[TEXT, TEXT], BOOL, |args, cache| {
+        Ok(Value::Boolean(!is_match(args, cache, "i")?))
+    }),
     Builtin::regex("regexp_like", &[TEXT; 3], BOOL, like).optional(1),
     Builtin::regex("regexp_count", &[TEXT, TEXT, INT, TEXT], INT, count_matches).optional(2),
     Builtin::regex("regexp_instr", &[TEXT, TEXT, INT, INT, INT, TEXT, INT], INT, instr).optional(5),
@@ -34,12 +46,17 @@ pub(in crate::functions) static BUILTINS: &[Builtin] = &[
         substring(&[args[0].clone(), similar_to_escape(&args[1..])?], cache)
     }),
     Builtin::scalar("similar_to_escape", &[TEXT; 2], TEXT, similar_to_escape).optional(1),
-    Builtin::set("regexp_matches", &[TEXT; 3], &[("regexp_matches", TEXT_ARRAY)], all_matches)
-        .optional(1),
+    Builtin::set(
+        "regexp_matches",
+        &[TEXT; 3],
+        &[column("regexp_matches", TEXT_ARRAY)],
+        all_matches,
+    )
+    .optional(1),
     Builtin::set(
         "regexp_split_to_table",
         &[TEXT; 3],
-        &[("regexp_split_to_table", TEXT)],
+        &[column("regexp_split_to_table", TEXT)],
         split_to_table,
     )
     .optional(1),
@@ -49,12 +66,22 @@ fn matcher<'a>(args: &'a [Value], cache: &RegexCache, flags: &str) -> SqlResult<
     Matcher::new(cache.compile(args.text(1)?, Flags::parse(flags)?)?, args.text(0)?)
 }
 
+/// The optional argument that holds the option letters, such as `i` to ignore case.
 fn flags(args: &[Value], pos: usize) -> &str {
     if let Some(Value::Text(letters)) = args.get(pos) { letters } else { "" }
 }
 
-/// An optional integer argument, which defaults to its minimum.
-fn at_least(min: i64, args: &[Value], pos: usize) -> SqlResult<usize> {
+/// An optional integer argument that counts from 0, and defaults to 0.
+fn zero_based_arg(args: &[Value], pos: usize) -> SqlResult<usize> {
+    integer_arg(args, pos, 0)
+}
+
+/// An optional integer argument that counts from 1, and defaults to 1.
+fn one_based_arg(args: &[Value], pos: usize) -> SqlResult<usize> {
+    integer_arg(args, pos, 1)
+}
+
+fn integer_arg(args: &[Value], pos: usize, min: i64) -> SqlResult<usize> {
     match args.get(pos) {
         Some(Value::Integer(number)) if *number < min => {
             Err(invalid_parameter(format!("invalid value for argument {}: {number}", pos + 1)))
@@ -69,18 +96,20 @@ fn array(elements: Vec<Value>) -> Value {
 }
 
 impl Matcher<'_> {
+    /// The text in `range`, or NULL without one.
     fn substring(&self, range: Option<Range<usize>>) -> SqlResult<Value> {
         self.haystack.charge(STEPS_PER_SUBSTRING + range.as_ref().map_or(0, Range::len))?;
-        Ok(range.map_or(Value::Null, |it| Value::text(&self.haystack.text[it])))
+        Ok(range.map_or(Value::Null, |range| Value::text(&self.haystack.text[range])))
     }
 
+    /// The groups of the next match as an array.
     fn next_group_array(&mut self) -> SqlResult<Option<Value>> {
         let Some(found) = self.next_match()? else { return Ok(None) };
-        let groups = self.groups(found)?.into_iter().map(|it| self.substring(it));
+        let groups = self.groups(found)?.into_iter().map(|range| self.substring(range));
         Ok(Some(array(groups.collect::<SqlResult<_>>()?)))
     }
 
-    /// Group 0 is the whole match.
+    /// The range of a group in the match number `occurrence`. Group 0 is the whole match.
     fn locate(&mut self, occurrence: usize, group: usize) -> SqlResult<Option<Range<usize>>> {
         match self.nth_match(occurrence)? {
             Some(found) if group > 0 => Ok(self.groups(found)?.get(group - 1).cloned().flatten()),
@@ -98,16 +127,14 @@ impl Matcher<'_> {
         self.haystack.charge(replacement.len())?;
         let captures = if replacement.contains('\\') { self.captures(found)? } else { Vec::new() };
         let group = |index: u8| {
-            captures
-                .get(usize::from(index))
-                .cloned()
-                .flatten()
-                .map_or("", |it| &self.haystack.text[it])
+            let range = captures.get(usize::from(index)).cloned().flatten();
+            range.map_or("", |range| &self.haystack.text[range])
         };
         while let Some((literal, rest)) = replacement.split_once('\\') {
             let (expansion, consumed) = match rest.bytes().next() {
                 Some(digit @ b'1'..=b'9') => (group(digit - b'0'), 1),
                 Some(b'&') => (group(0), 1),
+                // Two backslashes stand for one, and any other backslash is literal.
                 next => ("\\", usize::from(next == Some(b'\\'))),
             };
             result.extend([literal, expansion]);
@@ -119,16 +146,18 @@ impl Matcher<'_> {
     }
 }
 
-fn test(args: &[Value], cache: &RegexCache, flags: &str, expected: bool) -> SqlResult<Value> {
-    Ok(Value::Boolean(matcher(args, cache, flags)?.next_match()?.is_some() == expected))
+fn is_match(args: &[Value], cache: &RegexCache, flags: &str) -> SqlResult<bool> {
+    Ok(matcher(args, cache, flags)?.next_match()?.is_some())
 }
 
+/// `regexp_like(text, pattern [, flags])`.
 fn like(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
-    test(args, cache, flags(args, 2), true)
+    is_match(args, cache, flags(args, 2)).map(Value::Boolean)
 }
 
+/// `regexp_count(text, pattern [, start [, flags]])`.
 fn count_matches(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
-    let mut matcher = matcher(args, cache, flags(args, 3))?.starting_at(at_least(1, args, 2)?);
+    let mut matcher = matcher(args, cache, flags(args, 3))?.starting_at(one_based_arg(args, 2)?);
     let mut matches = 0;
     while matcher.next_match()?.is_some() {
         matches += 1;
@@ -136,33 +165,38 @@ fn count_matches(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
     count(matches)
 }
 
+/// `regexp_instr(text, pattern [, start [, occurrence [, end_option [, flags [, group]]]]])`.
 fn instr(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
-    let mut matcher = matcher(args, cache, flags(args, 5))?.starting_at(at_least(1, args, 2)?);
-    let found = matcher.locate(at_least(1, args, 3)?, at_least(0, args, 6)?)?;
-    let offset = match at_least(0, args, 4)? {
-        0 => found.map(|it| it.start),
-        1 => found.map(|it| it.end),
+    let mut matcher = matcher(args, cache, flags(args, 5))?.starting_at(one_based_arg(args, 2)?);
+    let found = matcher.locate(one_based_arg(args, 3)?, zero_based_arg(args, 6)?)?;
+    let offset = match zero_based_arg(args, 4)? {
+        0 => found.map(|range| range.start),
+        1 => found.map(|range| range.end),
         _ => return Err(invalid_parameter("parameter \"endoption\" must be 0 or 1")),
     };
-    count(offset.map_or(0, |it| matcher.haystack.text[..it].chars().count() + 1))
+    count(offset.map_or(0, |offset| matcher.haystack.text[..offset].chars().count() + 1))
 }
 
+/// `regexp_substr(text, pattern [, start [, occurrence [, flags [, group]]]])`.
 fn substr(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
-    let mut matcher = matcher(args, cache, flags(args, 4))?.starting_at(at_least(1, args, 2)?);
-    let found = matcher.locate(at_least(1, args, 3)?, at_least(0, args, 5)?)?;
+    let mut matcher = matcher(args, cache, flags(args, 4))?.starting_at(one_based_arg(args, 2)?);
+    let found = matcher.locate(one_based_arg(args, 3)?, zero_based_arg(args, 5)?)?;
     matcher.substring(found)
 }
 
+/// `substring(text FROM pattern)` returns the first group, or else the whole match.
 fn substring(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
     let mut matcher = matcher(args, cache, "")?;
-    let found = matcher.locate(1, 1)?;
+    let found = matcher.locate(/* occurrence */ 1, /* group */ 1)?;
     matcher.substring(found)
 }
 
+/// `regexp_match(text, pattern [, flags])`.
 fn first_match(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
     Ok(matcher(args, cache, flags(args, 2))?.next_group_array()?.unwrap_or(Value::Null))
 }
 
+/// `regexp_matches(text, pattern [, flags])`, which stops after one match without the flag `g`.
 fn all_matches(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
     let (flags, mut rows) = (flags(args, 2), Vec::new());
     let mut matcher = matcher(args, &RegexCache::default(), &flags.replace('g', ""))?;
@@ -174,13 +208,20 @@ fn all_matches(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
     Ok(rows)
 }
 
+/// `regexp_replace(text, pattern, replacement …)`, followed either by `flags` alone or by
+/// `[start [, occurrence [, flags]]]`. The occurrence 0 means all; if none is given, the flag `g`
+/// does.
 fn replace(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
-    let (string, flags) = (args.text(0)?, flags(args, if args.len() == 4 { 3 } else { 5 }));
-    let occurrence = at_least(0, args, 4)?;
+    let string = args.text(0)?;
+    let flags = flags(args, if args.len() == 4 { 3 } else { 5 });
+    let occurrence = zero_based_arg(args, 4)?;
     let is_global = if args.len() > 4 { occurrence == 0 } else { flags.contains('g') };
     let mut matcher =
-        matcher(args, cache, &flags.replace('g', ""))?.starting_at(at_least(1, args, 3)?);
-    let (mut result, mut copied, mut next) = (String::new(), 0, matcher.nth_match(occurrence)?);
+        matcher(args, cache, &flags.replace('g', ""))?.starting_at(one_based_arg(args, 3)?);
+    let mut result = String::new();
+    // The offset up to which `string` has been copied or replaced.
+    let mut copied = 0;
+    let mut next = matcher.nth_match(occurrence)?;
     while let Some(found) = next {
         result += &string[copied..found.start];
         copied = found.end;
@@ -190,6 +231,7 @@ fn replace(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
     text(&(result + &string[copied..]))
 }
 
+/// The parts of the text between the matches. Takes the text, the pattern and optional flags.
 fn split(args: &[Value], cache: &RegexCache) -> SqlResult<Vec<Value>> {
     let mut matcher = matcher(args, cache, flags(args, 2))?;
     let (mut fields, mut start, length) = (Vec::new(), 0, args.text(0)?.len());
@@ -209,5 +251,5 @@ fn split_to_array(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
 }
 
 fn split_to_table(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
-    Ok(split(args, &RegexCache::default())?.into_iter().map(|it| vec![it]).collect())
+    Ok(split(args, &RegexCache::default())?.into_iter().map(|part| vec![part]).collect())
 }

@@ -1,4 +1,16 @@
 //! PostgreSQL's regular expressions, without back references and lookaround.
+//!
+//! PostgreSQL chooses among possible matches by length, whereas Perl and Rust's libraries take the
+//! first alternative that succeeds. We therefore use `regex-automata` only to compile automata, and
+//! match in three steps:
+//!
+//! 1. `parse` and `class` translate the pattern into a tree, each node of which has an automaton.
+//! 2. `automaton` runs the root's automaton to find the leftmost match, and its longest or shortest
+//!    end.
+//! 3. If a function needs the capture groups, `tree` divides that match among the nodes.
+//!
+//! For example, `(a|ab)(b*)` matches all of `abb`. The first group then takes `ab`, the longest
+//! text that lets the rest match, where Perl would give it `a`.
 
 mod automaton;
 mod builtins;
@@ -14,7 +26,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use automaton::{Haystack, Search};
+use automaton::{Haystack, Matches, Search};
 use core::cell::{Cell, RefCell};
 use core::ops::Range;
 use shardlab_sql_value::SqlResult;
@@ -23,6 +35,7 @@ use tree::{Captures, Node};
 
 const CACHE_CAPACITY: usize = 16;
 
+/// The options of a pattern, from a flags argument or from a prefix such as `(?i)`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Flags {
     ignores_case: bool,
@@ -32,6 +45,7 @@ struct Flags {
     anchors_lines: bool,
     /// White space and `#` comments are ignored.
     is_expanded: bool,
+    /// The pattern is plain text, in which no character is special.
     is_literal: bool,
 }
 
@@ -44,12 +58,14 @@ impl Flags {
         })
     }
 
-    /// `None` if `letter` is not an option.
+    /// Applies one option letter, or returns `None` if `letter` is not an option.
     fn with(mut self, letter: char) -> SqlResult<Option<Self>> {
         match letter {
             'i' | 'c' => self.ignores_case = letter == 'i',
             'x' | 't' => self.is_expanded = letter == 'x',
             'q' => self.is_literal = true,
+            // Newlines are special everywhere (`m`, `n`), nowhere (`s`), only for `.` and brackets
+            // (`p`), or only for anchors (`w`).
             'm' | 'n' | 'p' | 's' | 'w' => {
                 self.stops_at_newline = !matches!(letter, 's' | 'w');
                 self.anchors_lines = !matches!(letter, 's' | 'p');
@@ -63,6 +79,7 @@ impl Flags {
     }
 }
 
+/// A compiled pattern.
 #[derive(Debug)]
 struct Regex {
     root: Node,
@@ -71,19 +88,28 @@ struct Regex {
     depends_on_locale: bool,
 }
 
-/// The most recently compiled patterns.
+#[derive(Clone, Debug)]
+struct CacheEntry {
+    pattern: String,
+    flags: Flags,
+    regex: Rc<Regex>,
+}
+
+/// The most recently compiled patterns, newest first. It spares compiling a pattern for each row.
 #[derive(Clone, Debug, Default)]
-pub struct RegexCache(RefCell<Vec<(String, Flags, Rc<Regex>)>>);
+pub struct RegexCache(RefCell<Vec<CacheEntry>>);
 
 impl RegexCache {
     fn compile(&self, pattern: &str, flags: Flags) -> SqlResult<Rc<Regex>> {
         let mut entries = self.0.borrow_mut();
-        if let Some((.., regex)) = entries.iter().find(|it| it.0 == pattern && it.1 == flags) {
-            return Ok(Rc::clone(regex));
+        if let Some(entry) =
+            entries.iter().find(|entry| entry.pattern == pattern && entry.flags == flags)
+        {
+            return Ok(Rc::clone(&entry.regex));
         }
         let regex = Rc::new(parse::parse(pattern, flags)?);
         entries.truncate(CACHE_CAPACITY - 1);
-        entries.insert(0, (pattern.into(), flags, Rc::clone(&regex)));
+        entries.insert(0, CacheEntry { pattern: pattern.into(), flags, regex: Rc::clone(&regex) });
         Ok(regex)
     }
 }
@@ -114,18 +140,20 @@ impl<'t> Matcher<'t> {
         Self { pos: offsets.nth(position - 1).unwrap_or(text.len() + 1), ..self }
     }
 
+    /// The byte range of the next match.
     fn next_match(&mut self) -> SqlResult<Option<Range<usize>>> {
         let root = &self.regex.root;
         let search =
             if root.prefers_shortest() { Search::LeftmostShortest } else { Search::Leftmost };
-        let (start, ends) =
+        let Matches { start, ends } =
             root.automaton.search(&self.haystack, self.pos..self.haystack.text.len(), search)?;
         let Some(&end) = ends.last() else { return Ok(None) };
+        // After an empty match, the search moves on by one byte so that it cannot repeat forever.
         self.pos = end + usize::from(start == end);
         Ok(Some(start..end))
     }
 
-    /// Counts from 1.
+    /// Skips to the match number `count`. Both 0 and 1 mean the next one.
     fn nth_match(&mut self, count: usize) -> SqlResult<Option<Range<usize>>> {
         for _ in 1..count {
             if self.next_match()?.is_none() {
@@ -144,6 +172,10 @@ impl<'t> Matcher<'t> {
 
     /// The groups of a match, or the whole match if the pattern has none.
     fn groups(&self, found: Range<usize>) -> SqlResult<Captures> {
-        Ok(self.captures(found)?.split_off(self.regex.group_count.min(1)))
+        let mut captures = self.captures(found)?;
+        if self.regex.group_count > 0 {
+            captures.remove(0);
+        }
+        Ok(captures)
     }
 }

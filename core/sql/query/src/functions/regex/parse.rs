@@ -1,4 +1,16 @@
-//! Parses PostgreSQL's advanced regular expressions.
+//! Parses PostgreSQL's advanced regular expressions by recursive descent.
+//!
+//! ```text
+//! alternatives = branch ("|" branch)*
+//! branch       = piece*
+//! piece        = constraint | atom quantifier?
+//! atom         = "(" alternatives ")" | one character or class
+//! ```
+//!
+//! A *constraint*, such as `^`, matches the empty string at certain places. The result is a tree of
+//! `Node`s, which exists only to assign capture groups. Neighboring pieces between which no such
+//! decision falls are therefore merged. For example, `ab*(c)d` becomes the sequence of `ab*`, the
+//! group, and `d`.
 
 use super::automaton::too_complex;
 use super::tree::{Node, Preference, Quantifier};
@@ -10,6 +22,7 @@ use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::limits::{MAX_REGEX_BYTES, MAX_REGEX_PARTS};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// Maps PostgreSQL's word constraints to the syntax of `regex-automata`.
 const WORD_BOUNDARIES: [(&str, &str); 6] = [
     (r"\y", r"\b"),
     (r"\Y", r"\B"),
@@ -19,9 +32,15 @@ const WORD_BOUNDARIES: [(&str, &str); 6] = [
     ("[[:>:]]", r"\b{end}"),
 ];
 
+/// PostgreSQL's limit on the numbers in a bound such as `{2,5}`.
+const MAX_REPETITIONS: usize = 255;
+
+/// The state of parsing one pattern. `class` holds the methods for single characters.
 pub(super) struct Parser<'p> {
+    /// The unread part of the pattern.
     pub(super) rest: &'p str,
     pub(super) flags: Flags,
+    /// See the field of the same name in `Regex`.
     pub(super) depends_on_locale: bool,
     group_count: usize,
     part_count: usize,
@@ -41,9 +60,10 @@ pub(super) fn parse(pattern: &str, flags: Flags) -> SqlResult<Regex> {
     let mut parser =
         Parser { rest: pattern, flags, depends_on_locale: false, group_count: 0, part_count: 0 };
     parser.parse_options()?;
-    let root = match parser.flags.is_literal {
-        true => Node::leaf(take(&mut parser.rest).chars().map(|it| parser.literal(it)).collect()),
-        false => parser.parse_alternatives()?,
+    let root = if parser.flags.is_literal {
+        Node::leaf(take(&mut parser.rest).chars().map(|ch| parser.literal(ch)).collect())
+    } else {
+        parser.parse_alternatives()?
     };
     if !parser.rest.is_empty() {
         return Err(invalid("parentheses () not balanced"));
@@ -52,14 +72,21 @@ pub(super) fn parse(pattern: &str, flags: Flags) -> SqlResult<Regex> {
 }
 
 impl Parser<'_> {
+    /// Consumes `prefix` if it comes next.
     pub(super) fn eat(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else { return false };
+        self.rest = rest;
+        true
     }
 
     pub(super) fn next_char(&mut self) -> Option<char> {
-        self.rest.chars().next().inspect(|ch| self.rest = &self.rest[ch.len_utf8()..])
+        let ch = self.rest.chars().next()?;
+        self.rest = &self.rest[ch.len_utf8()..];
+        Some(ch)
     }
 
+    /// Parses the prefixes of a pattern: `***=` makes the rest literal, `***:` changes nothing, and
+    /// `(?letters)` sets options.
     fn parse_options(&mut self) -> SqlResult<()> {
         if self.flags.is_literal || self.eat("***=") {
             self.flags.is_literal = true;
@@ -67,7 +94,7 @@ impl Parser<'_> {
         }
         self.eat("***:");
         if let Some(options) =
-            self.rest.strip_prefix("(?").filter(|it| it.starts_with(char::is_alphabetic))
+            self.rest.strip_prefix("(?").filter(|options| options.starts_with(char::is_alphabetic))
         {
             let error = || invalid("invalid embedded option");
             let (letters, rest) = options.split_once(')').ok_or_else(error)?;
@@ -79,6 +106,7 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// Skips `(?#…)` and, in the expanded syntax, white space and `#` comments.
     fn skip_comments(&mut self) {
         loop {
             if self.flags.is_expanded {
@@ -110,10 +138,13 @@ impl Parser<'_> {
     }
 
     fn parse_branch(&mut self) -> SqlResult<Node> {
-        let (mut parts, mut merged): (Vec<Node>, _) = (Vec::new(), Node::default());
+        let mut parts: Vec<Node> = Vec::new();
+        // The latest run of pieces that count as one subexpression.
+        let mut merged = Node::default();
         loop {
             self.skip_comments();
             if self.rest.is_empty() || self.rest.starts_with(['|', ')']) {
+                // The tree leans to the right, so that earlier parts choose their text first.
                 return Ok(parts.into_iter().rfold(merged, |rest, part| part.followed_by(rest)));
             }
             let piece = self.parse_piece()?;
@@ -130,10 +161,12 @@ impl Parser<'_> {
     fn parse_piece(&mut self) -> SqlResult<Node> {
         let (start, end) = if self.flags.anchors_lines { ("(?m:^)", "(?m:$)") } else { ("^", "$") };
         let anchors = [("^", start), ("$", end), (r"\A", "^"), (r"\Z", "$")];
-        if let Some((_, source)) = anchors.into_iter().find(|(it, _)| self.eat(it)) {
+        if let Some((_, source)) = anchors.into_iter().find(|(anchor, _)| self.eat(anchor)) {
             return Ok(Node::leaf(source.into()));
         }
-        if let Some((_, source)) = WORD_BOUNDARIES.into_iter().find(|(it, _)| self.eat(it)) {
+        if let Some((_, source)) =
+            WORD_BOUNDARIES.into_iter().find(|(boundary, _)| self.eat(boundary))
+        {
             self.depends_on_locale = true;
             return Ok(Node::leaf(format!("(?-u:{source})")));
         }
@@ -149,8 +182,9 @@ impl Parser<'_> {
         })
     }
 
+    /// Parses the rest of a group after `(`. Groups are numbered by their opening parentheses.
     fn parse_group(&mut self) -> SqlResult<Node> {
-        if ["?=", "?!", "?<=", "?<!"].iter().any(|it| self.eat(it)) {
+        if ["?=", "?!", "?<=", "?<!"].iter().any(|prefix| self.eat(prefix)) {
             return Err(unsupported("lookahead or lookbehind in a regular expression"));
         }
         self.count_part()?;
@@ -163,7 +197,9 @@ impl Parser<'_> {
         Ok(if is_capturing { inner.captured(group) } else { inner })
     }
 
+    /// Parses `*`, `+`, `?` or `{min,max}`, and the `?` that makes it prefer the shortest match.
     fn parse_quantifier(&mut self) -> SqlResult<Option<Quantifier>> {
+        // `bounds` is the text that would stand between the braces.
         let (bounds, rest) = match self.rest.as_bytes() {
             [b'*', ..] => ("0,", &self.rest[1..]),
             [b'+', ..] => ("1,", &self.rest[1..]),
@@ -178,13 +214,14 @@ impl Parser<'_> {
         };
         self.rest = rest;
         let parse_count = |digits: &str, min| {
-            let count = digits.parse().ok().filter(|it| (min..=255).contains(it));
+            let count = digits.parse().ok().filter(|count| (min..=MAX_REPETITIONS).contains(count));
             count.ok_or_else(|| invalid("invalid repetition count(s)"))
         };
         let (min, max) = bounds.split_once(',').unwrap_or((bounds, bounds));
         let min: usize = parse_count(min, 0)?;
         let max = if max.is_empty() { None } else { Some(parse_count(max, min)?) };
         let preference = if self.eat("?") { Preference::Shortest } else { Preference::Longest };
+        // An exact count such as `{2}` has no preference of its own.
         Ok(Some(Quantifier { min, max, preference: bounds.contains(',').then_some(preference) }))
     }
 }

@@ -1,4 +1,10 @@
-//! Translates SIMILAR TO patterns into regular expressions.
+//! Translates SIMILAR TO patterns into regular expressions, as PostgreSQL's `similar_to_escape`
+//! does.
+//!
+//! SIMILAR TO has the wildcards of LIKE and the operators of regular expressions, and must match
+//! the whole text. One pass over the pattern replaces the wildcards, and escapes the characters
+//! that only regular expressions treat specially. For example, `(a|b)%.c_` becomes
+//! `^(?:(?:a|b).*\.c.)$`.
 
 use crate::functions::args::Args;
 use crate::functions::text;
@@ -11,9 +17,11 @@ pub(super) fn similar_to_escape(args: &[Value]) -> SqlResult<Value> {
     if escape.chars().count() > 1 {
         return Err(SqlError::new(SqlState::InvalidEscapeSequence, "invalid escape string"));
     }
-    // Escaped double quotes enclose the part that SUBSTRING returns.
+    // Two escaped double quotes enclose the part that SUBSTRING returns, which becomes the only
+    // capture group. `{1,1}?` makes the part before it as short as possible.
     let mut separators = ["){1,1}?(", "){1,1}(?:"].into_iter();
     let (mut regex, mut chars) = (String::from("^(?:"), args.text(0)?.chars());
+    // Brackets nest in `[[:alpha:]]`. `bracket_start` is the offset of the outermost in `regex`.
     let (mut bracket_depth, mut bracket_start) = (0, 0);
     while let Some(ch) = chars.next() {
         match ch {
@@ -26,13 +34,18 @@ pub(super) fn similar_to_escape(args: &[Value]) -> SqlResult<Value> {
             },
             '\\' => regex += "\\\\",
             '[' => {
-                bracket_start = if bracket_depth == 0 { regex.len() } else { bracket_start };
+                if bracket_depth == 0 {
+                    bracket_start = regex.len();
+                }
                 bracket_depth += 1;
                 regex.push(ch);
             }
             _ if bracket_depth > 0 => {
-                bracket_depth -=
-                    usize::from(ch == ']' && !matches!(&regex[bracket_start..], "[" | "[^"));
+                // A `]` is literal if it is the first member.
+                let is_first_member = matches!(&regex[bracket_start..], "[" | "[^");
+                if ch == ']' && !is_first_member {
+                    bracket_depth -= 1;
+                }
                 regex.push(ch);
             }
             '%' => regex += ".*",

@@ -1,6 +1,14 @@
 //! Assigns parts of a match to capture groups, by the rules in section 9.7.3.5 of the PostgreSQL
 //! manual: from left to right, each subexpression takes the longest or shortest text that lets the
 //! rest match.
+//!
+//! An automaton tells only where a match can end, not how it is composed. Each node of the
+//! pattern's tree therefore has an automaton of its own, and a known match is divided from the root
+//! down. For a concatenation, the left part lists its possible ends, and the most preferred one
+//! from which the right part matches the remainder wins.
+//!
+//! For example, when `(a|ab)(b*)` has matched `abb`, the left part can end after `a` or after `ab`.
+//! It prefers the longer, and `b*` matches the remaining `b`, so the groups are `ab` and `b`.
 
 use super::automaton::{Automaton, Haystack, Search};
 use alloc::boxed::Box;
@@ -13,22 +21,29 @@ use shardlab_sql_value::SqlResult;
 /// The byte range of the whole match, followed by that of each group.
 pub(super) type Captures = Vec<Option<Range<usize>>>;
 
+/// Whether a subexpression is greedy, like `a*`, or not, like `a*?`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Preference {
     Longest,
     Shortest,
 }
 
+/// The bounds of a repetition.
 #[derive(Clone, Copy)]
 pub(super) struct Quantifier {
     pub(super) min: usize,
+    /// `None` if there is no upper bound.
     pub(super) max: Option<usize>,
+    /// `None` for an exact count, which passes on the preference of its atom.
     pub(super) preference: Option<Preference>,
 }
 
+/// A subexpression of a pattern. The default matches the empty string.
 #[derive(Debug, Default)]
 pub(super) struct Node {
+    /// Matches the whole subexpression.
     pub(super) automaton: Automaton,
+    /// `None` if the subexpression has no choice of length, like a literal.
     pub(super) preference: Option<Preference>,
     /// Whether the parts of the node differ in their preferences.
     is_mixed: bool,
@@ -36,8 +51,10 @@ pub(super) struct Node {
     structure: Option<Box<Structure>>,
 }
 
+/// How a node that contains capture groups is composed.
 #[derive(Debug)]
 enum Structure {
+    /// The number of a group, and its contents.
     Capture(usize, Node),
     Concat(Node, Node),
     Alternatives(Vec<Node>),
@@ -45,11 +62,19 @@ enum Structure {
     Repeat(Node, Option<usize>),
 }
 
+/// One repetition of a node, while a match is divided by backtracking.
+struct Repetition {
+    start: usize,
+    /// The preferred end comes last.
+    untried_ends: Vec<usize>,
+}
+
 fn conflict(left: Option<Preference>, right: Option<Preference>) -> bool {
     left.is_some() && right.is_some() && left != right
 }
 
 impl Node {
+    /// A node without groups, from a pattern in the syntax of `regex-automata`.
     pub(super) fn leaf(source: String) -> Self {
         Self { automaton: Automaton::new(source), ..Self::default() }
     }
@@ -65,10 +90,11 @@ impl Node {
 
     /// Whether `self` followed by `next` counts as one subexpression when a match is divided.
     pub(super) fn merges_with(&self, next: &Self) -> bool {
-        [self, next].iter().all(|it| !it.is_mixed && it.structure.is_none())
+        [self, next].iter().all(|node| !node.is_mixed && node.structure.is_none())
             && !conflict(self.preference, next.preference)
     }
 
+    /// A concatenation, which has the preference of its first part that has one.
     pub(super) fn followed_by(self, next: Self) -> Self {
         let has_groups = self.structure.is_some() || next.structure.is_some();
         Self {
@@ -79,13 +105,15 @@ impl Node {
         }
     }
 
+    /// An alternation, which always prefers the longest match.
     pub(super) fn any_of(branches: Vec<Self>) -> Self {
-        let sources: Vec<_> = branches.iter().map(|it| it.automaton.source.as_str()).collect();
-        let has_groups = branches.iter().any(|it| it.structure.is_some());
+        let sources: Vec<_> =
+            branches.iter().map(|branch| branch.automaton.source.as_str()).collect();
+        let has_groups = branches.iter().any(|branch| branch.structure.is_some());
         Self {
             automaton: Automaton::new(format!("(?:{})", sources.join("|"))),
             preference: Some(Preference::Longest),
-            is_mixed: branches.iter().any(|it| it.is_mixed || it.prefers_shortest()),
+            is_mixed: branches.iter().any(|branch| branch.is_mixed || branch.prefers_shortest()),
             structure: has_groups.then(|| Structure::Alternatives(branches).into()),
         }
     }
@@ -94,7 +122,7 @@ impl Node {
         let is_mixed = self.is_mixed || conflict(preference, self.preference);
         let preference = preference.or(self.preference);
         let repetition = |min: usize, max: Option<usize>| {
-            let max = max.map_or_else(String::new, |it| it.to_string());
+            let max = max.map_or_else(String::new, |max| max.to_string());
             let source = format!("(?:{}){{{min},{max}}}", self.automaton.source);
             Self { preference, is_mixed, ..Self::leaf(source) }
         };
@@ -103,8 +131,8 @@ impl Node {
             _ if max == Some(0) => return Self::default(),
             _ if self.structure.is_none() => return whole,
             0 => Structure::Repeat(self, max),
-            // Only the last repetition sets the groups.
-            _ => Structure::Concat(repetition(min - 1, max.map(|it| it - 1)), self),
+            // Only the last repetition sets the groups, so `x{2,5}` is divided like `x{1,4}x`.
+            _ => Structure::Concat(repetition(min - 1, max.map(|max| max - 1)), self),
         };
         Self { structure: Some(structure.into()), ..whole }
     }
@@ -115,13 +143,14 @@ impl Node {
 
     /// The ends of the matches at the start of `range`, with the preferred one last.
     fn ends(&self, haystack: &Haystack<'_>, range: Range<usize>) -> SqlResult<Vec<usize>> {
-        let (_, mut ends) = self.automaton.search(haystack, range, Search::Anchored)?;
+        let mut ends = self.automaton.search(haystack, range, Search::Anchored)?.ends;
         if self.prefers_shortest() {
             ends.reverse();
         }
         Ok(ends)
     }
 
+    /// Whether the node matches exactly `range`.
     fn matches(&self, haystack: &Haystack<'_>, range: Range<usize>) -> SqlResult<bool> {
         Ok(self.ends(haystack, range.clone())?.contains(&range.end))
     }
@@ -173,15 +202,22 @@ impl Node {
         if range.is_empty() && self.prefers_shortest() {
             return Ok(None);
         }
-        let mut stack = vec![(range.start, self.ends(haystack, range.clone())?)];
+        let repetition_at = |start: usize| -> SqlResult<Repetition> {
+            Ok(Repetition { start, untried_ends: self.ends(haystack, start..range.end)? })
+        };
+        let mut stack = vec![repetition_at(range.start)?];
         loop {
             let may_repeat = Some(stack.len()) != max;
-            let Some((start, ends)) = stack.last_mut() else { return Ok(None) };
-            match ends.pop() {
+            let Some(Repetition { start, untried_ends }) = stack.last_mut() else {
+                return Ok(None);
+            };
+            match untried_ends.pop() {
+                // This repetition leads nowhere, so the previous one must end elsewhere.
                 None => drop(stack.pop()),
                 Some(end) if end == range.end => return Ok(Some(*start)),
+                // An empty repetition would make no progress.
                 Some(end) if may_repeat && end > *start => {
-                    stack.push((end, self.ends(haystack, end..range.end)?));
+                    stack.push(repetition_at(end)?);
                 }
                 Some(_) => {}
             }

@@ -10,6 +10,7 @@ use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, SchemaOp};
 use alloc::{format, rc::Rc, vec, vec::Vec};
 use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::sequence::SequenceOwner;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
 use shardlab_sql_syntax::statement::CreateTable;
@@ -182,11 +183,15 @@ impl SchemaEdit<'_, '_> {
                 .filter(|name| **name == old.text)
                 .for_each(|name| name.clone_from(&new.text));
         }
-        let owner = Some((table.created_at, old.text.clone()));
+        let owner =
+            Some(SequenceOwner { table_created_at: table.created_at, column: old.text.clone() });
         for sequence in
             self.cx.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner)
         {
-            Rc::make_mut(sequence).owner = Some((table.created_at, new.text.clone()));
+            Rc::make_mut(sequence).owner = Some(SequenceOwner {
+                table_created_at: table.created_at,
+                column: new.text.clone(),
+            });
         }
         if table.has_index_tables() {
             self.rewrite(table);

@@ -6,6 +6,7 @@ use super::SchemaEdit;
 use crate::gateway::dml::plan::column_position;
 use alloc::format;
 use alloc::rc::Rc;
+use shardlab_sql_query::bind::TypedExpr;
 use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::clock::StoredExpr;
 use shardlab_sql_query::constraints::references;
@@ -116,7 +117,7 @@ impl SchemaEdit<'_, '_> {
             }
             Some(ColumnDefault::Generated(expr)) => {
                 table.columns[position].generated =
-                    Some(self.cx.binder().bind_row_expr(table, expr)?.0);
+                    Some(self.cx.binder().bind_row_expr(table, expr)?.expr);
                 Ok(())
             }
             Some(default) => self.add_column_sequence(table, position, default),
@@ -208,7 +209,7 @@ impl SchemaEdit<'_, '_> {
             height: 1,
         };
         let using = using.unwrap_or(&itself);
-        let (expr, source) =
+        let TypedExpr { expr, data_type: source } =
             self.cx.binder().bind_if_immutable(table, using)?.ok_or_else(|| {
                 unsupported("ALTER COLUMN TYPE with a USING expression that is not immutable")
                     .with_span(using.span)

@@ -8,7 +8,8 @@ use crate::gateway::ddl::time_partitions::check_partitioned_index;
 use crate::gateway::dml::foreign_keys::{distinct_keys, missing_parent_error};
 use crate::gateway::dml::plan::column_positions;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
-use shardlab_sql_query::catalog::{Catalog, Check, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::bind::{BoundCheck, DmlTarget};
+use shardlab_sql_query::catalog::{Catalog, Check, ChildKey, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::schema::{DropOptions, UniqueConstraint};
@@ -198,9 +199,9 @@ impl SchemaEdit<'_, '_> {
 
     fn bind_check(&self, table: &Table, name: Option<&Ident>, expr: &Expr) -> SqlResult<Check> {
         let mut binder = self.cx.binder();
-        let (plan, scope) =
+        let DmlTarget { plan, scope } =
             binder.bind_dml_target(&Rc::new(table.clone()), /* alias */ None, &[])?;
-        let (text, condition) = binder.bind_check(expr, &scope, plan.columns)?;
+        let BoundCheck { text, condition } = binder.bind_check(expr, &scope, plan.columns)?;
         let columns: Vec<_> =
             (0..table.columns.len()).filter(|it| references(&condition.expr, *it)).collect();
         let name = self.constraint_name(
@@ -333,7 +334,7 @@ impl SchemaEdit<'_, '_> {
         let catalog = self.cx.gateway.catalog.clone();
         catalog
             .referencing(&table.name)
-            .try_for_each(|(child, key)| self.validate_foreign_key(child, key))
+            .try_for_each(|ChildKey { child, key }| self.validate_foreign_key(child, key))
     }
 
     pub(super) fn validate_constraint(&mut self, table: &Table, name: &Ident) -> SqlResult<()> {

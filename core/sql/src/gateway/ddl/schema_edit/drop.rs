@@ -87,11 +87,11 @@ impl SchemaEdit<'_, '_> {
     pub(super) fn drop_dependents(&mut self, cascade: bool) -> SqlResult<()> {
         let catalog = &mut self.cx.gateway.catalog;
         catalog.sequences.retain(|_, sequence| {
-            sequence.owner.as_ref().is_none_or(|(table, column)| {
-                catalog
-                    .tables
-                    .values()
-                    .any(|it| it.created_at == *table && it.column_position(column).is_some())
+            sequence.owner.as_ref().is_none_or(|owner| {
+                catalog.tables.values().any(|it| {
+                    it.created_at == owner.table_created_at
+                        && it.column_position(&owner.column).is_some()
+                })
             })
         });
         self.drop_dangling_keys(cascade)?;

@@ -14,7 +14,7 @@ use crate::gateway::dml::plan::{as_row_id, column_positions};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::{Column, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::catalog::{ChildKey, Column, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::partitions::{
     Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue,
@@ -51,7 +51,9 @@ impl SchemaEdit<'_, '_> {
         }
         let (exprs, types): (Vec<_>, Vec<Type>) = keys
             .iter()
-            .map(|it| self.cx.binder().bind_row_expr(table, it))
+            .map(|key| {
+                self.cx.binder().bind_row_expr(table, key).map(|key| (key.expr, key.data_type))
+            })
             .collect::<SqlResult<_>>()?;
         if exprs.iter().any(|it| it.literal().is_some()) {
             return Err(invalid("cannot use constant expression as partition key"));
@@ -324,7 +326,9 @@ impl SchemaEdit<'_, '_> {
     }
 
     pub(super) fn drop_partition(&mut self, partition: &Table, cascade: bool) -> SqlResult<()> {
-        if let Some((child, _)) = self.cx.gateway.catalog.referencing(&partition.name).next() {
+        if let Some(ChildKey { child, .. }) =
+            self.cx.gateway.catalog.referencing(&partition.name).next()
+        {
             require_cascade(cascade, "table", &child.name)?;
             return Err(unsupported("DROP ... CASCADE of a partition of a referenced table"));
         }

@@ -11,7 +11,7 @@ use alloc::rc::Rc;
 use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::plan::{Expr, Function};
-use shardlab_sql_query::sequence::{Sequence, has_call};
+use shardlab_sql_query::sequence::{Sequence, SequenceId, SequenceOwner, has_call};
 use shardlab_sql_syntax::schema::{ColumnDefault, DefineSequence, SequenceOptions};
 use shardlab_sql_syntax::{SequenceFunction, parse_expression, quote_regclass};
 use shardlab_sql_value::error::unsupported;
@@ -48,7 +48,8 @@ impl SchemaEdit<'_, '_> {
         }
         self.cx.check_persistence(name, define.is_temporary)?;
         if !self.cx.gateway.check_name_conflict(name, define.is_conditional)? {
-            let mut sequence = Sequence::new((self.cx.txn_id(), name.text.clone()), options)?;
+            let id = SequenceId { created_at: self.cx.txn_id(), original_name: name.text.clone() };
+            let mut sequence = Sequence::new(id, options)?;
             sequence.is_temporary = self.cx.claim_if(define.is_temporary).is_some();
             self.store_sequence(&name.text, sequence, options)?;
         }
@@ -90,7 +91,10 @@ impl SchemaEdit<'_, '_> {
             Some(Some((table, column))) => {
                 let table = self.cx.resolve_table(table)?;
                 column_position(&table, column)?;
-                sequence.owner = Some((table.created_at, column.text.clone()));
+                sequence.owner = Some(SequenceOwner {
+                    table_created_at: table.created_at,
+                    column: column.text.clone(),
+                });
             }
         }
         self.cx.gateway.catalog.sequences.insert(name.into(), Rc::new(sequence));
@@ -118,7 +122,8 @@ impl SchemaEdit<'_, '_> {
             }
             None => choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
         };
-        let sequence = Sequence::new((self.cx.txn_id(), name), &options)?;
+        let id = SequenceId { created_at: self.cx.txn_id(), original_name: name };
+        let sequence = Sequence::new(id, &options)?;
         self.attach_sequence(table, position, sequence)
     }
 
@@ -132,8 +137,10 @@ impl SchemaEdit<'_, '_> {
         let mut sequence = Sequence::clone(
             self.cx.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
         );
-        sequence.id =
-            (self.cx.txn_id(), choose_name(&self.cx.gateway.catalog, table, &[position], "seq"));
+        sequence.id = SequenceId {
+            created_at: self.cx.txn_id(),
+            original_name: choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
+        };
         sequence.alter(&SequenceOptions { restart: Some(None), ..SequenceOptions::default() })?;
         self.attach_sequence(table, position, sequence)
     }
@@ -145,8 +152,9 @@ impl SchemaEdit<'_, '_> {
         position: usize,
         mut sequence: Sequence,
     ) -> SqlResult<()> {
-        let (column, name) = (&mut table.columns[position], sequence.id.1.clone());
-        sequence.owner = Some((table.created_at, column.name.clone()));
+        let (column, name) = (&mut table.columns[position], sequence.id.original_name.clone());
+        sequence.owner =
+            Some(SequenceOwner { table_created_at: table.created_at, column: column.name.clone() });
         self.cx.gateway.catalog.sequences.insert(name.clone(), Rc::new(sequence));
         self.set_generator(column, &name)
     }
@@ -192,7 +200,7 @@ impl SchemaEdit<'_, '_> {
             .catalog
             .sequences
             .get_mut(&column.sequences().concat())
-            .filter(|it| it.id.0 == txn);
+            .filter(|it| it.id.created_at == txn);
         let sequence = Rc::make_mut(
             sequence
                 .ok_or_else(|| unsupported("filling a new column from an existing sequence"))?,
