@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use shardlab_compat::grade::{Grade, Graded, count};
 use shardlab_compat::{Result, applications, regress};
-use shardlab_conformance::isolation::{Backend, load_spec, run_spec};
+use shardlab_conformance::isolation::{Backend, LoadedSpec, load_spec, run_spec};
 
 use crate::paths;
 use crate::postgres::Server;
@@ -110,7 +110,7 @@ fn regression_table(server: &str, directory: &Path) -> Result<String> {
 fn isolation_table(directory: &Path) -> Result<String> {
     let mut rows = Vec::new();
     for path in paths::files(&directory.join("specs")) {
-        let (spec, permutations) = load_spec(&path, &name(&path))?;
+        let LoadedSpec { spec, permutations } = load_spec(&path, &name(&path))?;
         let [one, three] = [1, 3]
             .map(|shards| run_spec(&spec, &permutations, Backend { shards, replicated: false }));
         let counts = [

@@ -1,6 +1,6 @@
 //! Replays PostgreSQL's isolation specs, if a copy exists, in process and on the replicated cluster.
 
-use shardlab_conformance::isolation::{Backend, SpecResults, load_spec, run_spec};
+use shardlab_conformance::isolation::{Backend, LoadedSpec, SpecResults, load_spec, run_spec};
 use shardlab_test_scale::corpora;
 use shardlab_testkit::scale;
 
@@ -26,7 +26,8 @@ const EXACT_SPECS: [&str; 15] = [
 /// Runs every `step`th permutation on three shards, and also returns their number.
 fn replay(name: &str, replicated: bool, step: usize) -> Option<(SpecResults, usize)> {
     let folder = corpora::find_or_skip("pg-isolation/specs")?;
-    let (spec, permutations) = load_spec(&folder.join(format!("{name}.spec")), name).expect(name);
+    let LoadedSpec { spec, permutations } =
+        load_spec(&folder.join(format!("{name}.spec")), name).expect(name);
     // The first permutation is usually serial.
     let first = permutations.len() / 2 % step;
     let sample: Vec<_> = permutations.into_iter().skip(first).step_by(step).collect();

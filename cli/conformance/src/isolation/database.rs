@@ -1,4 +1,7 @@
-//! The databases that isolation specs run on.
+//! The two databases that isolation specs run on, behind one interface.
+//!
+//! The in-process [`Cluster`] tests the SQL engine alone. The replicated one adds the simulated
+//! network and Raft, and is much slower.
 
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Progress, Reply, Settings, SqlResult};
@@ -14,6 +17,7 @@ pub struct Backend {
 }
 
 impl Backend {
+    /// Creates an empty database.
     pub(super) fn open(self) -> Box<dyn Database> {
         match self.replicated {
             true => Box::new(ReplicatedCluster::new(self.shards)),
@@ -24,6 +28,12 @@ impl Backend {
     }
 }
 
+/// A statement that was blocked and has now completed.
+pub(super) struct Unblocked {
+    pub(super) session: u32,
+    pub(super) result: SqlResult<Reply>,
+}
+
 /// Numbered sessions that each run one statement at a time.
 pub(super) trait Database {
     /// Runs a statement to completion in session 0.
@@ -32,12 +42,13 @@ pub(super) trait Database {
     /// Runs a statement until it completes or waits for another session.
     fn start(&mut self, session: u32, sql: &str) -> Progress;
 
-    /// The session and result of the oldest blocked statement that can now complete.
-    fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)>;
+    /// Completes the oldest blocked statement that can now complete, if there is one.
+    fn resume_next_blocked(&mut self) -> Option<Unblocked>;
 
     fn is_blocked(&self, session: u32) -> bool;
 }
 
+// `Self::run(self, ..)` and the like call the inherent methods of `Cluster`, not this trait's.
 impl Database for Cluster {
     fn run(&mut self, sql: &str) -> SqlResult<Reply> {
         Ok(Self::run(self, sql)?.pop().unwrap_or_default())
@@ -51,8 +62,9 @@ impl Database for Cluster {
         }
     }
 
-    fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
-        Self::resume_next_blocked(self)
+    fn resume_next_blocked(&mut self) -> Option<Unblocked> {
+        let (session, result) = Self::resume_next_blocked(self)?;
+        Some(Unblocked { session, result })
     }
 
     fn is_blocked(&self, session: u32) -> bool {

@@ -1,7 +1,14 @@
 //! Compares our model of each DBMS with Hermitage, Martin Kleppmann's isolation anomaly tests.
 //!
-//! The anomaly matrix in its `README.md` is compared cell by cell. Its listings, the annotated SQL
-//! transcripts in one Markdown file per DBMS, are compared statement by statement.
+//! The transactions lab claims to behave like PostgreSQL, MySQL and others. Hermitage records what
+//! those products really did, in two forms, and both are checked:
+//!
+//! - Its `README.md` has a matrix with a row for each product and level, and a column for each
+//!   anomaly. We run each anomaly's test on our model and compare the cell. For example,
+//!   PostgreSQL's REPEATABLE READ must prevent a lost update (P4) and allow write skew (G2-item).
+//! - One Markdown file per DBMS has the listings, which [`listing`] replays statement by statement.
+//!
+//! A difference passes only if we have recorded an explanation for it.
 
 use std::path::Path;
 
@@ -28,7 +35,8 @@ const PRODUCT_KEYWORDS: [(&str, &str); 8] = [
     ("Memgraph", "memgraph"),
 ];
 
-/// Returns the final database state, or `None` if the scenario is invalid.
+/// Runs a scenario of the transactions lab. Returns the final state of its database, or `None` if
+/// the scenario is invalid.
 #[must_use]
 pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(LABS, text);
@@ -54,9 +62,8 @@ fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
         let (level_name, rest) = rest.split_once('"')?;
         // SQL Server has a locking and a snapshot variant of "read committed".
         let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
-        let is_match = current_product == *product
-            && format!("{}{suffix}", level_name.trim_end_matches(" isolation").replace(' ', "-"))
-                == level;
+        let level_keyword = level_name.trim_end_matches(" isolation").replace(' ', "-") + suffix;
+        let is_match = current_product == *product && level_keyword == level;
         // `R/O` means prevented only in read-only transactions, which our matrix marks as `some`.
         let mark =
             |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
@@ -64,9 +71,14 @@ fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
     })
 }
 
-/// A description of a difference from the published results, and its explanation if known.
-type Difference = (String, Option<&'static str>);
+/// A difference from the published results.
+struct Difference {
+    description: String,
+    /// Why the difference is acceptable; `None` if it is unexpected.
+    explanation: Option<&'static str>,
+}
 
+/// Computes and prints our matrix, and adds the cells that differ from the README's.
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
@@ -81,14 +93,14 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
             let expected = expected.get(column).map(String::as_str);
             compared += usize::from(expected.is_some());
             if expected.is_some() && expected != our_cell.published {
-                differences.push((
-                    format!("{name}: our copy of the published result is out of date"),
-                    None,
-                ));
+                let description =
+                    format!("{name}: our copy of the published result is out of date");
+                differences.push(Difference { description, explanation: None });
             }
             line.push(match expected.filter(|expected| *expected != our_cell.prevented.symbol()) {
                 Some(expected) => {
-                    differences.push((name, known_difference(*level, anomaly)));
+                    let explanation = known_difference(*level, anomaly);
+                    differences.push(Difference { description: name, explanation });
                     format!("{} ({expected})", our_cell.prevented.symbol())
                 }
                 None => our_cell.prevented.symbol().to_owned(),
@@ -120,7 +132,8 @@ pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
         for listing in &listings {
             if let Some(mismatch) = listing.first_mismatch().map_err(with_path)? {
                 let description = format!("{dbms_keyword}.md:{}: {mismatch}", mismatch.line);
-                differences.push((description, listing.explain_known_mismatch(&mismatch)));
+                let explanation = listing.explain_known_mismatch(&mismatch);
+                differences.push(Difference { description, explanation });
             }
         }
         println!(
@@ -129,10 +142,10 @@ pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
             listings.len()
         );
     }
-    for (description, explanation) in &differences {
+    for Difference { description, explanation } in &differences {
         println!("{description}\n  {}", explanation.unwrap_or("UNEXPLAINED"));
     }
-    Ok(differences.iter().all(|(_, explanation)| explanation.is_some()))
+    Ok(differences.iter().all(|difference| difference.explanation.is_some()))
 }
 
 #[cfg(test)]

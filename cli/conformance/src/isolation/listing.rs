@@ -1,7 +1,17 @@
-//! Hermitage listings: SQL statements annotated with their session and observed behavior.
+//! Replays the listings of Hermitage (see [`super::hermitage`]) on the transactions lab.
 //!
-//! Hermitage is Martin Kleppmann's isolation test suite. Its table `test (id, value)` maps to
-//! scenario keys: the row with ID 1 is `k1`.
+//! A listing is written for people: each line has SQL, and a comment that names the session and
+//! describes in words what happened. The lab's models do not speak SQL, but Hermitage uses only a
+//! few forms of statement on one table, `test (id, value)`. We therefore translate each statement
+//! to a scenario step, in which the row with ID 1 is the key `k1`, and search its comment for the
+//! phrases that state an outcome. For example,
+//!
+//! ```text
+//! update test set value = 12 where id = 1; -- T2, BLOCKS
+//! ```
+//!
+//! becomes the step `t2: write k1 = 12`, which must wait for a lock. We run the resulting scenario,
+//! and compare each step's waiting, failure and rows with the listing.
 
 use shardlab::isolation::IsolationLevel;
 use shardlab::labs::transactions::hermitage::{known_difference, scenario};
@@ -55,6 +65,7 @@ enum MismatchKind {
 struct ListingStep {
     line_number: usize,
     session: String,
+    /// The statement in scenario syntax, such as `write k1 = 12`.
     step: String,
     waits: bool,
     fails: bool,
@@ -76,11 +87,13 @@ pub(super) struct Listing {
 fn translate_sql(sql: &str) -> Result<String, ListingError> {
     // Normalize the dialects: unqualify the table name, drop `where true`, and rewrite `mod(value,
     // n) = 0` as `value % n = 0`.
-    let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
+    let words =
+        sql.split_whitespace().map(|word| if word.ends_with(".test") { "test" } else { word });
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
     let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
     let sql = sql.as_str();
     let row_key = |id: &str| format!("k{}", id.trim());
+    // The rows that an optional WHERE clause selects, in scenario syntax.
     let predicate = |rest: &str| match rest.trim().strip_prefix("where ") {
         None => "all".to_owned(),
         Some(rest) => match (rest.strip_prefix("id = "), rest.strip_prefix("id in (")) {
@@ -101,35 +114,43 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
         return Ok(format!("remove {}", predicate(rest)));
     }
     if let Some(rest) = sql.strip_prefix("update test set value = ") {
-        let (value, rows) = rest.split_once(" where ").unwrap_or((rest, ""));
-        return Ok(match rows.strip_prefix("id = ") {
+        let (value, condition) = rest.split_once(" where ").unwrap_or((rest, ""));
+        return Ok(match condition.strip_prefix("id = ") {
             Some(id) => {
                 format!("write {0} = {1}", row_key(id), value.replace("value", &row_key(id)))
             }
-            None if rows.is_empty() => format!("write value = {value}"),
-            None => format!("write value = {value} where {rows}"),
+            None if condition.is_empty() => format!("write value = {value}"),
+            None => format!("write value = {value} where {condition}"),
         });
     }
     let values = sql.strip_prefix("insert into test (id, value) values").map(str::trim);
-    let pair = values.and_then(|it| it.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
+    let pair = values.and_then(|list| list.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
     match pair {
         Some((id, value)) => Ok(format!("insert {} = {}", row_key(id), value.trim())),
         None => Err(ListingError::UnsupportedStatement(sql.into())),
     }
 }
 
+/// A line of a listing that runs SQL.
+struct ListingLine<'a> {
+    session: String,
+    sql: &'a str,
+    comment: &'a str,
+}
+
 /// Splits a line into session, SQL and comment. Hermitage writes `sql -- t1 comment`, or
 /// `tell 0 "sql" # comment` in its FoundationDB shell script.
-fn split_line(line: &str) -> Option<(String, &str, &str)> {
+fn split_line(line: &str) -> Option<ListingLine<'_>> {
     if let Some(rest) = line.strip_prefix("    tell ") {
         let (session_index, rest) = rest.split_once(" \"")?;
         let (sql, comment) = rest.split_once('"')?;
-        return Some((format!("t{}", session_index.parse::<u8>().ok()? + 1), sql, comment));
+        let session = format!("t{}", session_index.parse::<u8>().ok()? + 1);
+        return Some(ListingLine { session, sql, comment });
     }
     let (sql, comment) = line.split_once("-- ")?;
     // `either` marks a statement that any session may run; it gets a session of its own.
-    let session = words(comment).next().filter(|it| is_session(it) || *it == "either")?;
-    Some((session.to_owned(), sql, comment))
+    let session = words(comment).next().filter(|word| is_session(word) || *word == "either")?;
+    Some(ListingLine { session: session.to_owned(), sql, comment })
 }
 
 fn words(comment: &str) -> impl Iterator<Item = &str> {
@@ -156,13 +177,14 @@ pub(super) fn parse_listings(
         if matches!(line.trim(), "```" | ";;") {
             listings.push(std::mem::replace(&mut listing, new_listing()));
         }
-        let Some((session, sql, comment)) = split_line(line) else { continue };
-        let autocommit = !listing.sessions_in_transaction.contains(&session);
+        let Some(ListingLine { session, sql, comment }) = split_line(line) else { continue };
+        let was_outside_transaction = !listing.sessions_in_transaction.contains(&session);
         for sql in Syntax::Postgres.statements(sql) {
             listing.add(dbms, line_number, &session, sql)?;
         }
         listing.parse_comment(&session, comment);
-        if autocommit && !listing.sessions_in_transaction.contains(&session) {
+        // The lab has no autocommit, so a statement outside a transaction gets its own commit.
+        if was_outside_transaction && !listing.sessions_in_transaction.contains(&session) {
             listing.add(dbms, line_number, &session, "commit")?;
         }
     }
@@ -170,7 +192,49 @@ pub(super) fn parse_listings(
     Ok(listings)
 }
 
+impl ListingStep {
+    /// Compares the published outcome with what the step did in our model.
+    fn mismatch(&self, result: &StepResult, waited: bool) -> Option<MismatchKind> {
+        // Ending a transaction that is already over does not count as a failure.
+        let failed =
+            matches!(result, StepResult::Failed(error) if *error != StepError::NoTransaction);
+        if failed != self.fails {
+            return Some(if failed {
+                MismatchKind::UnexpectedFailure
+            } else {
+                MismatchKind::MissingFailure
+            });
+        }
+        if waited != self.waits {
+            return Some(if waited {
+                MismatchKind::UnexpectedWait
+            } else {
+                MismatchKind::MissingWait
+            });
+        }
+        let expected = self.rows.as_ref()?;
+        match result {
+            StepResult::Rows(rows) => {
+                let actual: Vec<String> =
+                    rows.iter().map(|row| format!("{} = {}", row.name, row.value)).collect();
+                // A comment may mention only some of the rows.
+                let agrees = actual.is_empty() == expected.is_empty()
+                    && expected.iter().all(|row| actual.contains(row));
+                (!agrees).then(|| MismatchKind::Rows { expected: expected.clone(), actual })
+            }
+            StepResult::RowsAffected(count) if *count as usize != expected.len() => {
+                Some(MismatchKind::AffectedRows {
+                    expected: expected.len(),
+                    actual: *count as usize,
+                })
+            }
+            _ => None,
+        }
+    }
+}
+
 impl Listing {
+    /// Adds a statement. One that begins a transaction or sets its level does not become a step.
     fn add(
         &mut self,
         dbms: DatabaseProduct,
@@ -240,49 +304,26 @@ impl Listing {
     /// Replays the listing and returns the first step that differs from its published outcome.
     pub(super) fn first_mismatch(&self) -> Result<Option<Mismatch>, ListingError> {
         let steps: Vec<String> =
-            self.steps.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
+            self.steps.iter().map(|step| format!("{}: {}", step.session, step.step)).collect();
+        // Every test of Hermitage starts with these two rows.
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
         let mut replay = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
         for (published, step) in self.steps.iter().zip(steps) {
             // Pair the step with its session's earliest replayed step that is still unmatched.
-            let Some(index) = replay
+            let position = replay
                 .steps
                 .iter()
-                .position(|it| *replay.sessions[it.session] == published.session)
-            else {
-                return Ok(Some(Mismatch {
-                    line: published.line_number,
-                    step,
-                    kind: MismatchKind::NotExecuted,
-                }));
-            };
-            let actual = replay.steps.remove(index);
-            // Ending a transaction that is already over does not count as a failure.
-            let fails = matches!(&actual.result, StepResult::Failed(error) if *error != StepError::NoTransaction);
-            let waits = !actual.blocked_by.is_empty();
-            let kind = match (&actual.result, &published.rows) {
-                _ if fails && !published.fails => MismatchKind::UnexpectedFailure,
-                _ if !fails && published.fails => MismatchKind::MissingFailure,
-                _ if waits && !published.waits => MismatchKind::UnexpectedWait,
-                _ if !waits && published.waits => MismatchKind::MissingWait,
-                (StepResult::Rows(rows), Some(expected)) => {
-                    let rows: Vec<String> =
-                        rows.iter().map(|it| format!("{} = {}", it.name, it.value)).collect();
-                    if rows.is_empty() == expected.is_empty()
-                        && expected.iter().all(|it| rows.contains(it))
-                    {
-                        continue;
-                    }
-                    MismatchKind::Rows { expected: expected.clone(), actual: rows }
+                .position(|replayed| *replay.sessions[replayed.session] == published.session);
+            let kind = match position.map(|position| replay.steps.remove(position)) {
+                None => Some(MismatchKind::NotExecuted),
+                Some(replayed) => {
+                    let waited = !replayed.blocked_by.is_empty();
+                    published.mismatch(&replayed.result, waited)
                 }
-                (StepResult::RowsAffected(count), Some(expected))
-                    if *count as usize != expected.len() =>
-                {
-                    MismatchKind::AffectedRows { expected: expected.len(), actual: *count as usize }
-                }
-                _ => continue,
             };
-            return Ok(Some(Mismatch { line: published.line_number, step, kind }));
+            if let Some(kind) = kind {
+                return Ok(Some(Mismatch { line: published.line_number, step, kind }));
+            }
         }
         Ok(None)
     }

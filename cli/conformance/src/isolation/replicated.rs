@@ -1,6 +1,12 @@
-//! Runs statements on the SQL lab's cluster by appending `run` commands to a playing scenario.
+//! Runs the statements of an isolation spec on the SQL lab's simulated, replicated cluster.
 //!
-//! Each session is a client, and clients alternate between the gateways.
+//! A simulation has no call that sends a statement and returns its result; its only input is a
+//! scenario. Each statement is therefore added to the running scenario, as a line such as
+//! `session1: run "commit"`. The simulation then advances in small steps, until its trace shows
+//! that the statement has completed or is waiting for a lock.
+//!
+//! Each session is a client of the lab, and clients alternate between the gateways. Here `Session`
+//! is the engine's type for one simulation, not a database session.
 
 use shardlab::LABS;
 use shardlab::base::Duration;
@@ -10,12 +16,14 @@ use shardlab::session::Session;
 use shardlab::sim::SimEventKind;
 use shardlab::sql::{Progress, Reply, SqlError, SqlResult, SqlState};
 
-use super::database::Database;
+use super::database::{Database, Unblocked};
 
+/// The simulated time between two looks at the trace.
 const POLL_INTERVAL: Duration = Duration::millis(20);
 /// Long enough for a released lock to reach its waiter, and for that statement to complete.
 const SETTLE_TIME: Duration = Duration::millis(200);
 
+/// A running simulation of the SQL lab, and the statements that were sent to it.
 pub(super) struct ReplicatedCluster {
     simulation: Session,
     /// The sequence number of the first trace event that has not been examined.
@@ -47,19 +55,22 @@ impl ReplicatedCluster {
 
     /// Sends a statement, and simulates until its progress satisfies `is_enough` or the run ends.
     fn submit(&mut self, session: u32, sql: &str, is_enough: impl Fn(&Progress) -> bool) {
-        let at = self.simulation.now() + Duration::millis(1);
-        self.simulation.insert_statement_at(at, &to_scenario_line(&client_name(session), sql));
+        let send_time = self.simulation.now() + Duration::millis(1);
+        self.simulation
+            .insert_statement_at(send_time, &to_scenario_line(&client_name(session), sql));
         let position = self.pending.len();
         self.pending.push(PendingStatement { session, progress: None });
         while !self.pending[position].progress.as_ref().is_some_and(&is_enough) {
             let before = self.simulation.now();
             self.advance(POLL_INTERVAL);
+            // Time stands still once the scenario has reached its end.
             if self.simulation.now() == before {
                 self.pending[position].progress = Some(Progress::Done(Err(no_result())));
             }
         }
     }
 
+    /// Simulates, and updates the pending statements from the new events of the trace.
     fn advance(&mut self, duration: Duration) {
         self.simulation.advance(duration);
         let end = self.simulation.seq_after(self.simulation.now());
@@ -68,11 +79,13 @@ impl ReplicatedCluster {
             let SimEventKind::Traced(event) = &event.kind else { continue };
             let (client, progress) = match event.get::<Process>() {
                 Some(SqlEvent::Blocked { client, .. }) => (client, Progress::Blocked),
-                Some(SqlEvent::Completed(it)) => (&it.client, Progress::Done(it.to_sql_result())),
+                Some(SqlEvent::Completed(completion)) => {
+                    (&completion.client, Progress::Done(completion.to_sql_result()))
+                }
                 _ => continue,
             };
             if let Some(statement) =
-                self.pending.iter_mut().find(|it| client_name(it.session) == **client)
+                self.pending.iter_mut().find(|pending| client_name(pending.session) == **client)
             {
                 statement.progress = Some(progress);
             }
@@ -80,8 +93,9 @@ impl ReplicatedCluster {
         self.next_event = end;
     }
 
+    /// Returns `None` unless the session has a statement that has completed.
     fn take_result(&mut self, session: u32) -> Option<SqlResult<Reply>> {
-        let position = self.pending.iter().position(|it| it.session == session)?;
+        let position = self.pending.iter().position(|pending| pending.session == session)?;
         let Progress::Done(result) = self.pending[position].progress.clone()? else { return None };
         self.pending.remove(position);
         Some(result)
@@ -96,19 +110,23 @@ impl Database for ReplicatedCluster {
 
     fn start(&mut self, session: u32, sql: &str) -> Progress {
         self.submit(session, sql, |_| true);
-        if self.pending.iter().any(|it| it.progress == Some(Progress::Blocked)) {
+        // This statement may have released a lock that another one is waiting for.
+        if self.pending.iter().any(|pending| pending.progress == Some(Progress::Blocked)) {
             self.advance(SETTLE_TIME);
         }
         self.take_result(session).map_or(Progress::Blocked, Progress::Done)
     }
 
-    fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
-        let session =
-            self.pending.iter().find(|it| it.progress != Some(Progress::Blocked))?.session;
-        Some((session, self.take_result(session)?))
+    fn resume_next_blocked(&mut self) -> Option<Unblocked> {
+        let session = self
+            .pending
+            .iter()
+            .find(|pending| pending.progress != Some(Progress::Blocked))?
+            .session;
+        Some(Unblocked { session, result: self.take_result(session)? })
     }
 
     fn is_blocked(&self, session: u32) -> bool {
-        self.pending.iter().any(|it| it.session == session)
+        self.pending.iter().any(|pending| pending.session == session)
     }
 }
