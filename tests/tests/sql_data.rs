@@ -28,7 +28,7 @@ fn recorded_tpch_results_match_duckdb() {
     }
     let theirs = tpch::duckdb::run_queries(&tpch::generate(SCALE_FACTOR).expect("rows"))
         .expect("DuckDB answers");
-    let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
+    let theirs: Vec<Vec<String>> = theirs.into_iter().map(|result| result.rows).collect();
     if round_doubles(&theirs) != round_doubles(&recorded_results()) {
         let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
         // Fails, and saves DuckDB's output for review.

@@ -1,4 +1,22 @@
-//! Runs SQLite's original sqllogictest corpus on our SQL engine through the `sqllogictest` crate.
+//! `shardlab conformance slt`: runs SQLite's sqllogictest files on our SQL engine.
+//!
+//! A file is a list of *records*, each a statement or a query with its expected result:
+//!
+//! ```text
+//! query IR rowsort
+//! select 1, 0.5
+//! ----
+//! 1
+//! 0.500
+//! ```
+//!
+//! `IR` gives the column types, integer and real, and each value has a line of its own. A long
+//! result is replaced by its MD5 hash, so our values must be formatted exactly as SQLite's runner
+//! does it.
+//!
+//! The `sqllogictest` crate parses the records and compares the results, and this module adapts it
+//! to SQLite's original rules. Each file runs once for each shard count and placement, because
+//! sharding must not change any answer.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -55,8 +73,7 @@ pub struct SltArgs {
     pub paths: Vec<PathBuf>,
 }
 
-/// Runs each file with every shard count and placement. Returns whether all records (sqllogictest's
-/// term for test cases) pass.
+/// Runs each file with every shard count and placement. Returns whether all records pass.
 pub fn slt(args: &SltArgs) -> Result<bool, SltError> {
     let (mut records, mut failed) = (0, 0);
     for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {
@@ -134,6 +151,7 @@ fn strip_comment(line: &str) -> &str {
     line.split_once('#').filter(|_| is_condition).map_or(line, |(condition, _)| condition)
 }
 
+/// The result of one record, in the form that the runner compares.
 type Output = Result<DBOutput<Type>, StatementError>;
 
 /// Passes a precomputed result to the runner. A [`Cluster`] cannot be the [`DB`] itself: it is not
@@ -174,7 +192,7 @@ pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
             Record::Query { expected: QueryExpect::Results { types, results, .. }, .. } => {
                 // Some corpus files contain hashes but declare no `hash-threshold`.
                 let is_hashed =
-                    results.first().is_some_and(|it| it.contains(" values hashing to "));
+                    results.first().is_some_and(|line| line.contains(" values hashing to "));
                 // A threshold of 0 disables hashing; 1 hashes any result with several values.
                 runner.with_hash_threshold(usize::from(is_hashed));
                 format_rows(&replies.pop().unwrap_or_default().rows, types, settings.dialect)
@@ -218,31 +236,31 @@ fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
         (value, Type::FloatingPoint) => format_real(real(value)),
         (value, _) => {
             let text = value.to_text(dialect);
-            let printable = |ch: char| if (' '..='~').contains(&ch) { ch } else { '@' };
+            // The format replaces everything but printable ASCII.
+            let printable = |symbol: char| if (' '..='~').contains(&symbol) { symbol } else { '@' };
             if text.is_empty() { "(empty)".into() } else { text.chars().map(printable).collect() }
         }
     }
 }
 
-/// Formats with three decimals. Like SQLite, keeps at most 16 digits of the integer part.
+/// Formats with three decimals. Like SQLite, keeps at most 16 significant digits.
 fn format_real(number: f64) -> String {
-    // Below 1e12, three decimals cannot exceed 16 digits. `.15e` rounds to 16 significant digits.
+    const SIGNIFICANT_DIGITS: usize = 16;
+    // `.15e` writes one digit before the point and 15 after it. Below 1e12, three decimals cannot
+    // exceed 16 digits.
     let rounded =
         if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
     let text = format!("{:.3}", rounded.unwrap_or(number));
     let (integer_part, decimals) = text.split_once('.').unwrap_or((&text, ""));
-    let sign_len = usize::from(integer_part.starts_with('-'));
-    if integer_part.len() <= 16 + sign_len {
+    let (sign, digits) = integer_part.split_at(usize::from(integer_part.starts_with('-')));
+    if digits.len() <= SIGNIFICANT_DIGITS {
         return text;
     }
-    // The integer part has more than 16 digits: keep the first 16 and replace the rest by zeros.
-    let zeros = "0".repeat(integer_part.len() - 16 - sign_len);
+    // Rust prints every digit of a large number, where SQLite pads the first 16 with zeros.
     let scientific = format!("{:.15e}", number.abs()).replace('.', "");
-    format!(
-        "{}{}{zeros}.{decimals}",
-        &integer_part[..sign_len],
-        scientific.split('e').next().unwrap_or_default()
-    )
+    let significant = scientific.split('e').next().unwrap_or_default();
+    let zeros = "0".repeat(digits.len() - SIGNIFICANT_DIGITS);
+    format!("{sign}{significant}{zeros}.{decimals}")
 }
 
 #[cfg(test)]

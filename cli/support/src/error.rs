@@ -9,7 +9,8 @@ pub fn format_chain(error: &dyn Error) -> String {
     chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-/// The errors of a command that continues with the next file when one is invalid.
+/// The errors of a command that continues with the next file when one is invalid. Each is shown on
+/// a line of its own.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.iter().map(|error| format_chain(error)).collect::<Vec<_>>().join("\n"))]
 pub struct BatchError<E: Error>(pub Vec<E>);

@@ -61,7 +61,8 @@ pub fn expand_dirs(
         let previous_len = expanded.len();
         for entry in walkdir::WalkDir::new(path).follow_links(true).sort_by_file_name() {
             let file = entry.map_err(io::Error::from).map_err(read_error(path))?.into_path();
-            if file.is_file() && extensions.iter().any(|it| file.extension() == Some(it.as_ref())) {
+            let has_extension = |wanted: &&str| file.extension() == Some(wanted.as_ref());
+            if file.is_file() && extensions.iter().any(has_extension) {
                 expanded.push(file);
             }
         }

@@ -1,6 +1,11 @@
 //! Runs the engine's state machines in an OS process, in real time.
 //!
-//! A `Service` is the store being run: a Raft group or a sharded store. Its `Process` is the type
+//! A [`Machine`] performs no I/O: it takes an input and returns effects. In a simulation, the
+//! simulator carries out those effects. [`Host`] takes its place here. It turns timers into
+//! deadlines on the real clock, applies disk writes to memory at once, delivers messages between
+//! its own machines, and leaves the other messages and the replies for its caller to send.
+//!
+//! A [`Service`] is the store being run: a Raft group or a sharded store. Its `Process` is the type
 //! of its state machines, not an OS process.
 
 use std::collections::BTreeMap;
@@ -16,6 +21,7 @@ use super::service::Service;
 type Process<S> = <S as Service>::Process;
 type Message<S> = <Process<S> as Machine>::Message;
 
+/// An effect that the host cannot carry out by itself.
 pub(super) enum HostOutput<S: Service> {
     /// A message for a machine in another process.
     Send { from: NodeId, to: NodeId, message: Message<S> },
@@ -27,17 +33,24 @@ pub(super) enum HostOutput<S: Service> {
 
 struct HostedMachine<M: Machine> {
     machine: M,
+    /// The machine's disk.
     durable: M::Durable,
     rng: Rng,
     timers: BTreeMap<M::Timer, Instant>,
+}
+
+/// A message between two machines of this process.
+struct LocalMessage<S: Service> {
+    from: NodeId,
+    to: NodeId,
+    message: Message<S>,
 }
 
 /// The state machines hosted by this process.
 pub(super) struct Host<S: Service> {
     machines: BTreeMap<NodeId, HostedMachine<Process<S>>>,
     seed: u64,
-    /// Messages between machines of this process, as (sender, recipient, message).
-    local_queue: Vec<(NodeId, NodeId, Message<S>)>,
+    local_queue: Vec<LocalMessage<S>>,
     outbox: Vec<HostOutput<S>>,
     last_request_id: u32,
 }
@@ -81,6 +94,7 @@ impl<S: Service> Host<S> {
         self.deliver_local();
     }
 
+    /// Delivers a message from a machine in another process.
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: Message<S>) {
         self.step(to, Input::Message { from, message });
         self.deliver_local();
@@ -99,22 +113,20 @@ impl<S: Service> Host<S> {
         id
     }
 
+    /// The time until the earliest timer, if any is set.
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         let timers = self.machines.values().flat_map(|hosted| hosted.timers.values());
         timers.min().map(|due| due.saturating_duration_since(Instant::now()))
     }
 
+    /// Fires the timers that are due.
     pub(super) fn fire_timers(&mut self) {
         let now = Instant::now();
-        let due: Vec<_> = self
-            .machines
-            .iter()
-            .flat_map(|(node, hosted)| {
-                hosted.timers.iter().map(move |(timer, deadline)| (*node, *timer, *deadline))
-            })
-            .filter(|(_, _, deadline)| *deadline <= now)
-            .map(|(node, timer, _)| (node, timer))
-            .collect();
+        let mut due = Vec::new();
+        for (node, hosted) in &self.machines {
+            let expired = hosted.timers.iter().filter(|(_, deadline)| **deadline <= now);
+            due.extend(expired.map(|(timer, _)| (*node, *timer)));
+        }
         for (node, timer) in due {
             // An earlier timer in this batch may have cancelled or rescheduled this one.
             let Some(hosted) = self.machines.get_mut(&node) else { continue };
@@ -130,9 +142,10 @@ impl<S: Service> Host<S> {
         std::mem::take(&mut self.outbox)
     }
 
+    /// Delivers local messages, and those that they cause, until none is left.
     fn deliver_local(&mut self) {
         while !self.local_queue.is_empty() {
-            for (from, to, message) in std::mem::take(&mut self.local_queue) {
+            for LocalMessage { from, to, message } in std::mem::take(&mut self.local_queue) {
                 self.step(to, Input::Message { from, message });
             }
         }
@@ -153,7 +166,7 @@ impl<S: Service> Host<S> {
             let Some(hosted) = self.machines.get_mut(&node) else { return };
             match effect {
                 Effect::Send { to, message } if is_local => {
-                    self.local_queue.push((node, to, message));
+                    self.local_queue.push(LocalMessage { from: node, to, message });
                 }
                 Effect::Send { to, message } => {
                     self.outbox.push(HostOutput::Send { from: node, to, message });

@@ -1,10 +1,18 @@
-//! `shardlab conformance node`: a Maelstrom node on standard input and output, running the same state machines
-//! as the simulator.
+//! `shardlab conformance node`: runs the simulator's state machines as a Maelstrom node.
 //!
-//! Maelstrom is Jepsen's test harness, which exchanges JSON messages with node processes. Each
-//! request goes to a local client state machine, which finds the leader and retries with the same
-//! sequence number until it times out. The reply is then an *indefinite* error: the operation may
-//! or may not have taken effect.
+//! A protocol that has only ever run in our simulator might depend on a flaw of that simulator.
+//! Maelstrom, Jepsen's test harness, gives an independent check. It starts several node processes,
+//! exchanges JSON messages with them over standard input and output, and checks the clients'
+//! history.
+//!
+//! Each process hosts a server, and one of our client state machines for each Maelstrom client that
+//! contacts it (see `host`). Messages between machines of different processes travel inside
+//! Maelstrom messages of type `internal` (see `wire`), so they suffer Maelstrom's partitions.
+//!
+//! For example, `{"type": "write", "key": 1, "value": 5}` from `c1` becomes a put on the local
+//! client machine for `c1`. That machine finds the leader, and retries with the same sequence
+//! number until it has an answer, which becomes `write_ok`. If it times out instead, the reply is
+//! an *indefinite* error: the operation may or may not have taken effect.
 //!
 //! With `--shards` the protocol is extended: `{"type": "move", "shard": 3, "group": 1}` migrates a
 //! shard. The *controller*, the Raft group that assigns shards, executes it. Send it to all nodes,
@@ -23,7 +31,7 @@ use std::time::Duration;
 
 use host::{Host, HostOutput};
 use serde_json::{Value as Json, json};
-use service::{MAX_NODES, Replicated, Service, Sharded};
+use service::{InstalledShard, MAX_NODES, Replicated, Service, Sharded};
 use shardlab::base::NodeId;
 use shardlab::client::Op;
 use shardlab::client::{OpKind, Outcome, Reply};
@@ -71,6 +79,13 @@ pub struct NodeArgs {
 /// `i`, a shard controller is `MAX_NODES + i`, and clients start at `(i + 1) * CLIENT_ID_STRIDE`.
 const CLIENT_ID_STRIDE: u32 = 1_000;
 
+/// The Maelstrom node that hosts a machine. This inverts the scheme of [`CLIENT_ID_STRIDE`].
+fn hosting_node_index(NodeId(id): NodeId) -> usize {
+    let is_client = id >= CLIENT_ID_STRIDE;
+    let index = if is_client { id / CLIENT_ID_STRIDE - 1 } else { id % MAX_NODES };
+    index as usize
+}
+
 /// Maelstrom error codes. Only `TIMEOUT` is indefinite.
 const TIMEOUT: u64 = 0;
 const NOT_SUPPORTED: u64 = 10;
@@ -90,7 +105,7 @@ pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
         let mut spec = Spec::default();
         (spec.shards, spec.groups, spec.max_log_bytes) = (shards, args.groups, args.snapshot_bytes);
         (spec.strategy, spec.verify_checksums) = (*strategy, true);
-        return serve(Sharded(spec));
+        return serve(Sharded { spec });
     }
     let Some(read_mode) = ReadMode::from_keyword(&args.reads) else {
         return Err(NodeError::UnknownReadMode(args.reads.clone()));
@@ -98,7 +113,9 @@ pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
     serve(Replicated { read_mode, snapshot_bytes: args.snapshot_bytes })
 }
 
+/// The event loop: waits for a line of input or the next timer, and then writes the output.
 fn serve(service: impl Service) -> Result<bool, NodeError> {
+    // Reading standard input has no timeout, so a thread forwards the lines to a channel.
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in std::io::stdin().lock().lines() {
@@ -123,7 +140,9 @@ fn serve(service: impl Service) -> Result<bool, NodeError> {
     }
 }
 
+/// A Maelstrom request that a client machine is working on.
 struct PendingRequest {
+    /// The name of the Maelstrom client, such as `c1`.
     client: String,
     msg_id: Json,
     is_cas: bool,
@@ -131,17 +150,21 @@ struct PendingRequest {
     txn: Option<Json>,
 }
 
+/// Translates between Maelstrom's messages and the state machines of this process.
 struct MaelstromNode<S: Service> {
     service: S,
     /// The sender of the latest `move` request, which gets a `moved` message per installed shard.
     move_subscriber: Option<String>,
     /// Runs this process's state machines and their timers.
     host: Host<S>,
+    /// The name of this node, such as `n1`.
     name: String,
+    /// The names of all nodes. It is empty until the `init` message arrives.
     node_names: Vec<String>,
     /// The local client state machine of each Maelstrom client, by name.
     clients: BTreeMap<String, NodeId>,
     pending: BTreeMap<RequestId, PendingRequest>,
+    /// Messages that have not yet been written to standard output.
     outbox: Vec<Json>,
 }
 
@@ -241,8 +264,8 @@ impl<S: Service> MaelstromNode<S> {
 
     /// Submits operations as one atomic request.
     fn submit(&mut self, ops: Vec<Op>, pending: PendingRequest) {
-        let Some(request) = S::request(ops).filter(|_| S::SUPPORTS_TXNS || pending.txn.is_none())
-        else {
+        let is_supported = S::SUPPORTS_TXNS || pending.txn.is_none();
+        let Some(request) = S::request(ops).filter(|_| is_supported) else {
             let text = "transactions are not supported with --shards";
             return self.reply_error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
         };
@@ -256,10 +279,9 @@ impl<S: Service> MaelstromNode<S> {
         if let Some(node) = self.clients.get(name) {
             return *node;
         }
-        let node = NodeId(
-            (self.node_index() + 1) * CLIENT_ID_STRIDE
-                + self.clients.len() as u32 % CLIENT_ID_STRIDE,
-        );
+        // Once this node's IDs are used up, new clients share the existing machines.
+        let first_id = (self.node_index() + 1) * CLIENT_ID_STRIDE;
+        let node = NodeId(first_id + self.clients.len() as u32 % CLIENT_ID_STRIDE);
         if !self.host.contains(node) {
             self.host.add(node, &self.service.client_config(self.node_names.len() as u32));
         }
@@ -267,6 +289,7 @@ impl<S: Service> MaelstromNode<S> {
         node
     }
 
+    /// Handles `read`, `write` and `cas`. Keys and values may be any JSON, and are stored as text.
     fn handle_kv(&mut self, from: &str, msg_id: &Json, body: &Json) {
         let text = |json: &Json| Value::Text(json.to_string().into());
         let value = |name: &str| body.get(name).map(text);
@@ -313,16 +336,10 @@ impl<S: Service> MaelstromNode<S> {
     }
 
     fn flush_output(&mut self) -> std::io::Result<()> {
-        for out in self.host.take_output() {
-            match out {
+        for output in self.host.take_output() {
+            match output {
                 HostOutput::Send { from, to, message } => {
-                    // Invert the ID scheme described at `CLIENT_ID_STRIDE`.
-                    let node_index = if to.0 < CLIENT_ID_STRIDE {
-                        to.0 % MAX_NODES
-                    } else {
-                        to.0 / CLIENT_ID_STRIDE - 1
-                    };
-                    let Some(dest) = self.node_names.get(node_index as usize) else { continue };
+                    let Some(dest) = self.node_names.get(hosting_node_index(to)) else { continue };
                     let payload = wire::encode(&message);
                     let body = json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
                     self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));
@@ -332,8 +349,8 @@ impl<S: Service> MaelstromNode<S> {
                 }
                 HostOutput::Reply { .. } => {}
                 HostOutput::Trace(event) => {
-                    let Some((to, (shard, config_number))) =
-                        self.move_subscriber.as_ref().zip(S::installed_shard(&event))
+                    let Some(to) = &self.move_subscriber else { continue };
+                    let Some(InstalledShard { shard, config_number }) = S::installed_shard(&event)
                     else {
                         continue;
                     };
@@ -356,7 +373,8 @@ impl<S: Service> MaelstromNode<S> {
         let Some(PendingRequest { client, msg_id, is_cas, txn }) = self.pending.remove(&id) else {
             return;
         };
-        if let Some(txn) = txn.filter(|_| !matches!(outcome, Outcome::Refused | Outcome::Unknown)) {
+        let was_executed = !matches!(outcome, Outcome::Refused | Outcome::Unknown);
+        if was_executed && let Some(txn) = txn {
             let body = json!({ "type": "txn_ok", "txn": txn::fill_reads(txn, op_outcomes) });
             return self.reply(&client, &msg_id, body);
         }

@@ -3,6 +3,7 @@
 //! A *node process* is an operating system process that runs the simulator's state machines in real
 //! time. In the sharded store, *controllers* form the Raft group that assigns shards to groups.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use serde::Serialize;
@@ -33,8 +34,16 @@ const CLIENT_TIMEOUTS: (Duration, Duration) = (Duration::millis(250), Duration::
 type Config<S> = <<S as Service>::Process as Machine>::Config;
 type Request<S> = <<S as Service>::Process as Machine>::Request;
 
+/// A shard that has arrived at its new group.
+pub(super) struct InstalledShard {
+    pub(super) shard: u16,
+    /// The version of the controller's assignment that moved it.
+    pub(super) config_number: u32,
+}
+
 /// Adapts a lab's state machine, `Process`, to run in operating system processes.
 pub(super) trait Service {
+    /// The lab's own events, as opposed to those of its clients.
     type TraceEvent;
     type Process: Machine<
             Reply = Reply,
@@ -43,10 +52,11 @@ pub(super) trait Service {
             Timer: Copy + Ord,
         >;
 
+    /// Whether the store accepts Maelstrom's `txn` requests.
     const SUPPORTS_TXNS: bool = true;
 
     /// The servers hosted by one of `node_count` processes.
-    fn server_configs(&self, node_index: u32, node_count: u32) -> Vec<(NodeId, Config<Self>)>;
+    fn server_configs(&self, node_index: u32, node_count: u32) -> BTreeMap<NodeId, Config<Self>>;
 
     fn client_config(&self, node_count: u32) -> Config<Self>;
 
@@ -59,8 +69,8 @@ pub(super) trait Service {
         None
     }
 
-    /// If the event ends a migration: the shard, and the version of the assignment that moved it.
-    fn installed_shard(_: &Self::TraceEvent) -> Option<(u16, u32)> {
+    /// Returns `None` unless the event ends a migration.
+    fn installed_shard(_: &Self::TraceEvent) -> Option<InstalledShard> {
         None
     }
 }
@@ -80,7 +90,7 @@ impl Service for Replicated {
         &self,
         node_index: u32,
         node_count: u32,
-    ) -> Vec<(NodeId, replicated::Config)> {
+    ) -> BTreeMap<NodeId, replicated::Config> {
         let voters = (0..node_count).map(NodeId);
         let raft_config = raft::Config {
             initial_members: Rc::new(Membership::from_voters(voters.clone())),
@@ -97,7 +107,7 @@ impl Service for Replicated {
             options: KvOptions::default(),
             skip_read_confirmation: false,
         };
-        vec![(NodeId(node_index), replicated::Config::Replica(Rc::new(config)))]
+        BTreeMap::from([(NodeId(node_index), replicated::Config::Replica(Rc::new(config)))])
     }
 
     fn client_config(&self, node_count: u32) -> replicated::Config {
@@ -116,24 +126,29 @@ impl Service for Replicated {
 }
 
 /// Each process hosts replicas of several Raft groups; the first three also host a controller.
-pub(super) struct Sharded(pub(super) Spec);
+pub(super) struct Sharded {
+    pub(super) spec: Spec,
+}
 
 impl Sharded {
-    /// The spec with its replication factor capped at `node_count`, and the resulting placement.
-    fn layout(&self, node_count: u32) -> (Spec, ClusterLayout) {
-        let mut spec = self.0;
+    /// The spec with its replication factor capped at `node_count`.
+    fn spec_for(&self, node_count: u32) -> Spec {
+        let mut spec = self.spec;
         spec.replicas = spec.replicas.min(node_count);
+        spec
+    }
+
+    /// Places the groups on the nodes. Every process computes the same result.
+    fn layout(&self, node_count: u32) -> ClusterLayout {
+        let spec = self.spec_for(node_count);
         let controllers =
             (0..spec.controllers.min(node_count)).map(|node_index| NodeId(MAX_NODES + node_index));
         let preloaded_items = &[];
-        (
-            spec,
-            spec.layout(
-                (0..node_count).map(NodeId).collect(),
-                controllers.collect(),
-                preloaded_items,
-                FailureDomains::default(),
-            ),
+        spec.layout(
+            (0..node_count).map(NodeId).collect(),
+            controllers.collect(),
+            preloaded_items,
+            FailureDomains::default(),
         )
     }
 }
@@ -144,13 +159,13 @@ impl Service for Sharded {
 
     const SUPPORTS_TXNS: bool = false;
 
-    fn server_configs(&self, node_index: u32, node_count: u32) -> Vec<(NodeId, shards::Config)> {
-        let (spec, layout) = self.layout(node_count);
+    fn server_configs(&self, node_index: u32, node_count: u32) -> BTreeMap<NodeId, shards::Config> {
+        let (spec, layout) = (self.spec_for(node_count), self.layout(node_count));
         let local = layout
             .storage_nodes
             .iter()
             .chain(&*layout.controllers)
-            .filter(|it| it.0 % MAX_NODES == node_index);
+            .filter(|node| node.0 % MAX_NODES == node_index);
         let config = |node| {
             Rc::new(spec.server_config(
                 &layout,
@@ -164,7 +179,7 @@ impl Service for Sharded {
 
     fn client_config(&self, node_count: u32) -> shards::Config {
         use shards::router::{ClientConfig, RouterConfig};
-        let (_, ClusterLayout { initial_config, controllers, .. }) = self.layout(node_count);
+        let ClusterLayout { initial_config, controllers, .. } = self.layout(node_count);
         let router_config = RouterConfig {
             controllers,
             initial_config,
@@ -183,16 +198,16 @@ impl Service for Sharded {
     }
 
     fn move_request(&self, command_id: u64, shard: u64, group: u64) -> Option<shards::Request> {
-        let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
+        let shard = ShardId((shard % u64::from(self.spec.shards)) as u16);
         // Group 0 consists of the controllers, so data groups are numbered from 1.
-        let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
+        let group = GroupId((group % u64::from(self.spec.groups)) as u32 + 1);
         Some(shards::Request::Controller {
             id: command_id,
             command: Rc::new(ControllerCommand::Move(shard, group)),
         })
     }
 
-    fn installed_shard(event: &shards::ShardEvent) -> Option<(u16, u32)> {
+    fn installed_shard(event: &shards::ShardEvent) -> Option<InstalledShard> {
         let shards::ShardEvent::Sharding(event) = event else { return None };
         let shards::message::ShardingEvent::Applied {
             result: ApplyResult::Installed(installed),
@@ -201,6 +216,9 @@ impl Service for Sharded {
         else {
             return None;
         };
-        Some((installed.chunk.shard.0, installed.chunk.epoch))
+        Some(InstalledShard {
+            shard: installed.chunk.shard.0,
+            config_number: installed.chunk.epoch,
+        })
     }
 }

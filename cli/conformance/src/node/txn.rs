@@ -1,8 +1,12 @@
-//! Maelstrom's `txn-list-append` and `txn-rw-register` workloads. Each transaction is replicated
-//! as one log entry.
+//! Maelstrom's `txn-list-append` and `txn-rw-register` workloads.
 //!
-//! A register is stored as JSON text. A list is stored as comma-terminated elements, so a list
-//! append maps to the store's string append.
+//! A transaction is a list of *micro-operations*, each of the form `[function, key, value]`. The
+//! reply repeats the list with the results of the reads filled in, so
+//! `[["append", 1, 5], ["r", 1, null]]` may be answered by `[["append", 1, 5], ["r", 1, [4, 5]]]`.
+//! The whole transaction is replicated as one log entry, which makes it atomic.
+//!
+//! The store holds only strings. A register is stored as JSON text. A list is stored as
+//! comma-terminated elements, such as `4,5,`, so a list append maps to the store's string append.
 
 use serde_json::Value as Json;
 use shardlab::client::{Op, OpKind, Outcome};

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
+/// Returns the `payload` of an `internal` message.
 pub(super) fn encode(message: &impl Serialize) -> Json {
     // Message types have a summary variant that stands in for large messages in simulator traces.
     // That variant cannot be serialized, but it is never sent either.
@@ -161,7 +162,7 @@ mod tests {
         ] {
             let kinds = round_trip_messages(cluster_declaration, commands);
             assert!(
-                expected.iter().all(|it| kinds.contains(it)),
+                expected.iter().all(|kind| kinds.contains(kind)),
                 "{cluster_declaration}: {kinds:?}"
             );
         }
@@ -174,7 +175,6 @@ mod tests {
             _inner: Option<Box<Self>>,
         }
         // Postcard encodes `Some` as 1 and `None` as 0.
-
         let nested = |depth| STANDARD.encode([vec![1; depth], vec![0]].concat()).into();
         assert!(decode::<Nested>(&nested(32)).is_some());
         assert!(decode::<Nested>(&nested(1_000_000)).is_none());

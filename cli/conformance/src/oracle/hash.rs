@@ -1,7 +1,7 @@
 //! Computes hashes and partitioner tokens for comparison with published test vectors.
 //!
-//! A `TestVector` wraps one JSON case of a vector file. Each function returns our values for the
-//! fields that the case may specify.
+//! Each function handles one kind of vector, and returns our values for the fields that it may
+//! have. The parent module chooses the function and does the comparison.
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
@@ -9,16 +9,12 @@ use shardlab::base::hash::{
     random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
-use super::ComputedFields;
 use super::vector::{TestVector, VectorError, decode_hex, encode_hex};
-
-fn computed_field(field: &str, value: impl Into<Value>) -> (String, Value) {
-    (field.to_owned(), value.into())
-}
+use super::{ComputedFields, computed_field};
 
 /// Per-file checks: the SMHasher verification code and the CRC16 check value. SMHasher hashes keys
 /// of 0 to 255 bytes with seed `256 - len`, then hashes the concatenated digests with seed 0.
-pub(crate) fn header_checksums(_: &Value) -> Result<ComputedFields, VectorError> {
+pub(super) fn header_checksums() -> ComputedFields {
     let mut digests = Vec::new();
     for len in 0..256_u64 {
         let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
@@ -28,14 +24,15 @@ pub(crate) fn header_checksums(_: &Value) -> Result<ComputedFields, VectorError>
     }
     let code = murmur(&digests, 0, TailMode::Unsigned).0 as u32;
     let check = format!("CRC16/XMODEM('123456789') = 0x{:04X}", crc16(b"123456789"));
-    Ok(vec![
+    vec![
         computed_field("smhasher_verification", format!("{code:08X}")),
         computed_field("crc16_check", check),
-    ])
+    ]
 }
 
-pub(crate) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
-    let seed = if vector.0.get("seed").is_some() { vector.number("seed")? } else { 0 };
+/// The two 64-bit halves of MurmurHash3 x64 128, which its author calls `h1` and `h2`.
+pub(super) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    let seed = if vector.has("seed") { vector.number("seed")? } else { 0 };
     let (h1, h2) = murmur(&vector.input()?, seed, TailMode::Unsigned);
     Ok(vec![computed_field("h1", format!("{h1:016x}")), computed_field("h2", format!("{h2:016x}"))])
 }
@@ -43,14 +40,14 @@ pub(crate) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
 /// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one:
 /// by naming MD5 in its `rule`, or by giving its vectors a `key` field.
 /// Naming Murmur in the `rule`, or a `raw_h1_signed` field, overrides both indications.
-pub(crate) fn token(
+pub(super) fn token(
     header: &Value,
     vector: &TestVector<'_>,
 ) -> Result<ComputedFields, VectorError> {
     let key = vector.input()?;
     let rule = header["rule"].as_str().unwrap_or_default().to_ascii_lowercase();
-    let is_murmur = vector.0.get("raw_h1_signed").is_some() || rule.contains("murmur");
-    if !is_murmur && (rule.contains("md5") || vector.0.get("key").is_some()) {
+    let is_murmur = vector.has("raw_h1_signed") || rule.contains("murmur");
+    if !is_murmur && (rule.contains("md5") || vector.has("key")) {
         return Ok(vec![computed_field("token", random_partitioner_token(&key).to_string())]);
     }
     // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
@@ -66,20 +63,20 @@ pub(crate) fn token(
 }
 
 /// An MD5 digest and three common ways to derive a 32-bit ring position from it.
-pub(crate) fn md5_ring(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+pub(super) fn md5_ring(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let digest = md5(&vector.input()?);
-    let [a, b, c, d] = [digest[0], digest[1], digest[2], digest[3]];
+    let first_bytes = [digest[0], digest[1], digest[2], digest[3]];
     Ok(vec![
         computed_field("md5", encode_hex(&digest)),
         computed_field("mod_2_32", u128::from_be_bytes(digest) as u32),
-        computed_field("first4_be", u32::from_be_bytes([a, b, c, d])),
-        computed_field("first4_le_ketama", u32::from_le_bytes([a, b, c, d])),
+        computed_field("first4_be", u32::from_be_bytes(first_bytes)),
+        computed_field("first4_le_ketama", u32::from_le_bytes(first_bytes)),
     ])
 }
 
-pub(crate) fn xxhash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+pub(super) fn xxhash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let input = vector.input()?;
-    let seed = if vector.0.get("seed").is_some() { vector.number("seed")? } else { 0 };
+    let seed = if vector.has("seed") { vector.number("seed")? } else { 0 };
     let hash = match vector.text("algo")? {
         "xxh64" => format!("{:016x}", xxh64(&input, seed)),
         "xxh3_64" | "xxh3" => format!("{:016x}", xxh3(&input, seed)),
@@ -89,7 +86,7 @@ pub(crate) fn xxhash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     Ok(vec![computed_field("hash", hash)])
 }
 
-pub(crate) fn fnv(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+pub(super) fn fnv(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let input = vector.input()?;
     Ok(vec![
         computed_field("fnv1a32", format!("{:08x}", fnv1a_32(&input))),
@@ -97,7 +94,7 @@ pub(crate) fn fnv(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError
     ])
 }
 
-pub(crate) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+pub(super) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let key = vector.hex_field("key_hex")?;
     let Ok(key) = <[u8; 16]>::try_from(key) else {
         return Err(VectorError::field("key_hex", "16 bytes"));
@@ -111,9 +108,10 @@ pub(crate) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
     ])
 }
 
-pub(crate) fn merkle(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+/// The root of a Merkle tree, as RFC 6962 defines it.
+pub(super) fn merkle(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let leaves: Option<Vec<Vec<u8>>> =
         vector.list("leaves_hex")?.iter().map(|leaf| decode_hex(leaf.as_str()?)).collect();
     let leaves = leaves.ok_or_else(|| VectorError::field("leaves_hex", "hexadecimal digits"))?;
-    Ok(vec![("root".to_owned(), json!(encode_hex(&merkle::root(&leaves))))])
+    Ok(vec![computed_field("root", json!(encode_hex(&merkle::root(&leaves))))])
 }

@@ -1,4 +1,7 @@
 //! Checks a history file for linearizability and reports in JSON.
+//!
+//! This module only connects the history readers to the checker in `core/check`, which explains the
+//! search. The report is JSON so that it can also leave a wasm module.
 
 use serde_json::{Value, json};
 use shardlab::check::reader::{Format, HistoryParseError};
@@ -10,6 +13,8 @@ pub fn history_formats() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(name, _)| name)
 }
 
+/// The search steps per call while the counterexample is minimized. Any value gives the same
+/// result.
 const STEPS_PER_SLICE: u64 = 1_000_000;
 
 /// Checks a history within `budget` search steps. `clock` returns microseconds.
@@ -20,7 +25,7 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 /// `counterexample`. A `note` warns of a history that tests little or nothing.
 ///
 /// An operation's `call_ref` and `return_ref` are the input lines of its invocation and response.
-pub(crate) fn check_history(
+pub(super) fn check_history(
     format_name: &str,
     bytes: &[u8],
     budget: u64,
@@ -73,13 +78,9 @@ pub(crate) fn check_history(
     }
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
-        report["undecided"] = json!(
-            checker
-                .partitions()
-                .iter()
-                .filter(|partition| partition.linearization.is_empty())
-                .count()
-        );
+        let partitions = checker.partitions();
+        let undecided = partitions.iter().filter(|partition| partition.linearization.is_empty());
+        report["undecided"] = json!(undecided.count());
     }
     if let Some(violation) = checker.violation() {
         let multi_key = violation.keys.len() > 1;
@@ -95,6 +96,7 @@ pub(crate) fn check_history(
     report
 }
 
+/// Describes the operation at this index. Keys are named only if the violation involves several.
 fn operation_json(history: &History, operation: u32, multi_key: bool) -> Value {
     let record = &history.operations[operation as usize];
     let description = if multi_key {

@@ -1,8 +1,15 @@
 //! Checks the engine against third-party test vectors and histories, natively or as wasm.
 //!
-//! A request is a JSON object with `header` (fields shared by the file) and `vector`, whose fields
-//! determine its kind. The response is `ok N` for N matching fields, `differs` with the first
-//! mismatch, or `unknown` with a reason.
+//! Both entry points take and return text, so that a browser test can call them like a native one.
+//! [`check_history`] also serves `shardlab check`.
+//!
+//! A request to [`check_vector`] is a JSON object with `header` (fields shared by the file) and
+//! `vector`. The vector's field names determine its algorithm. We compute every output field that
+//! such a vector might have, and compare those that this one has. For example, the vector
+//! `{"key": "foo", "slot": 12182}` has a `slot`, so we compute the Redis Cluster slot of `foo`.
+//!
+//! The response is `ok N` for N matching fields, `differs` with the first mismatch, or `unknown`
+//! with a reason. A vector in which nothing could be compared is unknown, so that it cannot pass.
 
 mod hash;
 mod history;
@@ -14,8 +21,18 @@ pub use history::history_formats;
 use serde_json::Value;
 use vector::{TestVector, VectorError};
 
-/// Field names and the values that the engine computes for them.
-pub(crate) type ComputedFields = Vec<(String, Value)>;
+/// A value that the engine computed, and the name under which a vector would give it.
+struct ComputedField {
+    name: String,
+    value: Value,
+}
+
+/// All the fields computed for one vector. A name may occur twice, and both values must then match.
+type ComputedFields = Vec<ComputedField>;
+
+fn computed_field(name: &str, value: impl Into<Value>) -> ComputedField {
+    ComputedField { name: name.to_owned(), value: value.into() }
+}
 
 /// Checks one test vector; see the module documentation for the protocol.
 #[must_use]
@@ -45,12 +62,12 @@ pub fn check_history(format: &str, bytes: &[u8], budget: u64) -> String {
 }
 
 fn compare_fields(header: &Value, vector: &Value) -> String {
-    let computed = match evaluate(header, &TestVector(vector)) {
+    let computed = match evaluate(header, &TestVector { json: vector }) {
         Ok(computed) => computed,
         Err(error) => return format!("unknown: {error}"),
     };
     let mut matched = 0;
-    for (field, actual) in computed {
+    for ComputedField { name: field, value: actual } in computed {
         let Some(expected) = vector.get(&field).or_else(|| header.get(&field)) else { continue };
         if normalize(expected) != normalize(&actual) {
             return format!("differs in {field}: expected {expected}, found {actual}");
@@ -70,10 +87,10 @@ fn normalize(value: &Value) -> String {
 
 fn evaluate(header: &Value, vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     // A request without a vector checks the checksums in the file's header.
-    if vector.0.is_null() {
-        return hash::header_checksums(header);
+    if vector.json.is_null() {
+        return Ok(hash::header_checksums());
     }
-    let has = |field: &str| vector.0.get(field).is_some();
+    let has = |field: &str| vector.has(field);
     // Vectors do not name their algorithm uniformly, so recognize each by a characteristic field.
     match () {
         () if has("kind") => ids::evaluate(vector),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// A vector cannot be evaluated.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum VectorError {
+pub(super) enum VectorError {
     #[error("`{field}`: expected {expected}")]
     Field { field: String, expected: &'static str },
     #[error("the fields match no known kind of vector")]
@@ -24,52 +24,58 @@ pub(crate) enum VectorError {
 }
 
 impl VectorError {
-    pub(crate) fn field(field: &str, expected: &'static str) -> Self {
+    pub(super) fn field(field: &str, expected: &'static str) -> Self {
         Self::Field { field: field.into(), expected }
     }
 }
 
-pub(crate) struct TestVector<'v>(pub(crate) &'v Value);
+/// One vector of a file. The accessors fail if a field is missing or has another type.
+pub(super) struct TestVector<'v> {
+    pub(super) json: &'v Value,
+}
 
 impl TestVector<'_> {
-    pub(crate) fn text(&self, field: &str) -> Result<&str, VectorError> {
-        self.0[field].as_str().ok_or_else(|| VectorError::field(field, "a string"))
+    pub(super) fn has(&self, field: &str) -> bool {
+        self.json.get(field).is_some()
     }
 
-    pub(crate) fn number(&self, field: &str) -> Result<u64, VectorError> {
-        parse_number(&self.0[field])
+    pub(super) fn text(&self, field: &str) -> Result<&str, VectorError> {
+        self.json[field].as_str().ok_or_else(|| VectorError::field(field, "a string"))
+    }
+
+    pub(super) fn number(&self, field: &str) -> Result<u64, VectorError> {
+        parse_number(&self.json[field])
             .ok_or_else(|| VectorError::field(field, "a non-negative integer"))
     }
 
-    pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, VectorError> {
-        self.0[field].as_array().ok_or_else(|| VectorError::field(field, "an array"))
+    pub(super) fn list(&self, field: &str) -> Result<&Vec<Value>, VectorError> {
+        self.json[field].as_array().ok_or_else(|| VectorError::field(field, "an array"))
     }
 
-    /// Decodes a hex field.
-    pub(crate) fn hex_field(&self, field: &str) -> Result<Vec<u8>, VectorError> {
+    pub(super) fn hex_field(&self, field: &str) -> Result<Vec<u8>, VectorError> {
         decode_hex(self.text(field)?).ok_or_else(|| VectorError::field(field, "hexadecimal digits"))
     }
 
     /// The hash input, under any of its known field names.
-    pub(crate) fn input(&self) -> Result<Vec<u8>, VectorError> {
+    pub(super) fn input(&self) -> Result<Vec<u8>, VectorError> {
         for field in ["input_hex", "key_hex", "bytes_hex"] {
             // Order matters: SipHash vectors have both an input and a key.
-            if self.0.get(field).is_some() {
+            if self.has(field) {
                 return self.hex_field(field);
             }
         }
-        let field = if self.0.get("input").is_some() { "input" } else { "key" };
+        let field = if self.has("input") { "input" } else { "key" };
         Ok(self.text(field)?.as_bytes().to_vec())
     }
 }
 
-/// Accepts a JSON number or a decimal string.
-pub(crate) fn parse_number(value: &Value) -> Option<u64> {
+/// Accepts a JSON number or a decimal string, since many JSON writers cannot hold 64 bits.
+pub(super) fn parse_number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// Decodes a hex string.
-pub(crate) fn decode_hex(text: &str) -> Option<Vec<u8>> {
+/// Returns `None` unless the text consists of pairs of hexadecimal digits.
+pub(super) fn decode_hex(text: &str) -> Option<Vec<u8>> {
     if !text.is_ascii() || !text.len().is_multiple_of(2) {
         return None;
     }
@@ -77,6 +83,6 @@ pub(crate) fn decode_hex(text: &str) -> Option<Vec<u8>> {
     offsets.map(|offset| u8::from_str_radix(text.get(offset..offset + 2)?, 16).ok()).collect()
 }
 
-pub(crate) fn encode_hex(bytes: &[u8]) -> String {
+pub(super) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,4 +1,22 @@
 //! etcd's `confchange` tests: simple and joint-consensus membership changes.
+//!
+//! A *simple* change adds or removes at most one voter. Any larger change must pass through a
+//! *joint* configuration, in which decisions need a majority of both the old and the new voters.
+//! Each entry applies its changes to the membership that the earlier entries left, and prints the
+//! result:
+//!
+//! ```text
+//! enter-joint
+//! v2 v3
+//! ----
+//! voters=(1 2 3)&&(1)
+//! 1: StateProbe match=0 next=1
+//! ...
+//! ```
+//!
+//! Here nodes 2 and 3 become voters, and the old voters follow `&&`. The remaining lines are a
+//! leader's replication progress for each node. Our [`Membership`] does not hold that, so this
+//! module imitates it.
 
 use std::collections::BTreeMap;
 
@@ -9,29 +27,34 @@ use shardlab::raft::membership::{MembershipChange, MembershipError};
 use super::parser::TestEntry;
 use super::{EntryError, unexpected};
 
+/// The state that carries over between the entries of a file.
 #[derive(Debug, Clone, Default)]
 pub(super) struct MembershipHarness {
     members: Membership,
+    /// The next log index to send to each node. It is set when the node is added, so the output
+    /// reveals whether a change wrongly removed and re-added a node.
     next_index: BTreeMap<NodeId, u64>,
     /// Number of commands run. etcd's harness advances the last log index once per command.
     command_count: u64,
 }
 
 impl MembershipHarness {
+    /// Returns the output that etcd would print, which for a rejected change is an error message.
     pub(super) fn evaluate(&mut self, entry: &TestEntry) -> Result<String, EntryError> {
         let changes = parse_changes(entry)?;
         self.command_count += 1;
-        let next = match entry.command.as_str() {
+        let changed = match entry.command.as_str() {
             "simple" => self.members.simple_change(&changes),
             "enter-joint" => {
-                let auto_leave = entry.argument("autoleave").is_some_and(|it| it == ["true"]);
+                let auto_leave =
+                    entry.argument("autoleave").is_some_and(|values| values == ["true"]);
                 self.members.enter_joint(&changes, auto_leave)
             }
             // The remaining command is `leave-joint`, which takes no changes.
             _ if !changes.is_empty() => return Err(EntryError::LeaveWithInput),
             _ => self.members.leave_joint(),
         };
-        match next {
+        match changed {
             Ok(members) => {
                 self.members = members;
                 Ok(self.render())
@@ -63,6 +86,7 @@ impl MembershipHarness {
     /// Updates `next_index` for added and removed nodes, then formats the state as etcd does.
     fn render(&mut self) -> String {
         let members = &self.members;
+        // A new node starts at the last log index before this command, but never at 0.
         let initial_next_index = (self.command_count - 1).max(1);
         self.next_index.retain(|node, _| members.contains(*node));
         for node in members.all_nodes() {

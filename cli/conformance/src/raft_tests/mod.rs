@@ -1,6 +1,8 @@
-//! `shardlab conformance raft-tests`: runs etcd's data-driven tests of Raft quorums and membership changes.
+//! `shardlab conformance raft-tests`: runs etcd's tests of Raft quorums and membership changes.
 //!
-//! A test file is a list of *entries*, each a command with its input and expected output.
+//! etcd keeps these tests as text files, so they can test another implementation. A file is a list
+//! of *entries*, each a command with its input and expected output (see `parser`). We evaluate each
+//! command with our Raft, print the result exactly as etcd would, and compare the two texts.
 
 mod membership;
 mod parser;
@@ -55,6 +57,7 @@ pub struct RaftTestArgs {
 pub struct Failure {
     /// One-based line number of the entry's command.
     pub line: usize,
+    /// The command with its arguments and input, on one line.
     pub command: String,
     pub expected: String,
     pub actual: String,

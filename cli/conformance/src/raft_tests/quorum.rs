@@ -1,13 +1,29 @@
 //! etcd's `quorum` tests: commit indexes and vote results of majority and joint quorums.
 //!
-//! In etcd's format, `cfg` lists the incoming voters and `cfgj` the outgoing ones (`zero` for
+//! During a membership change, Raft needs a majority of the *incoming* voters and a majority of the
+//! *outgoing* ones. In etcd's format, `cfg` lists the former and `cfgj` the latter (`zero` for
 //! none). `votes` or `idx` gives each voter's vote or match index, with `_` for no response.
+//!
+//! For example, `committed cfg=(1,2,3) idx=(5,7,_)` must answer 5, the highest index that two of
+//! the three voters have reached. Like etcd's own harness, this one also checks that the answer
+//! does not change when the two sets of voters are swapped.
+
+use std::collections::BTreeMap;
 
 use shardlab::base::NodeId;
 use shardlab::raft::quorum::{self, VoteResult};
 
 use super::parser::TestEntry;
 use super::{EntryError, unexpected};
+
+/// One voter's vote or match index, as the entry spells it.
+struct Response<'a> {
+    voter: NodeId,
+    token: &'a str,
+}
+
+/// Each voter's match index, or `None` if it has not responded.
+type MatchIndexes = BTreeMap<NodeId, Option<u64>>;
 
 /// The voters of one half of a joint configuration, deduplicated, in input order.
 fn voters(entry: &TestEntry, name: &str) -> Result<Vec<NodeId>, EntryError> {
@@ -21,6 +37,7 @@ fn voters(entry: &TestEntry, name: &str) -> Result<Vec<NodeId>, EntryError> {
     Ok(voters)
 }
 
+/// Returns the output that etcd would print for a `vote` or `committed` entry.
 pub(super) fn evaluate(entry: &TestEntry) -> Result<String, EntryError> {
     let incoming = voters(entry, "cfg")?;
     let outgoing = voters(entry, "cfgj")?;
@@ -31,27 +48,33 @@ pub(super) fn evaluate(entry: &TestEntry) -> Result<String, EntryError> {
     if values.len() != all_voters.len() {
         return Err(EntryError::ValueCount { voters: all_voters.len(), values: values.len() });
     }
-    let inputs: Vec<(NodeId, &str)> =
-        all_voters.into_iter().zip(values.iter().map(String::as_str)).collect();
+    let responses: Vec<Response<'_>> = all_voters
+        .into_iter()
+        .zip(values)
+        .map(|(voter, token)| Response { voter, token })
+        .collect();
     match entry.command.as_str() {
-        "vote" => vote(&incoming, &outgoing, &inputs),
-        _ => committed(&incoming, &outgoing, &inputs),
+        "vote" => vote(&incoming, &outgoing, &responses),
+        _ => committed(&incoming, &outgoing, &responses),
     }
 }
 
 fn vote(
     incoming: &[NodeId],
     outgoing: &[NodeId],
-    inputs: &[(NodeId, &str)],
+    responses: &[Response<'_>],
 ) -> Result<String, EntryError> {
-    if let Some((_, token)) = inputs.iter().find(|(_, token)| !["y", "n", "_"].contains(token)) {
-        return Err(unexpected("`y`, `n` or `_`", token));
+    let mut votes = BTreeMap::new();
+    for Response { voter, token } in responses {
+        let is_granted = match *token {
+            "y" => Some(true),
+            "n" => Some(false),
+            "_" => None,
+            other => return Err(unexpected("`y`, `n` or `_`", other)),
+        };
+        votes.insert(*voter, is_granted);
     }
-    let vote_of = |node: NodeId| match inputs.iter().find(|(id, _)| *id == node) {
-        Some((_, "y")) => Some(true),
-        Some((_, "n")) => Some(false),
-        _ => None,
-    };
+    let vote_of = |node: NodeId| votes.get(&node).copied().flatten();
     let tally = quorum::joint_tally(incoming, outgoing, vote_of);
     if tally != quorum::joint_tally(outgoing, incoming, vote_of) {
         return Err(EntryError::Asymmetric);
@@ -70,19 +93,17 @@ fn vote(
 fn committed(
     incoming: &[NodeId],
     outgoing: &[NodeId],
-    inputs: &[(NodeId, &str)],
+    responses: &[Response<'_>],
 ) -> Result<String, EntryError> {
-    let mut indexes: Vec<(NodeId, Option<u64>)> = Vec::new();
-    for (node, token) in inputs {
+    let mut indexes = MatchIndexes::new();
+    for Response { voter, token } in responses {
         let index = match *token {
             "_" => None,
             token => Some(token.parse().map_err(|_| unexpected("a log index", token))?),
         };
-        indexes.push((*node, index));
+        indexes.insert(*voter, index);
     }
-    let match_index_of = |node: NodeId| {
-        indexes.iter().find(|(id, _)| *id == node).and_then(|(_, index)| *index).unwrap_or(0)
-    };
+    let match_index_of = |node: NodeId| indexes.get(&node).copied().flatten().unwrap_or(0);
     // `majority_value` is the highest index that a majority has reached. An empty configuration
     // imposes no limit, which is represented as `u64::MAX`.
     let min_majority_index = quorum::majority_value(incoming, match_index_of)
@@ -94,14 +115,13 @@ fn committed(
     if min_majority_index != u64::MAX && min_majority_index != joint {
         return Err(EntryError::JointIndex { expected: min_majority_index, found: joint });
     }
-    indexes.sort_by_key(|(node, _)| *node);
     let commit_index =
         if min_majority_index == u64::MAX { "∞".into() } else { joint.to_string() };
     Ok(render_indexes(&indexes) + &commit_index)
 }
 
 /// Reproduces etcd's bar chart of match indexes.
-fn render_indexes(indexes: &[(NodeId, Option<u64>)]) -> String {
+fn render_indexes(indexes: &MatchIndexes) -> String {
     if indexes.is_empty() {
         return "<empty majority quorum>".into();
     }
@@ -110,9 +130,9 @@ fn render_indexes(indexes: &[(NodeId, Option<u64>)]) -> String {
     for (node, index) in indexes {
         let value = index.unwrap_or(0);
         // The bar length is the number of voters with a lower index.
-        let bar = indexes.iter().filter(|(_, other)| other.unwrap_or(0) < value).count();
+        let bar_length = indexes.values().filter(|other| other.unwrap_or(0) < value).count();
         let bar = match index {
-            Some(_) => format!("{}>{}", "x".repeat(bar), " ".repeat(width - bar)),
+            Some(_) => format!("{}>{}", "x".repeat(bar_length), " ".repeat(width - bar_length)),
             None => format!("?{}", " ".repeat(width)),
         };
         text += &format!("{bar} {value:>5}    (id={})\n", node.0);

@@ -1,5 +1,8 @@
-//! DuckDB as the TPC-H oracle, through its Python module. We load our own rows because DuckDB's
-//! data generator fills the address and comment columns differently.
+//! Runs the TPC-H queries on DuckDB, whose answers and times we compare with ours.
+//!
+//! DuckDB is called through its Python module, so that building Shardlab does not compile it. We
+//! load our own rows because DuckDB's data generator fills the address and comment columns
+//! differently.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -23,21 +26,33 @@ def timed(query):
 print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]))
 "#;
 
+/// DuckDB's answer to one query.
+#[derive(Debug)]
+pub struct QueryResult {
+    /// The best single-threaded run time.
+    pub seconds: f64,
+    /// Each row as text, with its cells separated by `|`.
+    pub rows: Vec<String>,
+}
+
+/// Whether `python3` can import DuckDB.
 #[must_use]
 pub fn is_installed() -> bool {
     Command::new("python3")
         .args(["-c", "import duckdb"])
         .output()
-        .is_ok_and(|it| it.status.success())
+        .is_ok_and(|output| output.status.success())
 }
 
-/// Returns each query's single-threaded run time in seconds and its `|`-separated rows.
-pub fn run_queries(tables: &Tables) -> std::io::Result<Vec<(f64, Vec<String>)>> {
+/// Loads the tables and runs the 22 queries in order.
+pub fn run_queries(tables: &Tables) -> std::io::Result<Vec<QueryResult>> {
     let mut python = Command::new("python3");
     python.args(["-c", SCRIPT, SCHEMA]).args(super::queries());
     let mut python = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     if let Some(mut input) = python.stdin.take() {
         input.write_all(&serde_json::to_vec(tables)?)?;
     }
-    Ok(serde_json::from_slice(&python.wait_with_output()?.stdout)?)
+    let results: Vec<(f64, Vec<String>)> =
+        serde_json::from_slice(&python.wait_with_output()?.stdout)?;
+    Ok(results.into_iter().map(|(seconds, rows)| QueryResult { seconds, rows }).collect())
 }

@@ -1,4 +1,8 @@
 //! `shardlab conformance tpch`: runs TPC-H on sharded tables and compares with DuckDB.
+//!
+//! TPC-H is the standard analytical benchmark: 22 queries over eight tables of orders, parts and
+//! customers. Its large joins test the distributed planner. The choice of [`ShardKey`] decides
+//! which joins are local to a shard and which must move rows, but must never change an answer.
 
 pub mod duckdb;
 
@@ -13,6 +17,8 @@ use shardlab_cli_support::sql::{
 use tpchgen::{csv, generators};
 
 const SCHEMA: &str = include_str!("schema.sql");
+/// The fastest of this many runs of a query is reported.
+const TIMING_RUNS: usize = 3;
 
 /// The benchmark could not be run.
 #[derive(Debug, thiserror::Error)]
@@ -125,14 +131,7 @@ fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, TpchError> {
 /// floating point, so quotients get a tolerance; all other values must match exactly.
 #[must_use]
 pub fn first_mismatch(actual: &[Row], expected: &[String]) -> Option<String> {
-    let values_match = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>())
-    {
-        // TPC-H decimals have two places, and a product has at most six; more implies a quotient.
-        (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
-            (actual.to_f64() - expected).abs() <= expected.abs() * 1e-13
-        }
-        _ => actual.to_text(Dialect::Postgres) == expected,
-    };
+    let values_match = |(actual, expected): (&Value, &str)| value_matches(actual, expected);
     for (actual, expected) in actual.iter().zip(expected) {
         if actual.len() != expected.split('|').count()
             || !actual.iter().zip(expected.split('|')).all(values_match)
@@ -142,6 +141,17 @@ pub fn first_mismatch(actual: &[Row], expected: &[String]) -> Option<String> {
     }
     (actual.len() != expected.len())
         .then(|| format!("expected {} rows, found {}", expected.len(), actual.len()))
+}
+
+fn value_matches(actual: &Value, expected: &str) -> bool {
+    const RELATIVE_TOLERANCE: f64 = 1e-13;
+    match (actual, expected.parse::<f64>()) {
+        // TPC-H decimals have two places, and a product has at most six; more implies a quotient.
+        (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
+            (actual.to_f64() - expected).abs() <= expected.abs() * RELATIVE_TOLERANCE
+        }
+        _ => actual.to_text(Dialect::Postgres) == expected,
+    }
 }
 
 /// Returns `false` if a result differs from DuckDB's.
@@ -163,45 +173,57 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, TpchError> {
             "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",
             args.shards
         );
-        let (mut bytes, mut log_ratio_sum) = (0, 0.0);
-        for (index, query) in queries().enumerate() {
-            let (mut reply, mut seconds) = (Reply::default(), f64::MAX);
-            // Report the fastest of three runs.
-            for _ in 0..3 {
-                let start = Instant::now();
-                reply = run_query(&mut cluster, query)?;
-                seconds = seconds.min(start.elapsed().as_secs_f64());
-            }
-            // Traffic between the SQL gateway and the shards; `rounds` are sequential round trips.
-            let traffic = reply.traffic;
-            bytes += traffic.bytes;
+        passed &= report_queries(&mut cluster, &duckdb_results)?;
+    }
+    Ok(passed)
+}
+
+/// Prints a line for each query, and then totals. Returns whether the results equal
+/// `duckdb_results`, which is empty if DuckDB is not installed.
+fn report_queries(
+    cluster: &mut Cluster,
+    duckdb_results: &[duckdb::QueryResult],
+) -> Result<bool, TpchError> {
+    let mut passed = true;
+    let (mut bytes, mut log_ratio_sum) = (0, 0.0);
+    for (index, query) in queries().enumerate() {
+        let (mut reply, mut seconds) = (Reply::default(), f64::MAX);
+        for _ in 0..TIMING_RUNS {
+            let start = Instant::now();
+            reply = run_query(cluster, query)?;
+            seconds = seconds.min(start.elapsed().as_secs_f64());
+        }
+        // Traffic between the SQL gateway and the shards; `rounds` are sequential round trips.
+        let traffic = reply.traffic;
+        bytes += traffic.bytes;
+        print!(
+            "{:5} {:6} {:10} {:11} {:8.1}",
+            index + 1,
+            traffic.rounds,
+            traffic.rows,
+            traffic.bytes,
+            seconds * 1e3
+        );
+        if let Some(duckdb::QueryResult { seconds: duckdb_seconds, rows }) =
+            duckdb_results.get(index)
+        {
+            let difference = first_mismatch(&reply.rows, rows);
+            passed &= difference.is_none();
+            log_ratio_sum += (seconds / duckdb_seconds).ln();
             print!(
-                "{:5} {:6} {:10} {:11} {:8.1}",
-                index + 1,
-                traffic.rounds,
-                traffic.rows,
-                traffic.bytes,
-                seconds * 1e3
-            );
-            if let Some((duckdb_seconds, rows)) = duckdb_results.get(index) {
-                let difference = first_mismatch(&reply.rows, rows);
-                passed &= difference.is_none();
-                log_ratio_sum += (seconds / duckdb_seconds).ln();
-                print!(
-                    " {:8.1}  {}",
-                    duckdb_seconds * 1e3,
-                    difference.as_deref().unwrap_or("results match")
-                );
-            }
-            println!();
-        }
-        println!("{bytes} bytes moved in total");
-        if !duckdb_results.is_empty() {
-            println!(
-                "geometric mean: {:.2} of DuckDB's time",
-                (log_ratio_sum / duckdb_results.len() as f64).exp()
+                " {:8.1}  {}",
+                duckdb_seconds * 1e3,
+                difference.as_deref().unwrap_or("results match")
             );
         }
+        println!();
+    }
+    println!("{bytes} bytes moved in total");
+    if !duckdb_results.is_empty() {
+        println!(
+            "geometric mean: {:.2} of DuckDB's time",
+            (log_ratio_sum / duckdb_results.len() as f64).exp()
+        );
     }
     Ok(passed)
 }

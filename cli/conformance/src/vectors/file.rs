@@ -1,7 +1,13 @@
 //! A test vector file: a JSON object with a `vectors` array and shared header fields.
 //!
-//! The [`oracle`] module recomputes a vector's fields with the engine. Its response is `ok N` for N
-//! matching fields, `differs ...` for a mismatch, or `unknown ...` if it cannot read the vector.
+//! ```text
+//! { "vectors": [{ "key": "foo", "slot": 12182 }] }
+//! ```
+//!
+//! Each vector becomes a request to the [`oracle`], which recomputes its fields. The response is
+//! `ok N` for N matching fields, `differs ...` for a mismatch, or `unknown ...` if it cannot read
+//! the vector. Requests and responses are text so that a test can also send them to the oracle in a
+//! browser.
 
 use std::path::{Path, PathBuf};
 
@@ -11,13 +17,16 @@ use shardlab_cli_support::fs;
 use super::VectorError;
 use crate::oracle;
 
+/// A parsed file with at least one vector.
 #[derive(Debug, Clone)]
 pub struct VectorFile {
     path: PathBuf,
+    /// The file without its vectors.
     header: Value,
     vectors: Vec<Value>,
 }
 
+/// The result of checking one file.
 #[derive(Debug, Clone, Default)]
 pub struct VectorReport {
     pub vector_count: usize,
@@ -61,7 +70,9 @@ impl VectorFile {
 
     /// Checks every vector in this process.
     pub fn check(&self) -> Result<VectorReport, VectorError> {
-        self.tally(&self.requests().iter().map(|it| oracle::check_vector(it)).collect::<Vec<_>>())
+        let responses: Vec<String> =
+            self.requests().iter().map(|request| oracle::check_vector(request)).collect();
+        self.tally(&responses)
     }
 
     /// Tallies the responses to [`Self::requests`]. Fails if no vector was recognized.

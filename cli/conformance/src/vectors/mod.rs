@@ -1,4 +1,8 @@
-//! `shardlab conformance vectors`: checks Shardlab's algorithms, such as hashes, against published vectors.
+//! `shardlab conformance vectors`: checks our algorithms against published test vectors.
+//!
+//! A lesson that shows where Redis or Cassandra puts a key is only right if our hash is theirs, bit
+//! for bit. This module reads files of known inputs and outputs, and [`crate::oracle`] recomputes
+//! them.
 
 mod file;
 
