@@ -8,9 +8,9 @@
 
 pub mod check;
 pub mod course;
+pub mod maelstrom;
 pub mod placement;
 pub mod plan;
-pub mod router;
 pub mod scenario;
 pub mod sql;
 pub mod sweep;

@@ -9,7 +9,7 @@ use shardlab_advisor_cli::{advise, verify};
 use shardlab_cli::placement::{compare, rebalance};
 use shardlab_cli::scenario::{interleavings, keywords, link, run};
 use shardlab_cli::sql::workload;
-use shardlab_cli::{check, course, plan, router, sql, sweep};
+use shardlab_cli::{check, course, maelstrom, plan, sql, sweep};
 use shardlab_conformance::command::ConformanceCommand;
 
 /// Simulations make millions of small allocations, which mimalloc serves faster than the system.
@@ -92,7 +92,7 @@ enum Command {
     ///
     /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
     #[command(alias = "route")]
-    Maelstrom(router::MaelstromArgs),
+    Maelstrom(maelstrom::MaelstromArgs),
 }
 
 /// Returns whether all checks of the command passed.
@@ -114,7 +114,7 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Sql(args) => sql::sql(&args)?,
         Command::Workload(args) => workload::workload(&args)?,
         Command::Conformance(command) => command.run()?,
-        Command::Maelstrom(args) => router::run(&args)?,
+        Command::Maelstrom(args) => maelstrom::run(&args)?,
     })
 }
 
