@@ -1,4 +1,8 @@
-//! `shardlab course`: checks lessons against their runs.
+//! `shardlab course`: checks lessons against their runs, for the people who write them.
+//!
+//! A lesson is a Markdown document that embeds scenarios, states figures about their runs and sets
+//! tasks. This command runs each section with the checker of `shardlab-course`, and prints the
+//! claims that are no longer true. `docs/course.md` describes the format.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +13,7 @@ use shardlab_course::{Document, Section, Task};
 use crate::error::{BatchError, check_all};
 use crate::fs::{self, FileError};
 
+/// A lesson could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum CourseError {
     #[error(transparent)]
@@ -41,32 +46,45 @@ pub fn check_documents(args: &CourseArgs) -> Result<bool, BatchError<CourseError
             Document::parse(&fs::read(path)?, &|name| find_scenario(&args.gallery, name))
                 .map_err(|error| CourseError::Syntax(path.clone(), error))?;
         println!("{}", path.display());
-        let sections = [&document.intro].into_iter().chain(&document.sections);
-        let selected =
-            sections.filter(|it| it.title.contains(args.section.as_deref().unwrap_or_default()));
-        Ok(selected.filter(|it| !check_section(it, args)).count() == 0)
+        let wanted_title = args.section.as_deref().unwrap_or_default();
+        let mut all_passed = true;
+        for section in [&document.intro].into_iter().chain(&document.sections) {
+            if section.title.contains(wanted_title) {
+                all_passed &= check_section(section, args);
+            }
+        }
+        Ok(all_passed)
     })
 }
 
+/// The text of `<name>.lab`, which may be in any subdirectory of the gallery.
 fn find_scenario(gallery: &Path, name: &str) -> Option<String> {
-    let mut files = walkdir::WalkDir::new(gallery).into_iter().flatten();
-    fs::read(files.find(|it| *it.file_name() == *format!("{name}.lab"))?.path()).ok()
+    let file_name = format!("{name}.lab");
+    let mut entries = walkdir::WalkDir::new(gallery).into_iter().flatten();
+    let entry = entries.find(|entry| *entry.file_name() == *file_name)?;
+    fs::read(entry.path()).ok()
 }
 
+/// Prints the section's report, and returns whether it has no problem.
 fn check_section(section: &Section, args: &CourseArgs) -> bool {
     let report = check(LABS, section);
     println!("  {}", section.title);
     report.notes.iter().for_each(|note| println!("    {note}"));
     report.problems.iter().for_each(|problem| println!("    PROBLEM: {problem}"));
-    section.task().into_iter().filter(|_| args.all_answers).for_each(list_passing_answers);
+    if args.all_answers
+        && let Some(task) = section.task()
+    {
+        list_passing_answers(task);
+    }
     report.problems.is_empty()
 }
 
+/// Shows an author whether a task is too easy, by trying every combination of its settings.
 fn list_passing_answers(task: &Task) {
     let answers = task.answers();
     println!("    of {} answers, these pass:", answers.len());
-    let passing = answers
-        .iter()
-        .filter(|it| task.is_within_budget(it) && deciding_run(LABS, task, it).passed());
+    let passing = answers.iter().filter(|answer| {
+        task.is_within_budget(answer) && deciding_run(LABS, task, answer).passed()
+    });
     passing.for_each(|answer| println!("      {answer:?}"));
 }

@@ -1,4 +1,7 @@
-//! The `shardlab` command.
+//! The `shardlab` command: parses the arguments, calls the subcommand and sets the exit status.
+//!
+//! The doc comments of [`Command`] are the help text, from which `docs/reference/cli.md` is
+//! generated.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -103,8 +106,8 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Run(args) => run::run(&args)?,
         Command::Link(args) => link::link(&args)?,
         Command::Place(args) => compare::place(&args)?,
-        Command::Advise(args) => advise::advise(&args).map_err(|it| it as Box<dyn Error>)?,
-        Command::Verify(args) => verify::verify(&args).map_err(|it| it as Box<dyn Error>)?,
+        Command::Advise(args) => advise::advise(&args).map_err(|error| error as Box<dyn Error>)?,
+        Command::Verify(args) => verify::verify(&args).map_err(|error| error as Box<dyn Error>)?,
         Command::Plan(args) => plan::plan(&args)?,
         Command::Course(args) => course::check_documents(&args)?,
         Command::Rebalance(args) => rebalance::run(&args)?,

@@ -1,4 +1,7 @@
 //! `shardlab plan`: sizes a cluster, and optionally tests the plan in the simulator.
+//!
+//! The arithmetic is in `shardlab-capacity`. This module turns the planner's input fields into
+//! options, and prints the plan as text or JSON.
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command};
@@ -9,6 +12,7 @@ use shardlab_capacity::{FIELDS, Inputs, LoadTest, Measurement, Plan, Table};
 
 use crate::terminal::format_table;
 
+/// The plan cannot be turned into a load test, or the test did not finish.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot run the plan: {0}")]
 pub struct PlanError(&'static str);
@@ -29,7 +33,8 @@ pub struct PlanArgs {
     inputs: InputArgs,
 }
 
-/// One option for each of the planner's fields.
+/// One option for each of the planner's fields. The `clap` traits are implemented by hand, so that
+/// the options follow the same table of fields as the form on the page.
 #[derive(Debug, Clone)]
 struct InputArgs(Inputs);
 
@@ -59,6 +64,12 @@ impl clap::FromArgMatches for InputArgs {
     }
 }
 
+/// A load test of the plan, and what the simulation of it measured.
+struct TestRun {
+    test: LoadTest,
+    measured: Measurement,
+}
+
 /// Returns whether the plan fits and, if it was run, kept up.
 pub fn plan(args: &PlanArgs) -> Result<bool, PlanError> {
     let plan = Plan::new(args.inputs.0);
@@ -69,23 +80,23 @@ pub fn plan(args: &PlanArgs) -> Result<bool, PlanError> {
     let result = args.run.then(|| run(&plan)).transpose()?;
     let print = if args.json { print_json } else { print_text };
     print(&plan, result.as_ref());
-    Ok(plan.fits() && result.is_none_or(|(_, measured)| measured.keeps_up()))
+    Ok(plan.fits() && result.is_none_or(|run| run.measured.keeps_up()))
 }
 
-fn run(plan: &Plan) -> Result<(LoadTest, Measurement), PlanError> {
+fn run(plan: &Plan) -> Result<TestRun, PlanError> {
     let test = LoadTest::new(plan).map_err(PlanError)?;
     let mut session = Session::open(LABS, &test.scenario());
     session.run_to_end();
     let measured = test.measure(&session).ok_or(PlanError("the simulation did not finish"))?;
-    Ok((test, measured))
+    Ok(TestRun { test, measured })
 }
 
-fn print_json(plan: &Plan, result: Option<&(LoadTest, Measurement)>) {
+fn print_json(plan: &Plan, result: Option<&TestRun>) {
     let mut report = json!(plan);
     report["headline"] = json!(plan.headline());
     report["fits"] = json!(plan.fits());
     report["bottleneck"] = json!(plan.sizing.bottleneck());
-    if let Some((test, measured)) = result {
+    if let Some(TestRun { test, measured }) = result {
         report["run"] = json!({
             "description": test.description(),
             "scenario": test.scenario(),
@@ -97,11 +108,11 @@ fn print_json(plan: &Plan, result: Option<&(LoadTest, Measurement)>) {
     println!("{report}");
 }
 
-fn print_text(plan: &Plan, result: Option<&(LoadTest, Measurement)>) {
+fn print_text(plan: &Plan, result: Option<&TestRun>) {
     println!("{}\n{}", plan.headline(), plan.explanation());
     print_table(plan.demand_table());
     print_table(plan.alternatives_table());
-    if let Some((test, measured)) = result {
+    if let Some(TestRun { test, measured }) = result {
         println!("\n{}\n{}", test.conclusion(measured), test.description());
         print_table(test.comparison_table(measured));
         println!("\nPlayground link: #{}", encode_link(&test.scenario()));

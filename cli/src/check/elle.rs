@@ -1,4 +1,10 @@
-//! Isolation reports for transaction histories in Elle's formats.
+//! Isolation reports for transaction histories in the formats of Elle, Jepsen's transaction
+//! checker.
+//!
+//! The checker in `core/check` finds *anomalies*, such as a cycle of transactions that each depend
+//! on the next. Each anomaly rules out some isolation levels. This module words the result, for
+//! `shardlab check` and `shardlab maelstrom`. A history without a committed read cannot reveal
+//! anything, so its verdict is unknown rather than a pass.
 
 use std::fmt::Write as _;
 
@@ -8,9 +14,28 @@ use shardlab::check::reader::parse_transactions;
 
 use super::CheckError;
 
-/// Format names, and whether each uses lists rather than registers.
-pub(super) const FORMATS: [(&str, bool); 2] = [("elle-append", true), ("elle-register", false)];
+/// The kind of object that the transactions of a history operate on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ElleFormat {
+    /// Lists that are only appended to, so that each read reveals the order of the writes.
+    ListAppend,
+    /// Registers, whose value each write replaces.
+    Register,
+}
 
+impl ElleFormat {
+    pub(super) const ALL: [Self; 2] = [Self::ListAppend, Self::Register];
+
+    /// The name on the command line.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::ListAppend => "elle-append",
+            Self::Register => "elle-register",
+        }
+    }
+}
+
+/// The result of checking one history.
 #[derive(Debug)]
 pub(crate) struct ElleReport {
     name: String,
@@ -19,11 +44,13 @@ pub(crate) struct ElleReport {
     analysis: IsolationReport,
 }
 
+/// Parses and checks a history. `name` identifies it in the report and in errors.
 pub(crate) fn check_history(
     name: String,
     bytes: &[u8],
-    is_list_append: bool,
+    format: ElleFormat,
 ) -> Result<ElleReport, CheckError> {
+    let is_list_append = format == ElleFormat::ListAppend;
     let history: TxnHistory =
         parse_transactions(bytes, is_list_append).map_err(|error| CheckError::InvalidHistory {
             file: name.clone(),
@@ -45,34 +72,45 @@ impl ElleReport {
         self.analysis.verdict(level).filter(|_| self.has_reads)
     }
 
-    pub(crate) fn render(&self, explain: bool) -> String {
-        let Self { name, transaction_count, has_reads, analysis } = self;
-        let (weakest_violated, also_violated) = analysis.violated_levels();
+    /// The verdict in a few words.
+    fn headline(&self) -> String {
+        let analysis = &self.analysis;
+        if analysis.hit_work_limit {
+            return "unknown (search budget exhausted)".into();
+        }
+        let (weakest_violated, _) = analysis.violated_levels();
+        if weakest_violated.is_empty() {
+            return self.headline_without_violations().into();
+        }
+        let violated = weakest_violated.join(", ");
         // `LEVELS` lists the isolation levels from weakest to strongest.
         let strongest_satisfied =
             LEVELS.iter().rev().find(|level| self.allows(level) == Some(true));
-        let mut text = match (weakest_violated.is_empty(), strongest_satisfied) {
-            _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
-            (true, _) if analysis.committed_count == 0 => {
-                format!("{name}: unknown (no transaction committed)\n")
-            }
-            (true, _) if !*has_reads => {
-                format!("{name}: unknown (no committed transaction read anything)\n")
-            }
-            (true, _) if !analysis.undecided.is_empty() => {
-                format!("{name}: unknown (the order of some writes could not be determined)\n")
-            }
-            (true, _) => {
-                format!("{name}: no anomalies found; consistent with strict-serializable\n")
-            }
-            (false, None) if !analysis.allows("read-uncommitted") => {
-                format!("{name}: violates every level, including read-uncommitted\n")
-            }
-            (false, None) => format!("{name}: violates {}\n", weakest_violated.join(", ")),
-            (false, Some(strongest)) => {
-                format!("{name}: violates {}; satisfies {strongest}\n", weakest_violated.join(", "))
-            }
-        };
+        match strongest_satisfied {
+            Some(strongest) => format!("violates {violated}; satisfies {strongest}"),
+            None if analysis.allows("read-uncommitted") => format!("violates {violated}"),
+            None => "violates every level, including read-uncommitted".into(),
+        }
+    }
+
+    /// Finding no anomaly is a pass only if the history could have revealed one.
+    fn headline_without_violations(&self) -> &'static str {
+        if self.analysis.committed_count == 0 {
+            "unknown (no transaction committed)"
+        } else if !self.has_reads {
+            "unknown (no committed transaction read anything)"
+        } else if !self.analysis.undecided.is_empty() {
+            "unknown (the order of some writes could not be determined)"
+        } else {
+            "no anomalies found; consistent with strict-serializable"
+        }
+    }
+
+    /// The verdict and the anomalies. With `explain`, also the dependencies that prove each one.
+    pub(crate) fn render(&self, explain: bool) -> String {
+        let Self { name, transaction_count, analysis, .. } = self;
+        let (_, also_violated) = analysis.violated_levels();
+        let mut text = format!("{name}: {}\n", self.headline());
         let committed = analysis.committed_count;
         let _ = writeln!(text, "  {transaction_count} transactions, {committed} committed");
         for anomaly in &analysis.anomalies {
@@ -143,8 +181,11 @@ mod tests {
             {:process 0 :type :invoke :value [[:append :x 2]]}
             {:process 0 :type :ok :value [[:append :x 2]]}
             {:process 1 :type :ok :value [[:r :x [1]] [:r :x [2]]]}";
-        let report = check_history("h".into(), history.as_bytes(), true).unwrap();
+        let report = check_history("h".into(), history.as_bytes(), ElleFormat::ListAppend).unwrap();
         assert_eq!(report.allows("read-uncommitted"), None);
-        assert_eq!(report.render(false).lines().next(), Some("h: violates read-committed"));
+        assert_eq!(
+            report.render(/* explain */ false).lines().next(),
+            Some("h: violates read-committed")
+        );
     }
 }

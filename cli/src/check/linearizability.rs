@@ -1,4 +1,6 @@
-//! The linearizability report of one history.
+//! Reads the linearizability checker's JSON report on one history, and formats it for a terminal.
+//!
+//! `shardlab check` uses this, and so do the tests that run the checker in a browser.
 
 use std::fmt::Write as _;
 
@@ -6,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::CheckError;
 
+/// The result of checking one history.
 #[derive(Debug, Clone)]
 pub struct LinearizabilityReport {
     /// `None` if the verdict is unknown.
@@ -15,8 +18,8 @@ pub struct LinearizabilityReport {
 }
 
 impl LinearizabilityReport {
-    /// Parses the JSON that the linearizability checker returns from `oracle::check_history`. The
-    /// oracle crate's `history` module lists its keys.
+    /// Parses the output of `oracle::check_history`, whose keys are listed in
+    /// `cli/conformance/src/oracle/history.rs`. Fails if it says that the history is invalid.
     pub fn parse(file: &str, output: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(output)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
@@ -57,9 +60,10 @@ impl LinearizabilityReport {
             let _ = write!(text, "   {note}");
         }
         text.push('\n');
-        for operation in
-            self.json["counterexample"].as_array().into_iter().flatten().filter(|_| explain)
-        {
+        if !explain {
+            return text;
+        }
+        for operation in self.json["counterexample"].as_array().into_iter().flatten() {
             let field = |name: &str| operation[name].as_str().unwrap_or_default();
             // The positions of the operation's call and return in the history file.
             let lines = format!("{}..{}", operation["call_line"], operation["return_line"]);
@@ -70,6 +74,7 @@ impl LinearizabilityReport {
     }
 }
 
+/// Finer than `terminal::format_duration`, because most checks take less than a millisecond.
 fn format_duration(duration: std::time::Duration) -> String {
     match duration.as_micros() {
         micros @ 0..1_000 => format!("{micros} µs"),

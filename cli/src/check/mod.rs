@@ -1,6 +1,9 @@
 //! `shardlab check`: checks recorded histories for linearizability or isolation.
 //!
-//! The `oracle` crate wraps our linearizability checker and returns its verdicts as JSON.
+//! The histories may come from any system, typically by way of Jepsen. The format decides which of
+//! two checkers applies. Transactions in Elle's formats are searched for dependency cycles (see
+//! [`elle`]). All other formats are checked for linearizability, through [`oracle`], which returns
+//! JSON so that browser tests can run the same code. The algorithms are in `core/check`.
 
 pub mod elle;
 mod linearizability;
@@ -13,6 +16,7 @@ use clap::builder::PossibleValuesParser;
 use shardlab::check::isolation::LEVELS;
 use shardlab_conformance::oracle;
 
+use self::elle::ElleFormat;
 use crate::error::{BatchError, check_all};
 use crate::fs;
 
@@ -84,7 +88,7 @@ pub struct CheckArgs {
 
 fn formats() -> PossibleValuesParser {
     PossibleValuesParser::new(
-        oracle::history_formats().chain(elle::FORMATS.map(|(format, _)| format)),
+        oracle::history_formats().chain(ElleFormat::ALL.map(ElleFormat::name)),
     )
 }
 
@@ -93,25 +97,20 @@ pub fn check(args: &CheckArgs) -> Result<bool, BatchError<CheckError>> {
     let expected = args.expect.as_deref() != Some("no");
     check_all(&args.files, |file| {
         let (name, bytes) = (file.display().to_string(), fs::read_bytes(file)?);
-        let (verdict, text, json) =
-            match elle::FORMATS.iter().find(|(format, _)| *format == args.format) {
-                Some((_, is_list_append)) => {
-                    let report = elle::check_history(name, &bytes, *is_list_append)?;
-                    (report.allows(&args.level), report.render(args.explain), report.json())
-                }
-                None => {
-                    let report = LinearizabilityReport::parse(
-                        &name,
-                        &oracle::check_history(&args.format, &bytes, args.budget),
-                    )?;
-                    (report.linearizable, report.render(args.explain), report.json)
-                }
-            };
-        if args.json {
-            println!("{json}");
+        let print = |text: String, json: &serde_json::Value| {
+            if args.json { println!("{json}") } else { print!("{text}") }
+        };
+        let elle_format = ElleFormat::ALL.into_iter().find(|format| format.name() == args.format);
+        let verdict = if let Some(format) = elle_format {
+            let report = elle::check_history(name, &bytes, format)?;
+            print(report.render(args.explain), &report.json());
+            report.allows(&args.level)
         } else {
-            print!("{text}");
-        }
+            let output = oracle::check_history(&args.format, &bytes, args.budget);
+            let report = LinearizabilityReport::parse(&name, &output)?;
+            print(report.render(args.explain), &report.json);
+            report.linearizable
+        };
         Ok(verdict == Some(expected))
     })
 }

@@ -1,4 +1,11 @@
-//! Clients for Jepsen's Maelstrom protocol: they generate requests and record the history.
+//! The clients of a Maelstrom run: they send random requests and record the history.
+//!
+//! A client has one request outstanding at a time, which it sends to a random node. As in Jepsen,
+//! the request ends in one of three ways: `ok`, `fail` (it certainly had no effect) or `info` (its
+//! outcome is unknown, as after a timeout). A write that timed out may still take effect at any
+//! later time, so its *process*, the name under which a client appears in the history, never
+//! finishes it. The client continues under a new name: after `c1.0` times out, its next request
+//! comes from `c1.1`.
 //!
 //! Every operation is logged in `history_lines`. Single-key operations also go to `recorder`, which
 //! builds the linearizability checker's input; transactions do not.
@@ -24,6 +31,7 @@ pub(super) enum Workload {
 /// key's list grows without bound.
 const WRITES_PER_WINDOW_SHIFT: u64 = 32;
 
+/// The requests that the clients generate.
 #[derive(Clone, Copy)]
 pub(super) struct LoadConfig {
     /// Total operations per second.
@@ -58,11 +66,26 @@ struct PendingRequest {
 
 struct Client {
     name: String,
-    /// Incremented after an unknown outcome: as in Jepsen, the client continues as a new process.
+    /// Incremented after an unknown outcome, to start a new process.
     incarnation: u32,
     next_request_at: Instant,
     pending: Option<PendingRequest>,
     last_msg_id: u64,
+}
+
+impl Client {
+    /// The client's current name in the history.
+    fn process(&self) -> String {
+        format!("{}.{}", self.name, self.incarnation)
+    }
+}
+
+/// The number of requests that ended in each way.
+#[derive(Clone, Copy, Default)]
+struct CompletionCounts {
+    ok: u64,
+    failed: u64,
+    unknown: u64,
 }
 
 /// All clients and their history.
@@ -75,8 +98,7 @@ pub(super) struct Clients {
     /// Counts invocations and completions, to order them for `recorder`.
     logical_time: u32,
     history_lines: Vec<String>,
-    /// Completions by Jepsen type: ok, fail, info (outcome unknown).
-    completion_counts: [u64; 3],
+    completion_counts: CompletionCounts,
     /// Writes generated in transactions. Also serves as the written value, which is thus unique.
     write_count: u64,
 }
@@ -99,7 +121,7 @@ impl Clients {
             recorder: HistoryRecorder::new(/* initial_value */ None),
             logical_time: 0,
             history_lines: Vec::new(),
-            completion_counts: [0; 3],
+            completion_counts: CompletionCounts::default(),
             write_count: 0,
         }
     }
@@ -110,9 +132,11 @@ impl Clients {
     }
 
     pub(super) fn completed(&self) -> u64 {
-        self.completion_counts.iter().sum()
+        let CompletionCounts { ok, failed, unknown } = self.completion_counts;
+        ok + failed + unknown
     }
 
+    /// The earliest time at which a request times out or the next one is due.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let next_deadline = |client: &Client| match client.pending {
             Some(request) => request.sent_at + REQUEST_TIMEOUT,
@@ -121,6 +145,7 @@ impl Clients {
         self.clients.iter().map(next_deadline).min()
     }
 
+    /// Returns a new request from each idle client that is due to send one.
     pub(super) fn issue_requests(&mut self, now: Instant) -> Vec<Json> {
         let mut messages = Vec::new();
         let interval = self.clients.len() as f64 / self.config.rate;
@@ -128,6 +153,7 @@ impl Clients {
             if self.clients[index].pending.is_some() || self.clients[index].next_request_at > now {
                 continue;
             }
+            // Vary the interval from 50 % to 150 %, so that the clients do not stay in step.
             let jitter = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
             self.clients[index].next_request_at =
                 now + Duration::from_secs_f64((interval * jitter).min(MAX_REQUEST_INTERVAL_SECS));
@@ -140,6 +166,7 @@ impl Clients {
         messages
     }
 
+    /// Generates a read (50 %), a write (30 %) or a compare-and-set (20 %).
     fn kv_request(&mut self, index: usize, now: Instant) -> Json {
         let key = self.rng.below(u64::from(self.config.keys));
         let (kind, new_value, expected_value) = match self.rng.below(10) {
@@ -156,6 +183,7 @@ impl Clients {
             is_read: kind == "read",
         });
         let mut body = json!({ "type": kind, "msg_id": client.last_msg_id, "key": key });
+        // The checker works on small integers that stand for keys and values.
         let intern =
             |recorder: &mut HistoryRecorder, value: u64| recorder.intern(&value.to_string());
         let input = match kind {
@@ -173,7 +201,7 @@ impl Clients {
                 }
             }
         };
-        let process = format!("{}.{}", client.name, client.incarnation);
+        let process = client.process();
         let name = client.name.clone();
         self.log_event(&process, "invoke", &body);
         self.logical_time += 1;
@@ -202,17 +230,16 @@ impl Clients {
         client.pending =
             Some(PendingRequest { msg_id: client.last_msg_id, sent_at: now, is_read: false });
         let body = json!({ "type": "txn", "msg_id": client.last_msg_id, "txn": txn });
-        let (name, process) =
-            (client.name.clone(), format!("{}.{}", client.name, client.incarnation));
+        let (name, process) = (client.name.clone(), client.process());
         self.log_event(&process, "invoke", &body);
         json!({ "src": name, "dest": node, "body": body })
     }
 
     pub(super) fn succeeded(&self) -> u64 {
-        let [ok, ..] = self.completion_counts;
-        ok
+        self.completion_counts.ok
     }
 
+    /// Completes a request. A reply that arrives after its request timed out is ignored.
     pub(super) fn handle_reply(&mut self, message: &Json) {
         let body = &message["body"];
         let to = message["dest"].as_str().unwrap_or_default();
@@ -251,16 +278,16 @@ impl Clients {
     fn complete(&mut self, index: usize, output: Output, body: &Json) {
         let client = &mut self.clients[index];
         client.pending = None;
-        let process = format!("{}.{}", client.name, client.incarnation);
+        let process = client.process();
         if output == Output::Unknown {
             client.incarnation += 1;
         }
-        let (slot, kind) = match output {
-            Output::Unknown => (2, "info"),
-            Output::Failed | Output::Mismatch => (1, "fail"),
-            _ => (0, "ok"),
+        let (count, kind) = match output {
+            Output::Unknown => (&mut self.completion_counts.unknown, "info"),
+            Output::Failed | Output::Mismatch => (&mut self.completion_counts.failed, "fail"),
+            _ => (&mut self.completion_counts.ok, "ok"),
         };
-        self.completion_counts[slot] += 1;
+        *count += 1;
         self.logical_time += 1;
         // The recorder rejects a reply of the wrong type, such as `read_ok` for a write.
         if self.config.workload == Workload::LinKv
@@ -286,7 +313,7 @@ impl Clients {
     }
 
     pub(super) fn summary(&self) -> String {
-        let [ok, failed, unknown] = self.completion_counts;
+        let CompletionCounts { ok, failed, unknown } = self.completion_counts;
         format!("{ok} ok, {failed} failed, {unknown} indeterminate")
     }
 

@@ -1,28 +1,45 @@
-//! `shardlab maelstrom`: a minimal version of Maelstrom, Jepsen's test harness. Starts node
-//! processes, routes their JSON messages with latency, loss and partitions, and checks the client
-//! history.
+//! `shardlab maelstrom`: a minimal version of Maelstrom, Jepsen's test harness.
+//!
+//! Maelstrom tests a distributed system written in any language. Each node is a process that reads
+//! and writes one JSON message per line, such as
+//! `{"src": "c1", "dest": "n2", "body": {"type": "read", "msg_id": 7, "key": 3}}`. The harness
+//! plays both the network and the clients. It forwards messages between the nodes, with latency,
+//! loss and partitions (`network`), and sends them random requests (`client`). At the end, it
+//! checks the clients' history for linearizability or transaction isolation.
+//!
+//! Nodes are named `n1`, `n2` and so on, and clients `c1`, `c2` and so on. The harness itself is
+//! `c0`. Unlike a simulation, a run takes real time, and the same seed does not reproduce it.
 
 mod client;
+mod network;
 mod process;
 
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::mpsc;
+use std::rc::Rc;
+use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use client::{Clients, LoadConfig, Workload};
-use process::{NodeOutput, NodeProcesses};
 use serde_json::{Value as Json, json};
-use shardlab::base::Rng;
 use shardlab::check::isolation::LEVELS;
 use shardlab::check::{Budget, LinearizabilityChecker, ModelKind, Verdict};
 
-use crate::check::elle::check_history;
+use self::client::{Clients, LoadConfig, Workload};
+use self::network::Network;
+use self::process::{NodeOutput, NodeProcesses};
+use crate::check::elle::{ElleFormat, check_history};
 use crate::{fs, terminal};
+
+/// How long outstanding requests may still complete after the clients have stopped.
+const DRAIN_TIME: Duration = Duration::from_secs(2);
+/// Bounds on one wait for output. The lower prevents spinning, and the upper keeps faults on time.
+const MIN_WAIT: Duration = Duration::from_micros(200);
+const MAX_WAIT: Duration = Duration::from_millis(10);
+const MIN_MOVE_INTERVAL_SECS: f64 = 0.01;
 
 /// The run ended without a verdict.
 #[derive(Debug, thiserror::Error)]
-pub enum RouterError {
+pub enum MaelstromError {
     #[error(transparent)]
     File(#[from] fs::FileError),
     #[error(transparent)]
@@ -89,171 +106,18 @@ pub struct MaelstromArgs {
     history: Option<PathBuf>,
 }
 
-/// Ordered so that a max-heap yields the earliest delivery first.
-struct InFlightMessage {
-    due: Instant,
-    seq: u64,
-    to: String,
-    message: Json,
-}
-
-impl PartialEq for InFlightMessage {
-    fn eq(&self, other: &Self) -> bool {
-        self.seq == other.seq
-    }
-}
-impl Eq for InFlightMessage {}
-impl PartialOrd for InFlightMessage {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for InFlightMessage {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (other.due, other.seq).cmp(&(self.due, self.seq))
-    }
-}
-
-/// The network between the processes.
-struct Network {
-    rng: Rng,
-    mean_latency_ms: f64,
-    loss_percent: f64,
-    /// One side of the current partition; empty when healed.
-    partition_side: Vec<String>,
-    in_flight: BinaryHeap<InFlightMessage>,
-    sent: u64,
-    lost: u64,
-}
-
-impl Network {
-    fn send(&mut self, message: Json) {
-        let name = |field: &str| message[field].as_str().unwrap_or_default().to_owned();
-        let (from, to) = (name("src"), name("dest"));
-        // Maelstrom names nodes `n1`, `n2`, … and clients `c1`, `c2`, …; `c0` is this router.
-        let between_nodes = from.starts_with('n') && to.starts_with('n');
-        self.sent += 1;
-        let partitioned = between_nodes
-            && self.partition_side.contains(&from) != self.partition_side.contains(&to);
-        let loss_ppm = (self.loss_percent * 10_000.0) as u32;
-        let dropped = between_nodes && self.rng.bernoulli(loss_ppm);
-        if partitioned || dropped {
-            self.lost += 1;
-            return;
-        }
-        // Exponential latency, as in Maelstrom, from a 53-bit uniform sample in (0, 1].
-        let uniform = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
-        let delay_ms = if between_nodes { -uniform.ln() * self.mean_latency_ms } else { 0.0 };
-        let due = Instant::now() + Duration::from_secs_f64(delay_ms.min(10_000.0) / 1_000.0);
-        self.in_flight.push(InFlightMessage { due, seq: self.sent, to, message });
-    }
-}
-
 /// Returns whether the history is valid. An unknown verdict counts as a failure.
-pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
-    let (sender, node_outputs) = mpsc::channel();
-    let mut nodes =
-        NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
-    let mut network = Network {
-        rng: Rng::derive(args.seed, /* stream */ 1),
-        mean_latency_ms: args.latency.max(0.0),
-        loss_percent: args.loss.clamp(0.0, 100.0),
-        partition_side: Vec::new(),
-        in_flight: BinaryHeap::new(),
-        sent: 0,
-        lost: 0,
-    };
-    let names: Vec<String> = nodes.names().map(str::to_owned).collect();
-    for name in &names {
-        let body = json!({ "type": "init", "msg_id": 1, "node_id": name, "node_ids": names });
-        network.send(json!({ "src": "c0", "dest": name, "body": body }));
-    }
-    let load = LoadConfig {
-        rate: args.rate.clamp(0.1, 10_000.0),
-        keys: args.keys,
-        workload: args.workload,
-    };
-    let mut clients = Clients::new(args.clients, &names, load, args.seed);
-    let start = Instant::now();
-    let end = start + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
-    // Grace period for outstanding requests.
-    let drain_deadline = end + Duration::from_secs(2);
-    let spinner = terminal::spinner("maelstrom");
-    let mut next_partition_toggle = Duration::from_secs_f64(args.partition_interval.max(0.0));
-    let (mut move_requests, mut completed_moves) = (0, BTreeSet::new());
-    loop {
-        let now = Instant::now();
-        let is_move_due = args.move_interval > 0.0
-            && (now - start).as_secs_f64()
-                > args.move_interval.max(0.01) * f64::from(move_requests + 1);
-        if is_move_due && now < end && nodes.all_ready() {
-            move_requests += 1;
-            // Move a random shard to a random replica group. The nodes reduce these numbers modulo
-            // their shard and group counts. Every node gets the request, and the shared `msg_id`
-            // makes it take effect once.
-            let [shard, group] = [(); 2].map(|()| network.rng.below(1 << 32));
-            let body =
-                json!({ "type": "move", "msg_id": move_requests, "shard": shard, "group": group });
-            names
-                .iter()
-                .for_each(|name| network.send(json!({ "src": "c0", "dest": name, "body": body })));
-        }
-        if now >= drain_deadline || (now >= end && clients.pending_count() == 0) {
-            break;
-        }
-        if args.partition_interval > 0.0 && now - start >= next_partition_toggle {
-            // The network is partitioned for half of each interval and healed for the other half.
-            next_partition_toggle += Duration::from_secs_f64(args.partition_interval / 2.0);
-            network.partition_side = match network.partition_side.is_empty() {
-                true => random_partition(&names, &mut network.rng),
-                false => Vec::new(),
-            };
-        }
-        while network.in_flight.peek().is_some_and(|envelope| envelope.due <= now) {
-            let Some(envelope) = network.in_flight.pop() else { break };
-            if envelope.to.starts_with('c') {
-                clients.handle_reply(&envelope.message);
-            } else if !nodes.send(&envelope.to, &envelope.message) {
-                reply_node_not_found(&mut network, &envelope);
-            }
-        }
-        if now < end && nodes.all_ready() {
-            for message in clients.issue_requests(now) {
-                network.send(message);
-            }
-        }
-        clients.expire_requests(now);
-        let next_delivery = network.in_flight.peek().map(|next_delivery| next_delivery.due);
-        let next_deadline = [next_delivery, clients.next_deadline()].into_iter().flatten().min();
-        let wait = next_deadline
-            .map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
-        match node_outputs
-            .recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))
-        {
-            Ok(NodeOutput::Message(message)) => {
-                if message["body"]["type"] == "init_ok" {
-                    nodes.mark_ready(message["src"].as_str().unwrap_or_default());
-                } else if message["body"]["type"] == "moved" {
-                    // Deduplicate: every replica of the new owner reports the move.
-                    completed_moves.insert(message["body"].to_string());
-                } else {
-                    network.send(message);
-                }
-            }
-            Ok(NodeOutput::Invalid { node, line }) => {
-                return Err(RouterError::InvalidMessage { node, line });
-            }
-            Ok(NodeOutput::Exited(node)) => return Err(RouterError::NodeExited(node)),
-            Err(_) => {}
-        }
-        spinner.set_message(format!("{} operations", clients.completed()));
-    }
-    spinner.finish_and_clear();
+pub fn run(args: &MaelstromArgs) -> Result<bool, MaelstromError> {
+    let mut harness = Harness::start(args)?;
+    harness.run_workload()?;
+    let Harness { nodes, network, clients, move_requests, completed_moves, .. } = harness;
+    // Stop the nodes, so that they do not compete with the checker for the CPU.
     drop(nodes);
     if let Some(path) = &args.history {
         fs::write(path, clients.history_lines().join("\n") + "\n")?;
     }
-    if args.move_interval > 0.0 {
+    let tests_moves = args.move_interval > 0.0;
+    if tests_moves {
         let hint = if completed_moves.is_empty() {
             " (moves require `-- --shards N` and at least two groups)"
         } else {
@@ -264,55 +128,186 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
             completed_moves.len()
         );
     }
-    if args.workload == Workload::LinKv {
-        // A migration test in which no shard moved fails.
-        return Ok(check_linearizability(clients, &network)?
-            && (args.move_interval <= 0.0 || !completed_moves.is_empty()));
-    }
-    let is_list_append = args.workload == Workload::TxnListAppend;
-    let report = check_history(
-        "history".to_owned(),
-        clients.history_lines().join("\n").as_bytes(),
-        is_list_append,
-    )?;
+    let format = match args.workload {
+        Workload::LinKv => {
+            // A migration test in which no shard moved fails.
+            let is_vacuous = tests_moves && completed_moves.is_empty();
+            return Ok(check_linearizability(clients, &network)? && !is_vacuous);
+        }
+        Workload::TxnListAppend => ElleFormat::ListAppend,
+        Workload::TxnRwRegister => ElleFormat::Register,
+    };
+    let history = clients.history_lines().join("\n");
+    let report = check_history("history".to_owned(), history.as_bytes(), format)?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
-    println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
-    let explain_anomalies = true;
-    print!("{}", report.render(explain_anomalies));
+    println!("{}", network.summary());
+    print!("{}", report.render(/* explain */ true));
     Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
 }
 
-/// A random proper subset of the nodes, non-empty if there are at least two.
-fn random_partition(names: &[String], rng: &mut Rng) -> Vec<String> {
-    let count = 1 + rng.below((names.len() as u64 - 1).max(1)) as usize;
-    let mut remaining = names.to_vec();
-    let mut side = Vec::new();
-    while side.len() < count && remaining.len() > 1 {
-        side.push(remaining.swap_remove(rng.below(remaining.len() as u64) as usize));
-    }
-    side
+/// The nodes, the network and the clients of a run in progress.
+struct Harness<'a> {
+    args: &'a MaelstromArgs,
+    nodes: NodeProcesses,
+    node_names: Vec<String>,
+    node_outputs: Receiver<NodeOutput>,
+    network: Network,
+    clients: Clients,
+    start: Instant,
+    /// The time after `start` at which the network is next partitioned or healed.
+    next_partition_toggle: Duration,
+    move_requests: u32,
+    /// The bodies of the `moved` messages. Every replica of the new owner sends the same one.
+    completed_moves: BTreeSet<String>,
 }
 
-fn reply_node_not_found(network: &mut Network, envelope: &InFlightMessage) {
+impl<'a> Harness<'a> {
+    /// Starts the node processes, and sends each its name and those of its peers.
+    fn start(args: &'a MaelstromArgs) -> Result<Self, MaelstromError> {
+        let (sender, node_outputs) = mpsc::channel();
+        let nodes =
+            NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
+        let mut network = Network::new(args);
+        let node_names: Vec<String> = nodes.names().map(str::to_owned).collect();
+        for name in &node_names {
+            let body =
+                json!({ "type": "init", "msg_id": 1, "node_id": name, "node_ids": node_names });
+            network.send(json!({ "src": "c0", "dest": name, "body": body }));
+        }
+        let load = LoadConfig {
+            rate: args.rate.clamp(0.1, 10_000.0),
+            keys: args.keys,
+            workload: args.workload,
+        };
+        Ok(Self {
+            args,
+            nodes,
+            clients: Clients::new(args.clients, &node_names, load, args.seed),
+            node_names,
+            node_outputs,
+            network,
+            start: Instant::now(),
+            next_partition_toggle: Duration::from_secs_f64(args.partition_interval),
+            move_requests: 0,
+            completed_moves: BTreeSet::new(),
+        })
+    }
+
+    /// The event loop. Runs for the requested time, and then until no request is outstanding.
+    fn run_workload(&mut self) -> Result<(), MaelstromError> {
+        let end = self.start + Duration::from_secs_f64(self.args.seconds.clamp(1.0, 3_600.0));
+        let spinner = terminal::spinner("maelstrom");
+        loop {
+            let now = Instant::now();
+            if now >= end + DRAIN_TIME || (now >= end && self.clients.pending_count() == 0) {
+                break;
+            }
+            let is_under_load = now < end && self.nodes.all_ready();
+            if is_under_load {
+                self.request_move_if_due(now);
+            }
+            self.toggle_partition_if_due(now);
+            self.deliver_messages(now);
+            if is_under_load {
+                for message in self.clients.issue_requests(now) {
+                    self.network.send(message);
+                }
+            }
+            self.clients.expire_requests(now);
+            if let Ok(output) = self.node_outputs.recv_timeout(self.time_to_wait(now)) {
+                self.handle_output(output)?;
+            }
+            spinner.set_message(format!("{} operations", self.clients.completed()));
+        }
+        spinner.finish_and_clear();
+        Ok(())
+    }
+
+    /// Asks to move a random shard to a random replica group.
+    fn request_move_if_due(&mut self, now: Instant) {
+        let interval = self.args.move_interval;
+        let due_secs = interval.max(MIN_MOVE_INTERVAL_SECS) * f64::from(self.move_requests + 1);
+        if interval <= 0.0 || (now - self.start).as_secs_f64() <= due_secs {
+            return;
+        }
+        self.move_requests += 1;
+        // The nodes reduce these numbers modulo their shard and group counts.
+        let shard = self.network.rng.below(1 << 32);
+        let group = self.network.rng.below(1 << 32);
+        // Every node gets the request, and the shared `msg_id` makes it take effect once.
+        let body =
+            json!({ "type": "move", "msg_id": self.move_requests, "shard": shard, "group": group });
+        for name in &self.node_names {
+            self.network.send(json!({ "src": "c0", "dest": name, "body": body }));
+        }
+    }
+
+    /// The network is partitioned for half of each interval and healed for the other half.
+    fn toggle_partition_if_due(&mut self, now: Instant) {
+        let interval = self.args.partition_interval;
+        if interval > 0.0 && now - self.start >= self.next_partition_toggle {
+            self.next_partition_toggle += Duration::from_secs_f64(interval / 2.0);
+            self.network.toggle_partition(&self.node_names);
+        }
+    }
+
+    fn deliver_messages(&mut self, now: Instant) {
+        while let Some(message) = self.network.take_due(now) {
+            let recipient = message["dest"].as_str().unwrap_or_default();
+            if recipient.starts_with('c') {
+                self.clients.handle_reply(&message);
+            } else if !self.nodes.send(recipient, &message) {
+                self.network.send(node_not_found(recipient, &message));
+            }
+        }
+    }
+
+    /// The time until the next delivery, request or timeout.
+    fn time_to_wait(&self, now: Instant) -> Duration {
+        let deadlines = [self.network.next_delivery(), self.clients.next_deadline()];
+        let Some(earliest) = deadlines.into_iter().flatten().min() else { return MAX_WAIT };
+        earliest.saturating_duration_since(now).clamp(MIN_WAIT, MAX_WAIT)
+    }
+
+    fn handle_output(&mut self, output: NodeOutput) -> Result<(), MaelstromError> {
+        let message = match output {
+            NodeOutput::Message(message) => message,
+            NodeOutput::Invalid { node, line } => {
+                return Err(MaelstromError::InvalidMessage { node, line });
+            }
+            NodeOutput::Exited(node) => return Err(MaelstromError::NodeExited(node)),
+        };
+        match message["body"]["type"].as_str() {
+            Some("init_ok") => self.nodes.mark_ready(message["src"].as_str().unwrap_or_default()),
+            Some("moved") => {
+                self.completed_moves.insert(message["body"].to_string());
+            }
+            _ => self.network.send(message),
+        }
+        Ok(())
+    }
+}
+
+/// Maelstrom's error reply to a message for a node that does not exist.
+fn node_not_found(recipient: &str, message: &Json) -> Json {
     const NODE_NOT_FOUND: u64 = 1;
-    let text = format!("node {} not found", envelope.to);
-    let msg_id = &envelope.message["body"]["msg_id"];
+    let text = format!("node {recipient} not found");
+    let msg_id = &message["body"]["msg_id"];
     let body =
         json!({ "type": "error", "in_reply_to": msg_id, "code": NODE_NOT_FOUND, "text": text });
-    let reply = json!({ "src": envelope.to, "dest": envelope.message["src"], "body": body });
-    network.send(reply);
+    json!({ "src": recipient, "dest": message["src"], "body": body })
 }
 
-fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, RouterError> {
+fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, MaelstromError> {
     let counts = clients.summary();
-    let history = std::rc::Rc::new(clients.history());
+    let history = Rc::new(clients.history());
     let count = history.operations.len();
     // `ModelKind::Store` is the sequential specification of a key-value store.
     let mut checker = LinearizabilityChecker::new(history, ModelKind::Store, Budget::default())
-        .map_err(|_| RouterError::UnsupportedOperation)?;
+        .map_err(|_| MaelstromError::UnsupportedOperation)?;
     let verdict = checker.decide();
     println!("{count} operations: {counts}");
-    println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
+    println!("{}", network.summary());
     println!("{verdict}");
     Ok(verdict == Verdict::Linearizable)
 }
@@ -322,6 +317,6 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ro
 struct InvalidNumber;
 
 /// Rejects values that `Duration::from_secs_f64` would panic on.
-fn parse_non_negative(text: &str) -> std::result::Result<f64, InvalidNumber> {
+fn parse_non_negative(text: &str) -> Result<f64, InvalidNumber> {
     text.parse().ok().filter(|number| (0.0..=1e6).contains(number)).ok_or(InvalidNumber)
 }

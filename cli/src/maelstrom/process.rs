@@ -1,15 +1,19 @@
-//! Child processes that exchange JSON lines over standard input and output.
+//! The node processes of a Maelstrom run, which exchange JSON lines over standard input and output.
+//!
+//! Reading a pipe blocks, so each process has a thread that forwards its output to one shared
+//! channel. The harness can then wait for all nodes at once, with a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::mpsc::Sender;
 
 use serde_json::Value as Json;
 
-use super::RouterError;
+use super::MaelstromError;
 
+/// What a reader thread reports about its node's standard output.
 pub(super) enum NodeOutput {
     Message(Json),
     /// A line of output that is not JSON.
@@ -21,9 +25,14 @@ pub(super) enum NodeOutput {
     Exited(String),
 }
 
-/// Kills the processes on drop.
+struct NodeProcess {
+    child: Child,
+    stdin: ChildStdin,
+}
+
+/// The running nodes, by name. Dropping this kills them.
 pub(super) struct NodeProcesses {
-    processes: BTreeMap<String, (Child, ChildStdin)>,
+    processes: BTreeMap<String, NodeProcess>,
     initialized_nodes: BTreeSet<String>,
 }
 
@@ -35,8 +44,8 @@ impl NodeProcesses {
         arguments: &[String],
         count: u32,
         sender: &Sender<NodeOutput>,
-    ) -> Result<Self, RouterError> {
-        let current_exe = std::env::current_exe().map_err(RouterError::CurrentExe)?;
+    ) -> Result<Self, MaelstromError> {
+        let current_exe = std::env::current_exe().map_err(MaelstromError::CurrentExe)?;
         let mut nodes = Self { processes: BTreeMap::new(), initialized_nodes: BTreeSet::new() };
         for number in 1..=count {
             let name = format!("n{number}");
@@ -45,27 +54,15 @@ impl NodeProcesses {
                 command.args(["conformance", "node"]);
             }
             command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
-            let mut child = command.spawn().map_err(|source| RouterError::Spawn {
+            let mut child = command.spawn().map_err(|source| MaelstromError::Spawn {
                 program: program.unwrap_or(&current_exe).into(),
                 source,
             })?;
             let stdin = child.stdin.take().expect("stdin is piped");
             let stdout = child.stdout.take().expect("stdout is piped");
             let (sender, node_name) = (sender.clone(), name.clone());
-            std::thread::spawn(move || {
-                for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                    let output = match serde_json::from_str(&line) {
-                        Ok(message) => NodeOutput::Message(message),
-                        Err(_) => NodeOutput::Invalid { node: node_name.clone(), line },
-                    };
-                    if sender.send(output).is_err() {
-                        return;
-                    }
-                }
-                // The receiver is gone during shutdown.
-                let _ = sender.send(NodeOutput::Exited(node_name));
-            });
-            nodes.processes.insert(name, (child, stdin));
+            std::thread::spawn(move || forward_output(stdout, node_name, &sender));
+            nodes.processes.insert(name, NodeProcess { child, stdin });
         }
         Ok(nodes)
     }
@@ -76,7 +73,7 @@ impl NodeProcesses {
 
     /// Returns `false` if the node is unknown.
     pub(super) fn send(&mut self, name: &str, message: &Json) -> bool {
-        let Some((_, stdin)) = self.processes.get_mut(name) else { return false };
+        let Some(NodeProcess { stdin, .. }) = self.processes.get_mut(name) else { return false };
         // The reader thread reports a process exit.
         let _ = writeln!(stdin, "{message}").and_then(|()| stdin.flush());
         true
@@ -92,9 +89,24 @@ impl NodeProcesses {
     }
 }
 
+/// Runs until the node closes its output or the harness stops listening.
+fn forward_output(stdout: ChildStdout, node_name: String, sender: &Sender<NodeOutput>) {
+    for line in BufReader::new(stdout).lines().map_while(Result::ok) {
+        let output = match serde_json::from_str(&line) {
+            Ok(message) => NodeOutput::Message(message),
+            Err(_) => NodeOutput::Invalid { node: node_name.clone(), line },
+        };
+        if sender.send(output).is_err() {
+            return;
+        }
+    }
+    // The receiver is gone during shutdown.
+    let _ = sender.send(NodeOutput::Exited(node_name));
+}
+
 impl Drop for NodeProcesses {
     fn drop(&mut self) {
-        for (child, _) in self.processes.values_mut() {
+        for NodeProcess { child, .. } in self.processes.values_mut() {
             // The process may have exited already.
             let _ = child.kill();
             let _ = child.wait();

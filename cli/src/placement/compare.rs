@@ -1,7 +1,17 @@
 //! `shardlab place`: compares placement strategies on a set of keys.
 //!
-//! Each strategy runs as a one-cluster scenario with a *placement analysis*, which assigns keys to
-//! nodes without simulating a store. The engine reports fractions in millionths.
+//! The measurements come from the placement lab, which assigns keys to nodes without simulating a
+//! store. For each strategy, the options are written out as a scenario for that lab. For example,
+//! `--strategy jump --add 2` becomes:
+//!
+//! ```text
+//! place jump, 10 nodes, scans 1%
+//! load 100000 keys "{tenant}:{n}"
+//! at 1ms join n11 n12
+//! ```
+//!
+//! The report compares the distribution of the keys at the start and at the end of this scenario.
+//! The engine gives fractions in millionths.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,9 +23,9 @@ use serde_json::{Value, json};
 use shardlab::LABS;
 use shardlab::labs::placement;
 use shardlab::labs::placement::views::{AnalysisView, ComparisonRow, STRATEGIES};
-use shardlab::session::Session;
 use shardlab::session::csv::column_of;
 use shardlab::session::key_source::{Files, MAX_FILE_KEYS};
+use shardlab::session::{Diagnostic, Session};
 
 use crate::fs;
 use crate::scenario::diagnostic::SourceDiagnostic;
@@ -76,26 +86,10 @@ pub struct PlaceArgs {
 
 /// Prints the comparison. Returns true (success), since the command has no check that could fail.
 pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
-    let mut files = Files::new();
-    if let Some(path) = &args.keys {
-        let bytes = fs::read_bytes(path)?;
-        let count = column_of(&bytes, &args.column).take(MAX_FILE_KEYS + 1).count();
-        let name = path.display();
-        if count == 0 {
-            return Err(PlaceError::EmptyColumn {
-                path: path.clone(),
-                column: args.column.clone(),
-            });
-        }
-        if count > MAX_FILE_KEYS {
-            eprintln!("{name} has more than {MAX_FILE_KEYS} keys; ignoring the rest");
-        }
-        files.insert("keys".into(), bytes.into());
-    }
+    let files = Rc::new(read_key_file(args)?);
     if args.column == "0" {
         return Err(PlaceError::ColumnZero);
     }
-    let files = Rc::new(files);
     let mut strategies: Vec<String> = Vec::new();
     for strategy in &args.strategies {
         match strategy.as_str() {
@@ -118,6 +112,23 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     Ok(true)
 }
 
+/// Reads `--keys`, if given, as the file that the generated scenario calls `keys`.
+fn read_key_file(args: &PlaceArgs) -> Result<Files, PlaceError> {
+    let mut files = Files::new();
+    let Some(path) = &args.keys else { return Ok(files) };
+    let bytes = fs::read_bytes(path)?;
+    let key_count = column_of(&bytes, &args.column).take(MAX_FILE_KEYS + 1).count();
+    if key_count == 0 {
+        return Err(PlaceError::EmptyColumn { path: path.clone(), column: args.column.clone() });
+    }
+    if key_count > MAX_FILE_KEYS {
+        eprintln!("{} has more than {MAX_FILE_KEYS} keys; ignoring the rest", path.display());
+    }
+    files.insert("keys".into(), bytes.into());
+    Ok(files)
+}
+
+/// The measurements of one strategy.
 struct StrategyReport {
     strategy: String,
     /// The key distribution before and after applying `--add` and `--remove`.
@@ -155,15 +166,12 @@ fn analyze(
 ) -> Result<StrategyReport, PlaceError> {
     let text = scenario_source(args, strategy);
     let mut session = Session::open_with_files(LABS, &text, files.clone());
-    let diagnostics: String = session
-        .diagnostics()
-        .iter()
-        .map(|diagnostic| {
-            let span = (diagnostic.start as usize, diagnostic.end as usize);
-            let (file, message) = ("<options>", diagnostic.message.as_str());
-            SourceDiagnostic { file, text: &text, span, severity: "error", message }.render()
-        })
-        .collect();
+    let render = |diagnostic: &Diagnostic| {
+        let span = diagnostic.start as usize..diagnostic.end as usize;
+        let (file, message) = ("<options>", diagnostic.message.as_str());
+        SourceDiagnostic { file, text: &text, span, severity: "error", message }.render()
+    };
+    let diagnostics: String = session.diagnostics().iter().map(render).collect();
     if !diagnostics.is_empty() {
         return Err(PlaceError::InvalidOptions { diagnostics });
     }
@@ -180,17 +188,16 @@ fn analyze(
         .ok_or_else(unsupported)?;
     let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
-    let lookup_ns = (0..TIMING_RUNS)
-        .map(|_| {
-            let started = Instant::now();
-            let (count, _) = std::hint::black_box(placement::views::benchmark_lookups(
-                session.cluster_nodes(CLUSTER_INDEX),
-                LOOKUPS,
-            ));
-            started.elapsed().as_nanos() as f64 / count.max(1) as f64
-        })
-        .fold(f64::MAX, f64::min);
+    let lookup_ns = (0..TIMING_RUNS).map(|_| time_lookup_ns(&session)).fold(f64::MAX, f64::min);
     Ok(StrategyReport { strategy: strategy.to_owned(), before, after, row, lookup_ns })
+}
+
+/// The mean wall-clock time to find a key's node, in nanoseconds.
+fn time_lookup_ns(session: &Session) -> f64 {
+    let started = Instant::now();
+    let result = placement::views::benchmark_lookups(session.cluster_nodes(CLUSTER_INDEX), LOOKUPS);
+    let (lookup_count, _) = std::hint::black_box(result);
+    started.elapsed().as_nanos() as f64 / lookup_count.max(1) as f64
 }
 
 impl StrategyReport {

@@ -1,21 +1,32 @@
-//! Renders a diagnostic with its source line and carets under the span.
+//! Renders an error or warning in a scenario as a compiler would, with carets under its source.
+//!
+//! ```text
+//! a.lab:2:7: error: unknown command `crsh`; did you mean `crash`?
+//!  2 | at 1s crsh n3
+//!    |       ^^^^
+//! ```
 
+use std::ops::Range;
+
+/// A message about a part of a source file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceDiagnostic<'a> {
     pub file: &'a str,
+    /// The whole contents of the file.
     pub text: &'a str,
-    /// Half-open byte range in `text`.
-    pub span: (usize, usize),
+    /// The bytes of `text` that the message is about.
+    pub span: Range<usize>,
     /// `error` or `warning`.
     pub severity: &'a str,
     pub message: &'a str,
 }
 
 impl SourceDiagnostic<'_> {
+    /// Only the first line of the span is shown. An empty span gets one caret.
     #[must_use]
     pub fn render(&self) -> String {
-        let start = floor_char_boundary(self.text, self.span.0);
-        let end = floor_char_boundary(self.text, self.span.1).max(start);
+        let start = floor_char_boundary(self.text, self.span.start);
+        let end = floor_char_boundary(self.text, self.span.end).max(start);
         let line_start = self.text[..start].rfind('\n').map_or(0, |offset| offset + 1);
         let line_end =
             self.text[start..].find('\n').map_or(self.text.len(), |offset| start + offset);
@@ -46,8 +57,7 @@ mod tests {
         let text = "title x\nat 1s crsh n3\n";
         let message = "unknown command `crsh`; did you mean `crash`?";
         let severity = "error";
-        let diagnostic =
-            SourceDiagnostic { file: "a.lab", text, span: (14, 18), severity, message };
+        let diagnostic = SourceDiagnostic { file: "a.lab", text, span: 14..18, severity, message };
         let expected =
             format!("a.lab:2:7: error: {message}\n 2 | at 1s crsh n3\n   |       ^^^^\n");
         assert_eq!(diagnostic.render(), expected);
@@ -59,7 +69,7 @@ mod tests {
             let (severity, message) = ("error", "m");
             SourceDiagnostic { file: "a", text: "ä", span, severity, message }.render()
         };
-        assert!(render((2, 2)).contains("|  ^"));
-        assert!(render((1, 9)).contains("| ^"));
+        assert!(render(2..2).contains("|  ^"));
+        assert!(render(1..9).contains("| ^"));
     }
 }

@@ -1,5 +1,10 @@
 //! `shardlab interleavings`: runs every interleaving of the sessions in a scenario.
 //!
+//! One run shows that an anomaly can happen, but not that it cannot. A few short transactions have
+//! few enough orders to try them all: two sessions of three steps each have 20. The engine writes a
+//! scenario for each order, and this module runs them and counts the outcomes. For the classic
+//! write skew, 18 of the 20 show the anomaly at REPEATABLE READ, and none does at SERIALIZABLE.
+//!
 //! These sessions are scripted database connections, such as `t1`. The `Session` type is unrelated:
 //! it is one simulation run.
 
@@ -30,14 +35,23 @@ pub struct InterleavingsArgs {
     links: Option<String>,
 }
 
+/// How often each outcome occurred in one of the scenario's databases.
+pub struct DatabaseOutcomes {
+    /// The database's name, product and isolation level.
+    pub label: String,
+    pub tally: OutcomeTally,
+}
+
+/// The outcomes of the interleavings that were run.
 pub struct InterleavingReport {
-    /// Outcome counts per database, labeled with its name and isolation level.
-    pub databases: Vec<(String, OutcomeTally)>,
+    pub databases: Vec<DatabaseOutcomes>,
     pub run_count: u64,
+    /// Generates the scenario of each interleaving from its index.
     pub interleavings: Interleavings,
 }
 
 impl InterleavingReport {
+    /// Whether only some of the interleavings were run.
     #[must_use]
     pub fn is_sampled(&self) -> bool {
         self.run_count < self.interleavings.total()
@@ -50,19 +64,19 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
         Interleavings::from_source(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
     let run_count = interleavings.total().min(limit);
     let is_sampled = run_count < interleavings.total();
-    let mut databases: Vec<(String, OutcomeTally)> = Vec::new();
+    let mut databases: Vec<DatabaseOutcomes> = Vec::new();
     for run_index in 0..run_count {
         let mut session = Session::open(LABS, &interleavings.text(run_index, is_sampled));
         while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         for (index, view) in session.lab_views::<Process>().filter_map(database).enumerate() {
+            // The first run discovers the databases.
             if databases.len() == index {
                 let (dbms, level) = view.isolation;
-                let name = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
-                databases.push((name, OutcomeTally::default()));
+                let label = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
+                databases.push(DatabaseOutcomes { label, tally: OutcomeTally::default() });
             }
-            let (_, tally) = &mut databases[index];
-            tally.add(InterleavingOutcome::new(&view), run_index);
+            databases[index].tally.add(InterleavingOutcome::new(&view), run_index);
         }
     }
     Ok(InterleavingReport { databases, run_count, interleavings })
@@ -78,16 +92,14 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
         u64::MAX => println!("Ran a random sample of {} interleavings.", report.run_count),
         total => println!("Ran a random sample of {} of {total} interleavings.", report.run_count),
     }
-    for (name, tally) in &report.databases {
-        println!("\n{name}");
-        let line = |(outcome, count, _): &(InterleavingOutcome, u64, u64)| {
-            Vec::from([outcome.text(), count.to_string()])
-        };
-        print!("{}", format_table(&tally.entries.iter().map(line).collect::<Vec<_>>()));
-        for (outcome, _, example_run_index) in tally.entries.iter().filter(|_| args.links.is_some())
-        {
+    for DatabaseOutcomes { label, tally } in &report.databases {
+        println!("\n{label}");
+        let rows =
+            tally.entries.iter().map(|(outcome, count, _)| vec![outcome.text(), count.to_string()]);
+        print!("{}", format_table(&rows.collect::<Vec<_>>()));
+        let Some(base_url) = &args.links else { continue };
+        for (outcome, _, example_run_index) in &tally.entries {
             let text = report.interleavings.text(*example_run_index, is_sampled);
-            let base_url = args.links.as_deref().unwrap_or_default();
             println!("  {}: {base_url}#{}", outcome.text(), encode_link(&text));
         }
     }
@@ -106,7 +118,7 @@ mod tests {
         let report = explore(WRITE_SKEW, 100).expect("two sessions");
         assert_eq!((report.run_count, report.is_sampled()), (20, false));
         let outcomes = |index: usize| -> Vec<(String, u64)> {
-            let (_, tally) = &report.databases[index];
+            let tally = &report.databases[index].tally;
             tally.entries.iter().map(|(outcome, count, _)| (outcome.text(), *count)).collect()
         };
         // Only the two serial schedules avoid write skew.

@@ -1,29 +1,33 @@
-//! `shardlab keywords`: searches the keyword reference.
+//! `shardlab keywords`: searches the reference of the scenario language.
+//!
+//! The engine searches for one term, and this module combines several. Without terms it prints the
+//! whole reference, from which `docs/reference/scenarios.md` is generated.
 
 use shardlab::LABS;
 use shardlab::session::{ReferenceEntry, ReferenceSection, search_reference};
 
 /// Entries that match all terms or, failing that, any term. A term may be a phrase.
 fn search(terms: &[String]) -> Vec<ReferenceSection> {
-    let reference = search_reference(LABS, "");
     let hits_per_term: Vec<Vec<ReferenceSection>> =
         terms.iter().map(|term| search_reference(LABS, term)).collect();
-    let matching = |min_terms: usize| -> Vec<ReferenceSection> {
-        let filtered = reference.iter().map(|section| {
-            let is_match = |entry: &&ReferenceEntry| {
-                let matched_terms = hits_per_term.iter().filter(|sections| {
-                    let same_section = sections.iter().filter(|it| it.title == section.title);
-                    same_section.flat_map(|it| &it.entries).any(|it| it == *entry)
-                });
-                matched_terms.count() >= min_terms
-            };
-            let entries = section.entries.iter().filter(is_match).cloned().collect();
-            ReferenceSection { title: section.title, entries }
-        });
-        filtered.filter(|section| !section.entries.is_empty()).collect()
+    // The whole reference, reduced to the entries that match at least `min_terms` of the terms.
+    let matching = |min_terms: usize| {
+        let mut sections = search_reference(LABS, "");
+        for ReferenceSection { title, entries } in &mut sections {
+            entries.retain(|entry| {
+                hits_per_term.iter().filter(|hits| contains(hits, title, entry)).count()
+                    >= min_terms
+            });
+        }
+        sections.retain(|section| !section.entries.is_empty());
+        sections
     };
     let matching_all = matching(terms.len());
     if matching_all.is_empty() { matching(1) } else { matching_all }
+}
+
+fn contains(sections: &[ReferenceSection], title: &str, entry: &ReferenceEntry) -> bool {
+    sections.iter().any(|section| section.title == title && section.entries.contains(entry))
 }
 
 /// Returns whether anything matched.

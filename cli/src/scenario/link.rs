@@ -1,4 +1,6 @@
-//! `shardlab link`: encodes and decodes playground links.
+//! `shardlab link`: encodes and decodes links to the playground, Shardlab's web page.
+//!
+//! A link carries the whole scenario, compressed, in its URL fragment, so sharing needs no server.
 
 use std::path::{Path, PathBuf};
 
@@ -31,8 +33,7 @@ pub struct LinkArgs {
     decode: Option<String>,
 }
 
-/// Prints the link or the decoded scenario. Like the other subcommands, returns whether its checks
-/// passed; this one has none.
+/// Prints the link or the decoded scenario.
 pub fn link(args: &LinkArgs) -> Result<bool, LinkError> {
     if let Some(url) = &args.decode {
         print!("{}", decode_url(url)?);

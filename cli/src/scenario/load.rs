@@ -1,4 +1,7 @@
 //! Loads a scenario and its key files: the data files from which `load file` reads database keys.
+//!
+//! The engine cannot read files. A scenario is therefore opened once to learn which files it names,
+//! and then again with their contents.
 
 use std::path::Path;
 use std::rc::Rc;

@@ -1,4 +1,7 @@
-//! Commands that load, run and share a single scenario.
+//! Subcommands that load, run and share a single scenario. The crate's documentation defines terms.
+//!
+//! [`load`] opens a scenario and [`report`] runs it; `shardlab sweep` and the tests use both as
+//! well.
 
 pub mod diagnostic;
 pub mod interleavings;

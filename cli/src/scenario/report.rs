@@ -1,7 +1,10 @@
-//! The result of one scenario run, as text or JSON.
+//! Runs one scenario to its end, and reports the result as text or JSON.
 //!
-//! A *verdict* is the result of one `expect` line. *Static* diagnostics are found before the run.
+//! `shardlab run` prints the report, and `shardlab sweep` collects one for each seed. A report has
+//! the verdicts (see the crate's documentation), warnings, the main events and the final metrics.
+//! *Static* warnings are found before the run, and the others during it.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
@@ -13,15 +16,32 @@ use super::load::open;
 use crate::scenario::diagnostic::SourceDiagnostic;
 use crate::terminal::{self, format_table};
 
-/// A sparse table row: pairs of column index and value.
-type Cells<'t> = Vec<(usize, &'t str)>;
+/// The text report lists only the first entries of the timeline.
+const MAX_TIMELINE_ENTRIES: usize = 24;
 
+/// A fault, an alert or a caption (the scenario's narration).
+#[derive(Debug, Clone)]
+pub struct TimelineEntry {
+    /// Simulated time in microseconds.
+    pub time_us: u64,
+    pub message: String,
+}
+
+/// A part of a composite invariant, such as Raft's `agreement`, that the run never exercised.
+#[derive(Debug, Clone)]
+pub struct UnexercisedInvariant {
+    pub name: &'static str,
+    pub reason: &'static str,
+}
+
+/// Everything that the CLI reports about a finished run.
 #[derive(Debug, Clone)]
 pub struct RunReport {
     pub title: String,
     pub seed: u64,
-    /// Trace hash.
+    /// A hash of all events. Two runs with the same hash behaved identically.
     pub hash: u64,
+    /// The number of events.
     pub events: u32,
     /// Simulated end time.
     pub end_us: u64,
@@ -30,12 +50,11 @@ pub struct RunReport {
     /// Whether the run completed and all expectations hold.
     pub holds: bool,
     pub verdicts: Vec<Verdict>,
-    /// Per verdict: the parts of a composite invariant, such as Raft's `agreement`, that the run
-    /// never exercised, as (name, reason).
-    pub unexercised_invariants: Vec<Vec<(&'static str, &'static str)>>,
+    /// One list for each of the `verdicts`.
+    pub unexercised_invariants: Vec<Vec<UnexercisedInvariant>>,
     pub metrics: Vec<MetricView>,
-    /// Faults, alerts and captions (the scenario's narration), sorted by time in microseconds.
-    pub timeline: Vec<(u64, String)>,
+    /// Sorted by time.
+    pub timeline: Vec<TimelineEntry>,
     /// The static warnings, rendered with their source lines.
     pub rendered_warnings: String,
     /// Static warnings, followed by run-time ones: statements that had no effect, and commands that
@@ -76,10 +95,10 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         hash: session.trace_hash(),
         events: session.event_count(),
         end_us: session.end().0,
-        early_stop_reason: session.truncation().map(|it| it.message()),
+        early_stop_reason: session.truncation().map(|truncation| truncation.message()),
         holds: session.all_expectations_hold(),
         unexercised_invariants: (0..session.verdicts().len())
-            .map(|index| session.untested_conjuncts(index))
+            .map(|index| unexercised_invariants(&session, index))
             .collect(),
         verdicts: session.verdicts(),
         metrics: session.final_metrics(),
@@ -89,6 +108,11 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         static_warning_count,
         elapsed: started.elapsed(),
     })
+}
+
+fn unexercised_invariants(session: &Session, verdict_index: usize) -> Vec<UnexercisedInvariant> {
+    let conjuncts = session.untested_conjuncts(verdict_index).into_iter();
+    conjuncts.map(|(name, reason)| UnexercisedInvariant { name, reason }).collect()
 }
 
 impl RunReport {
@@ -110,42 +134,27 @@ impl RunReport {
 
     /// One row per metric and one column per cluster.
     fn metrics_table(&self, include_zeros: bool) -> String {
-        let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
-        let mut hidden = 0;
-        for metric in &self.metrics {
-            // Names have the form `metric` or `metric(cluster)`.
-            let (metric_name, cluster) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
-            let cluster = cluster.trim_end_matches(')');
-            let column = columns.iter().position(|known| *known == cluster).unwrap_or_else(|| {
-                columns.push(cluster);
-                columns.len() - 1
-            });
-            match rows.iter_mut().find(|(known, _)| *known == metric_name) {
-                Some((_, cells)) => cells.push((column, &metric.formatted)),
-                None => rows.push((metric_name, vec![(column, &metric.formatted)])),
-            }
-        }
-        let is_zero = |metric_name: &str| {
-            let has_name = |name: &str| name.split('(').next() == Some(metric_name);
-            self.metrics.iter().filter(|it| has_name(&it.name)).all(|it| it.value == 0)
-        };
-        rows.retain(|(metric_name, _)| {
-            let keep = include_zeros || !is_zero(metric_name);
-            hidden += usize::from(!keep);
-            keep
-        });
-        let cell = |cells: &Cells<'_>, column: usize| -> String {
-            let found = cells.iter().find(|(index, _)| *index == column);
-            found.map_or_else(String::new, |(_, formatted)| (*formatted).to_owned())
-        };
+        // Rows and columns appear in the order in which the engine lists the metrics.
+        let cells: Vec<MetricCell<'_>> = self.metrics.iter().map(MetricCell::new).collect();
+        let clusters = distinct(cells.iter().map(|cell| cell.cluster));
         let mut lines: Vec<Vec<String>> = Vec::new();
-        if columns.iter().any(|name| !name.is_empty()) {
-            lines.push([""].iter().chain(&columns).map(|name| (*name).to_owned()).collect());
+        if clusters.iter().any(|name| !name.is_empty()) {
+            lines.push([""].iter().chain(&clusters).map(|name| (*name).to_owned()).collect());
         }
-        lines.extend(rows.iter().map(|(metric_name, cells)| {
-            let values = (0..columns.len()).map(|index| cell(cells, index));
-            std::iter::once((*metric_name).to_owned()).chain(values).collect()
-        }));
+        let mut hidden = 0;
+        for metric in distinct(cells.iter().map(|cell| cell.metric)) {
+            let row: Vec<_> = cells.iter().filter(|cell| cell.metric == metric).collect();
+            if !include_zeros && row.iter().all(|cell| cell.view.value == 0) {
+                hidden += 1;
+                continue;
+            }
+            let mut line = vec![metric.to_owned()];
+            for cluster in &clusters {
+                let cell = row.iter().find(|cell| cell.cluster == *cluster);
+                line.push(cell.map_or_else(String::new, |cell| cell.view.formatted.clone()));
+            }
+            lines.push(line);
+        }
         let mut text = format_table(&lines);
         if hidden > 0 {
             let _ = writeln!(text, "  {hidden} zero-valued metrics hidden; --all shows them");
@@ -176,7 +185,7 @@ impl RunReport {
             } else if !untested.is_empty() {
                 let parts: Vec<String> = untested
                     .iter()
-                    .map(|(invariant, reason)| format!("{invariant} ({reason})"))
+                    .map(|invariant| format!("{} ({})", invariant.name, invariant.reason))
                     .collect();
                 let _ = writeln!(text, "         not exercised: {}", parts.join(", "));
             }
@@ -184,7 +193,7 @@ impl RunReport {
         for Diagnostic { line, message, .. } in &self.warnings[self.static_warning_count..] {
             let _ = writeln!(text, "  WARNING line {line}: {message}");
         }
-        for (time_us, message) in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
+        for TimelineEntry { time_us, message } in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
             let _ = writeln!(text, "  {:>9.3} s  {message}", *time_us as f64 / 1e6);
         }
         if let more @ 1.. = self.timeline.len().saturating_sub(MAX_TIMELINE_ENTRIES) {
@@ -203,10 +212,11 @@ impl RunReport {
         text
     }
 
+    /// The report for `--json`. A sweep stores this for each seed.
     #[must_use]
     pub fn json(&self) -> Value {
-        let verdict = |(verdict, untested): (&Verdict, &Vec<(&'static str, &'static str)>)| {
-            let untested: Vec<&str> = untested.iter().map(|(invariant, _)| *invariant).collect();
+        let verdict = |(verdict, untested): (&Verdict, &Vec<UnexercisedInvariant>)| {
+            let untested: Vec<&str> = untested.iter().map(|invariant| invariant.name).collect();
             json!({
                 "text": verdict.text,
                 "holds": verdict.holds,
@@ -218,9 +228,11 @@ impl RunReport {
             })
         };
         // Metric values are stored in millionths.
-        let metric = |it: &MetricView| (it.name.clone(), json!(it.value as f64 / 1e6));
-        let warning = |it: &Diagnostic| json!({ "line": it.line, "message": it.message });
-        let formatted = |it: &MetricView| (it.name.clone(), json!(it.formatted));
+        let metric = |view: &MetricView| (view.name.clone(), json!(view.value as f64 / 1e6));
+        let warning =
+            |warning: &Diagnostic| json!({ "line": warning.line, "message": warning.message });
+        let formatted = |view: &MetricView| (view.name.clone(), json!(view.formatted));
+        let verdicts = self.verdicts.iter().zip(&self.unexercised_invariants).map(verdict);
         json!({
             "title": self.title,
             "seed": self.seed,
@@ -229,7 +241,7 @@ impl RunReport {
             "hash": format!("{:016x}", self.hash),
             "events": self.events,
             "end_us": self.end_us,
-            "verdicts": self.verdicts.iter().zip(&self.unexercised_invariants).map(verdict).collect::<Vec<_>>(),
+            "verdicts": verdicts.collect::<Vec<_>>(),
             "warnings": self.warnings.iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics.iter().map(metric).collect::<serde_json::Map<_, _>>(),
             "formatted": self.metrics.iter().map(formatted).collect::<serde_json::Map<_, _>>(),
@@ -237,18 +249,44 @@ impl RunReport {
     }
 }
 
-const MAX_TIMELINE_ENTRIES: usize = 24;
+/// A metric's value, and its place in the table of metrics.
+struct MetricCell<'a> {
+    metric: &'a str,
+    /// Empty if the metric names no cluster.
+    cluster: &'a str,
+    view: &'a MetricView,
+}
 
-fn timeline(session: &Session) -> Vec<(u64, String)> {
+impl<'a> MetricCell<'a> {
+    fn new(view: &'a MetricView) -> Self {
+        // Names have the form `metric` or `metric(cluster)`.
+        let (metric, cluster) = view.name.split_once('(').unwrap_or((&view.name, ""));
+        Self { metric, cluster: cluster.trim_end_matches(')'), view }
+    }
+}
+
+/// Removes duplicates, keeping the order of first occurrence.
+fn distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut seen = BTreeSet::new();
+    names.filter(|name| seen.insert(*name)).collect()
+}
+
+fn timeline(session: &Session) -> Vec<TimelineEntry> {
     let lanes = session.lanes();
-    let captions = lanes.captions.into_iter().map(|mark| (mark.at.0, format!("\"{}\"", mark.text)));
-    let faults =
-        lanes.faults.into_iter().chain(session.alerts()).map(|mark| (mark.at.0, mark.text));
-    let mut entries: Vec<_> = faults.chain(captions).collect();
-    entries.sort_by_key(|(time_us, _)| *time_us);
+    let captions = lanes
+        .captions
+        .into_iter()
+        .map(|mark| TimelineEntry { time_us: mark.at.0, message: format!("\"{}\"", mark.text) });
+    let faults_and_alerts = lanes.faults.into_iter().chain(session.alerts());
+    let mut entries: Vec<_> = faults_and_alerts
+        .map(|mark| TimelineEntry { time_us: mark.at.0, message: mark.text })
+        .collect();
+    entries.extend(captions);
+    entries.sort_by_key(|entry| entry.time_us);
     entries
 }
 
+/// The verdict's result as it is spelled in reports: one of the four constants below.
 #[must_use]
 pub fn outcome(verdict: &Verdict) -> &'static str {
     match verdict.holds {
@@ -259,8 +297,10 @@ pub fn outcome(verdict: &Verdict) -> &'static str {
     }
 }
 
+/// The expectation is met.
 pub const HOLDS: &str = "holds";
 
+/// The expectation is violated.
 pub const FAILS: &str = "fails";
 
 /// The run is unfinished or truncated, or the checker exhausted its budget.
@@ -278,15 +318,16 @@ enum Severity {
 fn render_diagnostics(file: &str, text: &str, session: &Session, severity: Severity) -> String {
     let is_warning = severity == Severity::Warning;
     let severity = if is_warning { "warning" } else { "error" };
-    let formatted = session
-        .diagnostics()
-        .into_iter()
+    let render = |diagnostic: &Diagnostic| {
+        let span = diagnostic.start as usize..diagnostic.end as usize;
+        SourceDiagnostic { file, text, span, severity, message: &diagnostic.message }.render()
+    };
+    let diagnostics = session.diagnostics();
+    diagnostics
+        .iter()
         .filter(|diagnostic| diagnostic.is_warning == is_warning)
-        .map(|diagnostic| {
-            let span = (diagnostic.start as usize, diagnostic.end as usize);
-            SourceDiagnostic { file, text, span, severity, message: &diagnostic.message }.render()
-        });
-    formatted.collect()
+        .map(render)
+        .collect()
 }
 
 #[cfg(test)]
@@ -378,7 +419,7 @@ mod tests {
                 .as_array()
                 .unwrap()
                 .iter()
-                .map(|it| it["line"].clone())
+                .map(|warning| warning["line"].clone())
                 .collect()
         };
         assert_eq!(lines(&result), [6, 4, 5]);

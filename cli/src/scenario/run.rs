@@ -1,4 +1,7 @@
 //! `shardlab run`: runs scenarios and checks their expectations.
+//!
+//! The run and its report are in [`super::report`]. This module handles the options, and produces
+//! the two optional outputs: rates over time and the trace of all events.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -13,7 +16,9 @@ use crate::error::{BatchError, check_all};
 use crate::fs;
 use crate::terminal::format_table;
 
+/// The greatest number of rows in the table of `--over-time`.
 const TIME_INTERVALS: usize = 20;
+/// The number of events that are fetched from the session at a time.
 const TRACE_BATCH_SIZE: u32 = 4_096;
 
 /// Arguments of `shardlab run`.
@@ -64,6 +69,7 @@ fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     {
         print!("{table}");
     }
+    // The report does not keep its session. Runs are deterministic, so a second one is identical.
     if args.over_time || args.trace.is_some() {
         let mut session = open(&name, &seeded)?;
         session.run_to_end();
@@ -91,15 +97,16 @@ fn rates_over_time(session: &Session) -> String {
     });
     let columns: Vec<_> = names.filter_map(|name| session.series(&name)).collect();
     let Some(first) = columns.first() else { return String::new() };
-    let step = first.values.len().div_ceil(TIME_INTERVALS).max(1);
-    let starts = (0..first.values.len() as u64)
-        .step_by(step)
-        .map(|bucket| format!("{:.2} s", (bucket * first.bucket_width.0) as f64 / 1e6));
-    let mut rows: Vec<_> =
-        std::iter::once("from".to_owned()).chain(starts).map(|label| vec![label]).collect();
+    // A series has one rate per bucket of time. Each row averages several buckets.
+    let buckets_per_row = first.values.len().div_ceil(TIME_INTERVALS).max(1);
+    let mut rows = vec![vec!["from".to_owned()]];
+    for bucket in (0..first.values.len() as u64).step_by(buckets_per_row) {
+        let start_us = bucket * first.bucket_width.0;
+        rows.push(vec![format!("{:.2} s", start_us as f64 / 1e6)]);
+    }
     for series in &columns {
         rows[0].push(series.name.clone());
-        for (row, rates) in rows[1..].iter_mut().zip(series.values.chunks(step)) {
+        for (row, rates) in rows[1..].iter_mut().zip(series.values.chunks(buckets_per_row)) {
             row.push(format!("{:.0}/s", rates.iter().sum::<f64>() / rates.len() as f64));
         }
     }
@@ -110,11 +117,11 @@ fn rates_over_time(session: &Session) -> String {
 /// and description.
 #[must_use]
 pub fn trace(session: &Session) -> String {
-    let (mut lines, mut next) = (String::new(), 0);
+    let (mut lines, mut next_seq) = (String::new(), 0);
     loop {
-        let events = session.events(next, TRACE_BATCH_SIZE);
+        let events = session.events(next_seq, TRACE_BATCH_SIZE);
         let Some(last) = events.last() else { return lines };
-        next = last.seq + 1;
+        next_seq = last.seq + 1;
         for event in &events {
             let cause = event.cause.map_or_else(|| "-".to_owned(), |cause| cause.to_string());
             let (seq, time_us) = (event.seq, event.at.0);

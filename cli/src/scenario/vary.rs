@@ -1,6 +1,9 @@
-//! Tabulates a `vary` parameter sweep, one row per value.
+//! Tabulates the runs of a scenario with a `vary` statement, for `shardlab run`.
 //!
-//! The scenario statement `vary rate 50/s 100/s` reruns the scenario once for each value.
+//! The statement `vary rate 50/s 100/s` reruns the scenario once for each value of the parameter.
+//! The table has a row for each value, and columns for a few metrics that suit the kind of
+//! scenario. The engine calls this a parameter sweep; it is unrelated to `shardlab sweep`, which
+//! varies the seed.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -12,6 +15,7 @@ const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
 /// Max/mean load, the load's coefficient of variation, and the share of keys moved.
 const PLACEMENT_METRICS: [&str; 3] = ["balance", "load-cv", "moved"];
+/// The engine simulates in slices so that the web page stays responsive. Any size works here.
 const EVENTS_PER_STEP: u32 = 100_000;
 
 /// Returns `None` if the scenario has no `vary` statement.
@@ -20,19 +24,16 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     let session = Session::open_incremental(LABS, text);
     let scenario = session.scenario();
     let parameter = &scenario.vary.as_ref()?.parameter;
-    let attachments = super::load::open(file, text).ok()?.files();
-    // A placement sweep measures where keys go rather than requests. Clusters with a built-in
-    // workload, such as bank transfers, generate their own load and get the transaction metrics.
-    let metric_names: &[&str] = match scenario.is_placement_sweep() {
-        true => &PLACEMENT_METRICS,
-        false
-            if scenario
-                .active_clusters()
-                .any(|spec| spec.lab_spec.capabilities().has_builtin_workload()) =>
-        {
-            &TXN_METRICS
-        }
-        false => &REQUEST_METRICS,
+    let key_files = super::load::open(file, text).ok()?.files();
+    // Clusters with a built-in workload, such as bank transfers, run transactions of their own.
+    let has_builtin_workload =
+        scenario.active_clusters().any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
+    let metric_names: &[&str] = if scenario.is_placement_sweep() {
+        &PLACEMENT_METRICS
+    } else if has_builtin_workload {
+        &TXN_METRICS
+    } else {
+        &REQUEST_METRICS
     };
     // Active clusters are those that hold keys, generate a workload or elect a leader.
     let cluster_names: Vec<&str> =
@@ -48,7 +49,7 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     };
     let mut lines =
         vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
-    let mut sweep = ParameterSweep::new(LABS, text).with_files(attachments);
+    let mut sweep = ParameterSweep::new(LABS, text).with_files(key_files);
     while !sweep.is_done() {
         if let Some(point) = sweep.step(EVENTS_PER_STEP) {
             lines.push(table_row(&point, &metrics));

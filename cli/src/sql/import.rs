@@ -1,4 +1,9 @@
-//! CSV import with column type inference.
+//! Loads a CSV file into a table for `shardlab sql`, inferring the column types of a new table.
+//!
+//! Each column starts with a list of candidate types. A type is dropped as soon as some cell would
+//! not survive conversion to it and back to text. The column gets the narrowest type that remains,
+//! or TEXT if none does. For example, `1` and `2.5` make a decimal column, but `1` and `01234` make
+//! a text column, because a number would lose the leading zero.
 
 use shardlab::sql::value::{Type, cast};
 use shardlab::sql::{
@@ -13,7 +18,8 @@ const CANDIDATE_TYPES: [Type; 6] =
 /// Whether the cast preserves the text; the postal code 01234 must not become a number.
 fn round_trips(data_type: Type, cell: &Value) -> bool {
     let dialect = Dialect::Postgres;
-    cast(cell, data_type, dialect).is_ok_and(|it| it.to_text(dialect) == cell.to_text(dialect))
+    cast(cell, data_type, dialect)
+        .is_ok_and(|value| value.to_text(dialect) == cell.to_text(dialect))
 }
 
 /// Loads CSV with a header row, creating the table with inferred types if necessary.
@@ -22,17 +28,24 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
     let dialect = cluster.gateway().settings.dialect;
     let (mut names, mut candidates_by_column) = (Vec::new(), Vec::new());
     csv::read(text, &mut |cells| {
-        if names.is_empty() {
-            let is_existing_column =
-                |name: &str| existing.as_ref().is_some_and(|it| it.column_position(name).is_some());
-            let header = cells.iter().map(|it| it.to_text(dialect));
+        let is_header_row = names.is_empty();
+        if is_header_row {
+            let is_existing_column = |name: &str| {
+                existing.as_ref().is_some_and(|table| table.column_position(name).is_some())
+            };
+            let header = cells.iter().map(|cell| cell.to_text(dialect));
             // Fold names to lowercase like unquoted identifiers, unless they match a column as is.
             names.extend(
-                header.map(|it| if is_existing_column(&it) { it } else { it.to_lowercase() }),
+                header.map(
+                    |name| {
+                        if is_existing_column(&name) { name } else { name.to_lowercase() }
+                    },
+                ),
             );
             // SQLite has no date, timestamp or UUID types.
-            let candidates =
-                CANDIDATE_TYPES.into_iter().filter(|it| it.is_number() || !dialect.is_sqlite());
+            let candidates = CANDIDATE_TYPES
+                .into_iter()
+                .filter(|data_type| data_type.is_number() || !dialect.is_sqlite());
             candidates_by_column = vec![candidates.collect::<Vec<_>>(); cells.len()];
         } else if existing.is_none() {
             for (types, cell) in candidates_by_column.iter_mut().zip(cells) {

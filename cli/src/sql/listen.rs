@@ -1,4 +1,7 @@
 //! `shardlab sql --listen`: serves the cluster to PostgreSQL clients.
+//!
+//! The wire protocol is in `shardlab-server`. When the server stops, it reports which statements
+//! and transactions involved several shards.
 
 use std::net::SocketAddr;
 use std::path::Path;

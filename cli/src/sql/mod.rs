@@ -1,4 +1,11 @@
 //! `shardlab sql`: runs statements on sharded tables.
+//!
+//! The shards live in this process, in a [`Cluster`] without Raft or a simulated network. Each
+//! reply is printed with the traffic that it would have caused between the nodes.
+//!
+//! The input files run in order, and may be of three kinds. SQL runs as it is. A schema dump from
+//! another database is first converted to our dialect. A CSV file is loaded into a table (see
+//! [`import`]).
 
 pub mod import;
 mod listen;
@@ -79,6 +86,28 @@ pub struct SqlArgs {
 
 const MEGABYTE: u64 = 1_000_000;
 
+/// A file from the command line.
+struct InputFile<'a> {
+    path: &'a Path,
+    /// `None` for a terminal, which is read interactively.
+    text: Option<String>,
+}
+
+impl<'a> InputFile<'a> {
+    fn read(path: &'a Path) -> Result<Self, fs::FileError> {
+        let is_interactive = path == Path::new("-") && std::io::stdin().is_terminal();
+        Ok(Self { path, text: if is_interactive { None } else { Some(fs::read(path)?) } })
+    }
+
+    fn is_csv(&self) -> bool {
+        self.path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"))
+    }
+
+    fn is_schema_dump(&self) -> bool {
+        self.text.as_deref().is_some_and(needs_import)
+    }
+}
+
 /// Runs statements; false if one of them failed.
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
@@ -87,29 +116,14 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         // `ShardKey::Order` stores line items on the same shard as their orders.
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::ShardKey::Order)?;
     }
-    // The contents of each file; `None` stands for interactive input.
-    let mut texts = Vec::with_capacity(args.files.len());
-    for file in &args.files {
-        let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
-        texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
+    let mut files = Vec::new();
+    for path in &args.files {
+        files.push(InputFile::read(path)?);
     }
-    // Schema dumps are converted together with all files before them, because a Vitess
-    // VSchema (sharding configuration) refers to tables that earlier files define. Only dumps that
-    // precede the first CSV file are converted.
-    let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
-    let can_import_schema = args.engine == DialectArg::Postgresql || args.scenario;
-    let is_csv = |file: &PathBuf| {
-        file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"))
-    };
-    let first_csv = args.files.iter().position(is_csv).unwrap_or(texts.len());
-    let schema_file_count = texts[..first_csv]
-        .iter()
-        .rposition(is_schema_dump)
-        .filter(|_| can_import_schema)
-        .map_or(0, |index| index + 1);
+    let (schema_files, other_files) = files.split_at(schema_file_count(&files, args));
     let mut passed = true;
-    if schema_file_count > 0 {
-        let text = convert_schema(&args.files[..schema_file_count], &texts[..schema_file_count]);
+    if !schema_files.is_empty() {
+        let text = convert_schema(schema_files);
         if args.scenario {
             // Print a scenario (a simulator script) in which a client named `schema` runs the DDL.
             println!(
@@ -123,47 +137,63 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     } else if args.scenario {
         return Err(SqlCommandError::NoSchema);
     }
-    for (file, text) in args.files.iter().zip(&texts).skip(schema_file_count) {
-        match text {
-            Some(text) if is_csv(file) => {
-                let table = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
-                let loaded = import::import(&mut cluster, &table, text);
-                passed &= loaded.is_ok();
-                eprintln!(
-                    "{}: {}",
-                    file.display(),
-                    loaded.map_or_else(|it| it.to_string(), |it| it.command_tag)
-                );
-            }
+    for file in other_files {
+        match &file.text {
+            Some(text) if file.is_csv() => passed &= load_csv(&mut cluster, file.path, text),
             Some(text) => passed &= run(&mut cluster, text, args),
             None => repl(&mut cluster, args)?,
         }
     }
-    if let Some(address) = args.listen.filter(|_| passed) {
+    if passed && let Some(address) = args.listen {
         listen::serve(cluster, address, args.report.as_deref())?;
     }
     Ok(passed)
 }
 
-/// Converts schema dumps, spread over several files, to our SQL dialect. Prints warnings with file
-/// and line.
-fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
-    let texts: Vec<&str> = texts.iter().map(|text| text.as_deref().unwrap_or_default()).collect();
-    let (mut line_count, mut line_offsets) = (0, Vec::new());
-    for (file, text) in files.iter().zip(&texts) {
-        line_offsets.push((line_count, file));
+/// The number of leading files that are converted as one schema.
+///
+/// A dump is converted together with all files before it, because a Vitess VSchema (its sharding
+/// configuration) refers to tables that earlier files define. Only dumps that precede the first CSV
+/// file are converted.
+fn schema_file_count(files: &[InputFile<'_>], args: &SqlArgs) -> usize {
+    // The conversion produces PostgreSQL's dialect.
+    if args.engine != DialectArg::Postgresql && !args.scenario {
+        return 0;
+    }
+    let first_csv = files.iter().position(InputFile::is_csv).unwrap_or(files.len());
+    let last_dump = files[..first_csv].iter().rposition(InputFile::is_schema_dump);
+    last_dump.map_or(0, |index| index + 1)
+}
+
+/// Loads a file into the table of the same name, and returns whether that succeeded.
+fn load_csv(cluster: &mut Cluster, path: &Path, text: &str) -> bool {
+    let table = path.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
+    let result = import::import(cluster, &table, text);
+    match &result {
+        Ok(reply) => eprintln!("{}: {}", path.display(), reply.command_tag),
+        Err(error) => eprintln!("{}: {error}", path.display()),
+    }
+    result.is_ok()
+}
+
+/// Converts schema dumps, spread over one or more files, to our SQL dialect. Prints warnings with
+/// file and line.
+fn convert_schema(files: &[InputFile<'_>]) -> String {
+    let texts: Vec<&str> =
+        files.iter().map(|file| file.text.as_deref().unwrap_or_default()).collect();
+    // The importer numbers the lines of all files consecutively.
+    let (mut lines_before_file, mut line_count) = (Vec::new(), 0);
+    for text in &texts {
+        lines_before_file.push(line_count);
         line_count += text.lines().count() as u32;
     }
     let imported = import_files(&texts);
     for warning in &imported.warnings {
-        let file = line_offsets
-            .iter()
-            .rev()
-            .find(|(offset, _)| *offset < warning.line)
-            .or(line_offsets.first());
-        let Some((line_offset, file)) = file else { continue };
-        let warning = ImportWarning { line: warning.line - line_offset, ..warning.clone() };
-        eprintln!("{}, {}", file.display(), warning.render());
+        let file_index =
+            lines_before_file.iter().rposition(|lines| *lines < warning.line).unwrap_or(0);
+        let line = warning.line - lines_before_file[file_index];
+        let warning = ImportWarning { line, ..warning.clone() };
+        eprintln!("{}, {}", files[file_index].path.display(), warning.render());
     }
     eprintln!("imported {} tables", imported.table_count);
     if imported.max_partitions > 1 {
@@ -217,9 +247,13 @@ fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
 /// The rows of a reply as CSV with a header.
 #[must_use]
 pub fn to_csv(reply: &Reply, dialect: Dialect) -> String {
-    let header: Vec<Value> = reply.columns.iter().map(|it| Value::text(it)).collect();
+    let header: Vec<Value> = reply.columns.iter().map(|name| Value::text(name)).collect();
     let records = std::iter::once(&*header).chain(reply.rows.iter().map(|row| &**row));
-    records.filter(|it| !it.is_empty()).map(|it| csv::format_record(it, dialect)).collect()
+    // A statement without a result set has an empty header, and prints nothing.
+    records
+        .filter(|record| !record.is_empty())
+        .map(|record| csv::format_record(record, dialect))
+        .collect()
 }
 
 /// Formats the result table, then the command tag and the statement's traffic between nodes.
@@ -239,10 +273,8 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
             format!("{}\n", cells.collect::<Vec<_>>().join(" | ").trim_end())
         };
         text += &line(&reply.columns);
-        text += &format!(
-            "{}\n",
-            widths.iter().map(|it| "-".repeat(*it)).collect::<Vec<_>>().join("-+-")
-        );
+        let rules: Vec<String> = widths.iter().map(|width| "-".repeat(*width)).collect();
+        text += &format!("{}\n", rules.join("-+-"));
         text.extend(rows.iter().map(|row| line(row)));
     }
     text + &format!("{} ({})\n", reply.command_tag, reply.traffic.summary())

@@ -1,5 +1,10 @@
 //! `shardlab workload`: runs a built-in workload and reports the cost per transaction type.
 //!
+//! The workloads are those of the simulator. Their driver, [`Traffic`], performs no I/O: it asks
+//! for statements to be executed, and decides what comes next from their results. This module
+//! executes them on an in-process [`Cluster`], and adds up the traffic between the SQL gateway and
+//! the shards.
+//!
 //! A single client runs transactions serially, so the cost is in round trips and messages.
 //! Contention and throughput (tpmC) are not measured.
 
@@ -7,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use clap::ValueEnum;
 use shardlab::base::{Rng, Time};
-use shardlab::sql::{Cluster, Dialect, Reply, Settings};
+use shardlab::sql::{Cluster, Dialect, Reply, Settings, Value};
 use shardlab::workload::{
     ADMIN_CLIENT, Action, Tpcc, Traffic, TrafficChecker, TrafficEvent, TrafficInvariant,
     TrafficSpec, Workload,
@@ -94,6 +99,7 @@ pub struct TxnStats {
     pub messages: u64,
 }
 
+/// A query result, with each value as text.
 pub type Rows = Vec<Vec<String>>;
 
 /// Called with each statement and its result.
@@ -109,14 +115,18 @@ impl TxnStats {
     }
 }
 
+/// The driver takes probabilities in parts per million.
+const PPM_PER_PERCENT: u32 = 10_000;
+
 impl WorkloadArgs {
     fn spec(&self) -> TrafficSpec {
-        let named = self.name.to_possible_value().and_then(|it| Workload::named(it.get_name()));
+        let named =
+            self.name.to_possible_value().and_then(|value| Workload::named(value.get_name()));
         let mut workload = named.expect("every kind names a built-in workload");
         match &mut workload {
             Workload::Tpcc(tpcc) => {
-                let [remote_lines, remote_payments] =
-                    [self.remote_lines, self.remote_payments].map(|it| it as u32 * 10_000);
+                let [remote_lines, remote_payments] = [self.remote_lines, self.remote_payments]
+                    .map(|percent| percent as u32 * PPM_PER_PERCENT);
                 *tpcc = Tpcc { warehouses: self.scale, remote_lines, remote_payments };
             }
             Workload::SmallBank { accounts: rows }
@@ -134,11 +144,8 @@ impl WorkloadArgs {
 }
 
 fn text_rows(reply: &Reply) -> Rows {
-    reply
-        .rows
-        .iter()
-        .map(|row| row.iter().map(|it| it.to_text(Dialect::Postgres)).collect())
-        .collect()
+    let to_text = |value: &Value| value.to_text(Dialect::Postgres);
+    reply.rows.iter().map(|row| row.iter().map(to_text).collect()).collect()
 }
 
 /// Selects the workload's random stream among those derived from one seed.
@@ -150,7 +157,7 @@ pub fn run(
     observer: StatementObserver<'_>,
 ) -> Result<BTreeMap<String, TxnStats>, WorkloadError> {
     let mut cluster = Cluster::new(Settings { shards: args.shards.into(), ..Settings::default() });
-    // Time stands still, so the only audit is the final one.
+    // Time stands still, so the driver audits the tables for consistency only once, at the end.
     let (now, mut rng) = (Time::ZERO, Rng::derive(args.seed, RNG_STREAM));
     let mut traffic = Traffic::new(args.spec(), args.shards.into(), now);
     let (mut checker, mut seq) = (TrafficChecker::default(), 0);
@@ -161,6 +168,7 @@ pub fn run(
             Action::Execute { client, sql } => {
                 let reply = execute(&mut cluster, &sql)?.pop().unwrap_or_default();
                 observer(&sql, &text_rows(&reply));
+                // The administrative client loads and audits the tables, which is not measured.
                 if client != ADMIN_CLIENT {
                     costs.entry(current_kind.clone()).or_default().record(&reply);
                 }
@@ -176,13 +184,12 @@ pub fn run(
             }
         }
     }
-    let violated = TrafficInvariant::ALL.into_iter().find(|it| !checker.holds(*it));
-    violated.map_or(Ok(costs), |it| Err(WorkloadError::Violation(checker.describe(it))))
+    let violated = TrafficInvariant::ALL.into_iter().find(|invariant| !checker.holds(*invariant));
+    violated
+        .map_or(Ok(costs), |invariant| Err(WorkloadError::Violation(checker.describe(invariant))))
 }
 
-/// Runs a workload and prints statistics per transaction type.
-///
-/// The `bool` is the subcommand's success status. It is always true, because failures are errors.
+/// Runs a workload and prints statistics per transaction type. An inconsistency is an error.
 pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     if args.print {
         return run(args, &mut |sql, _| println!("{sql};")).map(|_| true);
@@ -191,20 +198,12 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     println!(
         "transaction         count  rolled back  distributed  scatters   rounds/txn   messages/txn"
     );
-    for (
-        kind,
-        TxnStats {
-            count,
-            rolled_back,
-            multi_shard_commits,
-            all_shard_reads,
-            round_trips,
-            messages,
-        },
-    ) in costs
-    {
-        let [distributed_percent, rounds, messages] =
-            [100 * multi_shard_commits, round_trips, messages].map(|it| it as f64 / count as f64);
+    for (kind, stats) in costs {
+        let TxnStats { count, rolled_back, all_shard_reads, .. } = stats;
+        let per_transaction = |total: u64| total as f64 / count as f64;
+        let distributed_percent = per_transaction(100 * stats.multi_shard_commits);
+        let (rounds, messages) =
+            (per_transaction(stats.round_trips), per_transaction(stats.messages));
         println!(
             "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{all_shard_reads:10}{rounds:13.1}{messages:15.1}"
         );

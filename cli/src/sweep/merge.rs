@@ -1,9 +1,12 @@
-//! `shardlab merge`: combines sweep results, counting each seed once.
+//! `shardlab merge`: combines the results of a sweep's parts, counting each seed once.
 //!
-//! A sweep runs one scenario with many seeds, and may be divided into parts that run separately. A
-//! part writes one JSON line (a record) per seed. A killed and retried part may leave duplicate
-//! seeds and a *torn*, partly written line. Runs are deterministic, so duplicates must be equal; a
-//! difference indicates different versions of the simulator.
+//! Each part (see the parent module) writes one line of JSON, a record, per seed. Schedulers kill
+//! and retry jobs, so the files may repeat seeds and contain a *torn*, partly written line.
+//! Repeated seeds are handled by [`SweepSummary`]. This module tells torn lines, which it skips,
+//! from corruption, which is an error.
+//!
+//! A line can be torn in two places: at the end of a file, or directly before a record that a retry
+//! appended. For example, `{"seed":3,"ho{"seed":1,...}` yields the record of seed 1 and a warning.
 
 use std::path::PathBuf;
 
@@ -23,6 +26,7 @@ pub enum MergeError {
     Empty(Vec<String>),
 }
 
+/// A line of a result file. Each summary holds one seed.
 enum ParsedLine {
     Complete(SweepSummary),
     /// A partial write, possibly followed by a complete record that a retry appended.
@@ -53,8 +57,16 @@ impl ParsedLine {
     }
 }
 
-/// Returns a single-seed summary for each record, and a warning for each torn line.
-fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
+/// The contents of one result file.
+struct ResultFile {
+    name: String,
+    /// A single-seed summary for each record.
+    summaries: Vec<SweepSummary>,
+    /// A warning for each torn line.
+    warnings: Vec<String>,
+}
+
+fn parse_file(name: &str, bytes: &[u8]) -> Result<ResultFile, MergeError> {
     let (mut summaries, mut warnings) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
     while let Some((index, line)) = lines.next() {
@@ -63,7 +75,8 @@ fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String
         }
         let with_location =
             |source| MergeError::Parse { file: name.into(), line: index + 1, source };
-        match ParsedLine::parse(line, lines.peek().is_none()).map_err(with_location)? {
+        let is_unterminated = lines.peek().is_none();
+        match ParsedLine::parse(line, is_unterminated).map_err(with_location)? {
             ParsedLine::Complete(summary) => summaries.push(summary),
             ParsedLine::Torn(appended_record) => {
                 warnings.push(format!("{name}:{}: skipped a truncated line", index + 1));
@@ -71,14 +84,14 @@ fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String
             }
         }
     }
-    Ok((summaries, warnings))
+    Ok(ResultFile { name: name.into(), summaries, warnings })
 }
 
-fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, MergeError> {
+fn merge_files(files: Vec<ResultFile>) -> Result<SweepSummary, MergeError> {
     let mut merged: Option<SweepSummary> = None;
     let mut earlier_files = Vec::new();
-    for (name, lines) in files {
-        for summary in lines {
+    for ResultFile { name, summaries, .. } in files {
+        for summary in summaries {
             match &mut merged {
                 None => merged = Some(summary),
                 Some(accumulated) => {
@@ -97,21 +110,18 @@ fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, 
 
 /// Merges JSON Lines files and prints the summary; `Ok(false)` if a seed failed or is missing.
 pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
-    let mut summaries = Vec::new();
-    for file in files {
-        let name = file.display().to_string();
-        let bytes = fs::read_bytes(file)?;
-        let (parsed, warnings) = parse_file(&name, &bytes)?;
-        warnings.iter().for_each(|warning| eprintln!("{warning}"));
-        summaries.push((name, parsed));
+    let mut parsed_files = Vec::new();
+    for path in files {
+        let file = parse_file(&path.display().to_string(), &fs::read_bytes(path)?)?;
+        file.warnings.iter().for_each(|warning| eprintln!("{warning}"));
+        parsed_files.push(file);
     }
-    let summary = merge_files(summaries)?;
+    let summary = merge_files(parsed_files)?;
     if json {
         println!("{}", summary.json());
     } else {
         print!("{}", summary.render());
     }
-    // `first_missing_seeds` is a capped list of the seeds in the sweep's range that have no record.
     Ok(summary.all_recorded_passed() && summary.first_missing_seeds().is_empty())
 }
 
@@ -124,15 +134,21 @@ mod tests {
     use super::*;
     use crate::error::format_chain;
 
-    /// Returns the summary and the number of torn lines.
-    fn merge_contents(files: &[&[u8]]) -> Result<(SweepSummary, usize), MergeError> {
-        let (mut summaries, mut torn_line_count) = (Vec::new(), 0);
+    #[derive(Debug, PartialEq)]
+    struct Merged {
+        summary: SweepSummary,
+        torn_lines: usize,
+    }
+
+    fn merge_contents(files: &[&[u8]]) -> Result<Merged, MergeError> {
+        let (mut summaries, mut torn_lines) = (Vec::new(), 0);
         for file in files {
-            let (parsed, warnings) = parse_file("part.jsonl", file)?;
-            summaries.extend(parsed);
-            torn_line_count += warnings.len();
+            let parsed = parse_file("part.jsonl", file)?;
+            summaries.extend(parsed.summaries);
+            torn_lines += parsed.warnings.len();
         }
-        Ok((SweepSummary::merge_all(summaries.into_iter().map(Ok)).unwrap(), torn_line_count))
+        let summary = SweepSummary::merge_all(summaries.into_iter().map(Ok)).unwrap();
+        Ok(Merged { summary, torn_lines })
     }
 
     fn file(lines: &[String]) -> Vec<u8> {
@@ -143,27 +159,28 @@ mod tests {
     fn retry_after_kill_between_lines_counts_once() {
         let complete = file(&[seed_record(1, true), seed_record(3, false)]);
         let other = file(&[seed_record(2, true), seed_record(4, true)]);
-        let (baseline, _) = merge_contents(&[&complete, &other]).unwrap();
+        let baseline = merge_contents(&[&complete, &other]).unwrap().summary;
         let killed = file(&[seed_record(1, true)]);
-        let (retried, torn) = merge_contents(&[&killed, &complete, &other]).unwrap();
+        let Merged { summary: retried, torn_lines: torn } =
+            merge_contents(&[&killed, &complete, &other]).unwrap();
         assert_eq!((retried.render_counts(), torn), (baseline.render_counts(), 0));
         assert!(retried.render().contains("1 duplicate records ignored"));
         // Without the retry, the killed part's remaining seed is missing.
-        assert_eq!(merge_contents(&[&killed, &other]).unwrap().0.first_missing_seeds(), [3]);
+        assert_eq!(merge_contents(&[&killed, &other]).unwrap().summary.first_missing_seeds(), [3]);
     }
 
     #[test]
-    fn retry_after_torn_line_counts_once() {
+    fn retry_after_torn_liness_once() {
         let [seed_1_line, seed_3_line] = [seed_record(1, true), seed_record(3, false)]
             .map(|line| line.replace("\"t\"", "\"é\""));
         let complete = file(&[seed_1_line.clone(), seed_3_line.clone()]);
-        let (baseline, _) = merge_contents(&[&complete]).unwrap();
+        let baseline = merge_contents(&[&complete]).unwrap().summary;
         let without_final_newline =
             [seed_1_line.as_bytes(), b"\n", seed_3_line.as_bytes()].concat();
         // Truncate at every byte of the second line, including inside the two-byte title `é`.
         for end in seed_1_line.len() + 2..without_final_newline.len() {
             let killed = &without_final_newline[..end];
-            let (partial, torn) = merge_contents(&[killed]).unwrap();
+            let Merged { summary: partial, torn_lines: torn } = merge_contents(&[killed]).unwrap();
             assert_eq!(
                 (partial.first_missing_seeds(), torn),
                 (vec![2, 3, 4], 1),
@@ -171,7 +188,7 @@ mod tests {
             );
             // The retry may write a new file or append.
             let appended = [killed, &complete].concat();
-            for (retried, torn_lines) in [
+            for Merged { summary: retried, torn_lines } in [
                 merge_contents(&[killed, &complete]).unwrap(),
                 merge_contents(&[&appended]).unwrap(),
             ] {
@@ -183,7 +200,10 @@ mod tests {
             }
         }
         // A record that lacks only its newline is complete.
-        assert_eq!(merge_contents(&[&without_final_newline]).unwrap(), (baseline, 0));
+        assert_eq!(
+            merge_contents(&[&without_final_newline]).unwrap(),
+            Merged { summary: baseline, torn_lines: 0 }
+        );
     }
 
     #[test]
@@ -193,8 +213,8 @@ mod tests {
             file(&[seed_record(2, true), seed_record(4, true)]),
         ];
         let overlapping = seed_record(2, true).replace("[1,5]", "[2,9]");
-        let (accumulated, _) =
-            merge_contents(&[&halves[0], &halves[1], &file(&[overlapping])]).unwrap();
+        let accumulated =
+            merge_contents(&[&halves[0], &halves[1], &file(&[overlapping])]).unwrap().summary;
         assert_eq!(
             (accumulated.records_by_seed.len(), accumulated.first_missing_seeds()),
             (4, vec![5, 6, 7, 8])
@@ -212,27 +232,26 @@ mod tests {
 
     #[test]
     fn conflict_names_the_file() {
-        let parse = |line: String| vec![SweepSummary::parse_line(line.as_bytes()).unwrap()];
+        let parse = |name: &str, text: &str| parse_file(name, text.as_bytes()).unwrap();
         let other = seed_record(2, true).replace("a1", "b2");
         let files = vec![
-            ("one.jsonl".to_owned(), parse(seed_record(1, true))),
-            ("two.jsonl".to_owned(), parse(seed_record(3, true))),
-            ("six.jsonl".to_owned(), parse(other)),
+            parse("one.jsonl", &seed_record(1, true)),
+            parse("two.jsonl", &seed_record(3, true)),
+            parse("six.jsonl", &other),
         ];
         let message = format_chain(&merge_files(files).unwrap_err());
         assert!(
             message.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the results"),
             "{message}"
         );
-        let message =
-            format_chain(&merge_files(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
+        let message = format_chain(&merge_files(vec![parse("one.jsonl", "")]).unwrap_err());
         assert_eq!(message, "no results to merge in one.jsonl");
     }
 
     #[test]
     fn counts_missing_seeds_without_enumerating_range() {
         let huge_range = seed_record(7, true).replace("[1,5]", "[1,9000000000000000000]");
-        let (summary, _) = merge_contents(&[huge_range.as_bytes()]).unwrap();
+        let summary = merge_contents(&[huge_range.as_bytes()]).unwrap().summary;
         assert_eq!(summary.missing_count(), 8_999_999_999_999_999_998);
         // The first 20 missing seeds are listed: 1 to 21, except 7.
         assert!(

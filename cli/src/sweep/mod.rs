@@ -1,10 +1,13 @@
 //! `shardlab sweep`: one scenario with many seeds, on all cores.
 //!
-//! The seeds can be divided into *parts* that run on separate machines, such as the tasks of a
-//! Slurm job array. `shardlab merge` combines their results.
+//! A bug in a protocol may need a rare order of events, which only one seed in thousands produces.
+//! A sweep runs each seed of a range, writes its report as a JSON *record*, and summarizes the
+//! records (see [`summary`]). Runs are deterministic, so the scenario with a failing seed
+//! reproduces the failure, and `--shrink` can then remove the statements that do not matter.
 //!
-//! A seed without failures is *undecided* if an expectation got no verdict, and *untested* if the
-//! run never exercised an invariant.
+//! The seeds can be divided into *parts* that run on separate machines, such as the tasks of a
+//! Slurm job array. Part 2/3 of the seeds `1..10`, for example, runs 2, 5 and 8. `shardlab merge`
+//! combines the records of the parts.
 
 pub mod job_array;
 pub mod merge;
@@ -13,7 +16,6 @@ pub mod summary;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
@@ -97,31 +99,32 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     )?;
     bar.finish_and_clear();
     let summary = SweepSummary::from_lines(lines.iter().map(String::as_str))?;
-    let (failing, undecided, untested) =
-        (summary.failing(), summary.undecided(), summary.untested());
     if !args.json {
         print!("{}", summary.render_counts());
-        if let (true, Some(seed)) = (args.shrink, failing.first()) {
-            // `open_sibling` opens the new text with the data files that `session` has loaded.
-            print!("{}", shrink_failure(session.open_sibling(&session.text_with_seed(*seed))));
-            return Ok(false);
-        }
-        for seed in failing.iter().take(MAX_REPRODUCERS) {
-            println!(
-                "\n# Scenario that reproduces the failure:\n{}",
-                session.text_with_seed(*seed)
-            );
-        }
-        let inconclusive = [
-            (&undecided, "Scenario with an undecided expectation"),
-            (&untested, "Scenario in which an invariant was not exercised"),
-        ];
-        let first_inconclusive = inconclusive.iter().find(|(seeds, _)| !seeds.is_empty());
-        if let (true, Some((seeds, heading))) = (failing.is_empty(), first_inconclusive) {
-            println!("\n# {heading}:\n{}", session.text_with_seed(seeds[0]));
-        }
+        print_reproducers(&session, &summary, args);
     }
     Ok(summary.all_recorded_passed())
+}
+
+/// Prints scenarios that reproduce the worst outcome of the sweep, unless every seed passed.
+fn print_reproducers(session: &Session, summary: &SweepSummary, args: &SweepArgs) {
+    let print_scenario =
+        |heading: &str, seed: u64| println!("\n# {heading}:\n{}", session.text_with_seed(seed));
+    let failing = summary.failing();
+    if args.shrink
+        && let Some(seed) = failing.first()
+    {
+        // `open_sibling` opens the new text with the data files that `session` has loaded.
+        print!("{}", shrink_failure(session.open_sibling(&session.text_with_seed(*seed))));
+    } else if !failing.is_empty() {
+        for seed in failing.iter().take(MAX_REPRODUCERS) {
+            print_scenario("Scenario that reproduces the failure", *seed);
+        }
+    } else if let Some(seed) = summary.undecided().first() {
+        print_scenario("Scenario with an undecided expectation", *seed);
+    } else if let Some(seed) = summary.untested().first() {
+        print_scenario("Scenario in which an invariant was not exercised", *seed);
+    }
 }
 
 fn empty_part_message(part: SweepPart, seeds: SeedRange) -> String {
@@ -194,12 +197,12 @@ fn parallel_for_each<T: Send, E>(
     mut consume: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    // Seeds differ in cost, so each thread takes the next unclaimed one.
     let next = AtomicUsize::new(0);
     let (sender, results) = mpsc::channel();
-    let sender = Mutex::new(sender);
     std::thread::scope(|scope| {
         for _ in 0..cores {
-            let Ok(sender) = sender.lock().map(|sender| sender.clone()) else { continue };
+            let sender = sender.clone();
             let (next, work) = (&next, &work);
             scope.spawn(move || {
                 loop {
@@ -211,7 +214,9 @@ fn parallel_for_each<T: Send, E>(
                 }
             });
         }
+        // The loop below ends when the last sender is gone.
         drop(sender);
+        // A result waits in the buffer until those of all earlier seeds have been consumed.
         let (mut reorder_buffer, mut next_index) = (BTreeMap::new(), 0);
         for (index, result) in results {
             reorder_buffer.insert(index, result);

@@ -12,7 +12,7 @@ pub enum ParseError {
     Part,
 }
 
-/// A half-open range.
+/// The seeds from `start` up to but excluding `end`, written `start..end`. It is never empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SeedRange {
     pub start: u64,
@@ -41,8 +41,10 @@ pub struct SweepPart {
 }
 
 impl SweepPart {
+    /// The only part of a sweep that is not divided.
     pub const WHOLE: Self = Self { number: 1, count: 1 };
 
+    /// The seeds of `range` that belong to this part.
     pub fn seeds(self, range: SeedRange) -> impl Iterator<Item = u64> {
         let first = range.start.saturating_add(self.number - 1);
         let step = usize::try_from(self.count).unwrap_or(usize::MAX);

@@ -1,10 +1,22 @@
 //! Aggregates the results of one scenario over many seeds, counting each seed once.
 //!
-//! The input is the output of `shardlab sweep --json`, one record per seed. A sweep may run in
-//! several *parts*, each with a subset of the seeds. A record's `verdicts` are the results of the
-//! scenario's `expect` lines, and `holds` is true for a verdict or a whole run that passed.
-//! `holds` is null if the result is unknown, and `outcome` names a verdict's result more exactly.
-//! `truncated` gives the reason why a run stopped early, and `hash` identifies its event trace.
+//! The input is the output of `shardlab sweep --json`, which has one JSON record per seed. Each
+//! record becomes a summary of one seed, and summaries are then merged. Runs are deterministic, so
+//! a second record of a seed must equal the first. If it does not, two versions of the simulator
+//! were mixed.
+//!
+//! These fields of a record matter here:
+//!
+//! | Field | Meaning |
+//! | --- | --- |
+//! | `text` | A hash of the scenario without its seed |
+//! | `range` | The seeds of the whole sweep, from which the missing ones follow |
+//! | `holds` | Whether the run passed |
+//! | `verdicts` | The `text`, `holds` (null if unknown) and `outcome` of each `expect` line |
+//! | `truncated` | The reason why the run stopped early, or null |
+//! | `hash` | A hash of the run's events |
+//!
+//! The crate's documentation defines undecided and untested verdicts.
 
 mod display;
 
@@ -30,6 +42,7 @@ pub enum SummaryError {
     ConflictingSeed { seed: u64, hashes: [String; 2] },
 }
 
+/// The records of some or all seeds of one sweep.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SweepSummary {
     title: String,
@@ -43,6 +56,7 @@ pub struct SweepSummary {
     duplicates: u64,
 }
 
+/// The verdicts of one `expect` line over all seeds. Those that are not counted separately failed.
 #[derive(Debug, Clone, Copy, Default)]
 struct ExpectationCounts {
     passed: u64,
@@ -51,6 +65,21 @@ struct ExpectationCounts {
     total: u64,
 }
 
+/// A warning, which many seeds may raise.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Warning {
+    line: u64,
+    message: String,
+}
+
+/// The value of a metric in one seed.
+struct MetricSample {
+    value: f64,
+    /// The value with its unit, for display.
+    formatted: String,
+}
+
+/// How much of an invalid line is quoted in the error.
 const MAX_EXCERPT_CHARS: usize = 60;
 
 const MAX_LISTED_SEEDS: usize = 20;
@@ -75,6 +104,7 @@ impl SweepSummary {
         merged.ok_or(SummaryError::Empty)
     }
 
+    /// Parses one record as the summary of a single seed.
     pub(super) fn parse_line(line: &[u8]) -> Result<Self, SummaryError> {
         let invalid = || {
             let excerpt: String =
@@ -111,7 +141,7 @@ impl SweepSummary {
                 None => drop(self.records_by_seed.insert(seed, value)),
                 Some(existing) if same_result(existing, &value) => self.duplicates += 1,
                 Some(existing) => {
-                    let hashes = [existing, &value].map(|it| it["hash"].to_string());
+                    let hashes = [existing, &value].map(|record| record["hash"].to_string());
                     return Err(SummaryError::ConflictingSeed { seed, hashes });
                 }
             }
@@ -136,16 +166,19 @@ impl SweepSummary {
             .collect()
     }
 
+    /// The seeds with a violated expectation.
     #[must_use]
     pub fn failing(&self) -> Vec<u64> {
         self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Failed)
     }
 
+    /// The seeds without a failure whose run was truncated or has an undecided verdict.
     #[must_use]
     pub fn undecided(&self) -> Vec<u64> {
         self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Undecided)
     }
 
+    /// The seeds whose only fault is an invariant that was never exercised.
     #[must_use]
     pub fn untested(&self) -> Vec<u64> {
         self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Untested)
@@ -165,7 +198,7 @@ impl SweepSummary {
         self.seeds_where(is_truncated)
     }
 
-    /// Ignores missing seeds.
+    /// Whether every seed that has a record passed. Seeds may still be missing.
     #[must_use]
     pub fn all_recorded_passed(&self) -> bool {
         self.records_by_seed.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
@@ -184,34 +217,38 @@ impl SweepSummary {
         counts
     }
 
-    /// The number of seeds that raised each warning, keyed by line number and message.
-    fn warnings(&self) -> BTreeMap<(u64, String), u64> {
+    /// The number of seeds that raised each warning.
+    fn warnings(&self) -> BTreeMap<Warning, u64> {
         let mut counts = BTreeMap::new();
         for record in self.records_by_seed.values() {
             for warning in record["warnings"].as_array().into_iter().flatten() {
                 let message = warning["message"].as_str().unwrap_or_default().to_owned();
-                let line_number = warning["line"].as_u64().unwrap_or_default();
-                *counts.entry((line_number, message)).or_default() += 1;
+                let line = warning["line"].as_u64().unwrap_or_default();
+                *counts.entry(Warning { line, message }).or_default() += 1;
             }
         }
         counts
     }
 
-    /// For each metric, its value in every seed, as a number and as display text.
-    fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
-        let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
+    /// For each metric, its value in every seed, in ascending order.
+    fn metrics(&self) -> BTreeMap<String, Vec<MetricSample>> {
+        let mut metrics: BTreeMap<String, Vec<MetricSample>> = BTreeMap::new();
         for record in self.records_by_seed.values() {
             for (name, value) in record["metrics"].as_object().into_iter().flatten() {
                 let formatted = record["formatted"][name].as_str().map(str::to_owned);
                 let formatted = formatted.unwrap_or_else(|| value.to_string());
-                let value = value.as_f64().map(|value| (value, formatted));
-                metrics.entry(name.clone()).or_default().extend(value);
+                let sample = value.as_f64().map(|value| MetricSample { value, formatted });
+                metrics.entry(name.clone()).or_default().extend(sample);
             }
+        }
+        for samples in metrics.values_mut() {
+            samples.sort_by(|left, right| left.value.total_cmp(&right.value));
         }
         metrics
     }
 }
 
+/// The overall result of one seed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SeedOutcome {
     Passed,
@@ -229,13 +266,17 @@ impl SeedOutcome {
         let fails = |verdict: &Value| {
             verdict["holds"] == false && !untested(verdict) && !is_undecided(verdict)
         };
-        match record["holds"] == true {
-            true => Self::Passed,
-            false if verdicts().any(fails) => Self::Failed,
-            false if is_truncated(record) || verdicts().any(is_undecided) => Self::Undecided,
-            false if verdicts().any(untested) => Self::Untested,
-            // No verdict explains the failure.
-            false => Self::Failed,
+        if record["holds"] == true {
+            Self::Passed
+        } else if verdicts().any(fails) {
+            Self::Failed
+        } else if is_truncated(record) || verdicts().any(is_undecided) {
+            Self::Undecided
+        } else if verdicts().any(untested) {
+            Self::Untested
+        } else {
+            // No verdict explains why the run did not pass.
+            Self::Failed
         }
     }
 }

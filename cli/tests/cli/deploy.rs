@@ -8,6 +8,8 @@ use std::process::{Command, Output};
 
 use shardlab_cli::fs;
 
+use crate::CliRun;
+
 const SCENARIO: &str = "\
 title    Three nodes
 end      1s
@@ -54,9 +56,12 @@ fn assert_success(output: &Output) {
 }
 
 /// Returns standard output and the exit code.
-fn shardlab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
+fn shardlab(folder: &Path, arguments: &[&str]) -> CliRun {
     let output = run_program(folder, BINARY, arguments, &[]);
-    (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.code())
+    CliRun {
+        code: output.status.code(),
+        printed: String::from_utf8_lossy(&output.stdout).into_owned(),
+    }
 }
 
 /// The result files in a directory, one per sweep part.
@@ -67,7 +72,8 @@ fn part_files(folder: &Path) -> Vec<String> {
 
 /// Some seeds of the scenario fail on purpose, so both commands exit with 1.
 fn assert_merge_matches_full_sweep(folder: &Path, part_count: usize) {
-    let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
+    let CliRun { code, printed: full_output } =
+        shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
     // After its summary, `sweep` prints scenarios that reproduce the failures, each under a `#`
     // heading. `merge` does not, so cut them off.
     let summary = full_output.split("\n\n#").next().unwrap_or_default();
@@ -76,7 +82,7 @@ fn assert_merge_matches_full_sweep(folder: &Path, part_count: usize) {
     assert_eq!(parts.len(), part_count);
     let mut arguments = vec!["merge"];
     arguments.extend(parts.iter().map(String::as_str));
-    let (merged_output, code) = shardlab(folder, &arguments);
+    let CliRun { code, printed: merged_output } = shardlab(folder, &arguments);
     assert_eq!((merged_output.trim_end(), code), (summary.trim_end(), Some(1)));
 }
 
@@ -156,7 +162,7 @@ fn slurm_array_supports_resubmission() {
     let files = part_files(&folder);
     let mut merge = vec!["merge"];
     merge.extend(files.iter().map(String::as_str));
-    let (stdout, _) = shardlab(&folder, &merge);
+    let CliRun { printed: stdout, .. } = shardlab(&folder, &merge);
     assert!(stdout.contains("missing seeds: "), "{stdout}");
     // Resubmit only those two tasks, as `sbatch --array=3,7` would.
     [3, 7].iter().for_each(|id| task(*id, 3, 7, 2));

@@ -14,6 +14,8 @@ use shardlab_cli::fs;
 use shardlab_conformance::oracle;
 use shardlab_test_scale::corpora;
 
+use crate::CliRun;
+
 /// Checks a history of the given format within `budget` search steps and returns the report.
 fn check(format: &str, text: &str, budget: u64) -> Value {
     serde_json::from_str(&oracle::check_history(format, text.as_bytes(), budget))
@@ -42,7 +44,7 @@ fn reports_minimal_counterexample() {
         .as_array()
         .expect("a JSON array")
         .iter()
-        .filter_map(|it| it["description"].as_str())
+        .filter_map(|operation| operation["description"].as_str())
         .collect();
     assert_eq!(counterexample, ["put 1", "put 2", "get 1"]);
 }
@@ -79,11 +81,11 @@ fn checks_fifty_megabyte_history() {
 }
 
 /// Runs `shardlab check` and returns its exit code and combined output.
-fn run_check(arguments: &[&str]) -> (Option<i32>, String) {
+fn run_check(arguments: &[&str]) -> CliRun {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     let output = command.arg("check").args(arguments).output().expect("the binary runs");
     let printed = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
+    CliRun { code: output.status.code(), printed: String::from_utf8_lossy(&printed).into_owned() }
 }
 
 /// The path of a golden history. `yes` or `no` in its name says whether it is linearizable.
@@ -101,26 +103,26 @@ fn write_temp_file(name: &str, content: &str) -> String {
 fn exit_status_reflects_verdict() {
     let valid = golden("etcd.yes.timed_out_write_takes_effect_later.log");
     let invalid = golden("etcd.no.stale_read.log");
-    assert_eq!(run_check(&["etcd", &valid]).0, Some(0));
-    let (code, printed) = run_check(&["etcd", &valid, &invalid, "--explain"]);
+    assert_eq!(run_check(&["etcd", &valid]).code, Some(0));
+    let CliRun { code, printed } = run_check(&["etcd", &valid, &invalid, "--explain"]);
     assert_eq!(code, Some(1));
     assert!(
         printed.contains("line 6: get 1 cannot be linearized") && printed.contains("put 2"),
         "{printed}"
     );
-    assert_eq!(run_check(&["etcd", &invalid, "--expect", "no"]).0, Some(0));
-    assert_eq!(run_check(&["etcd", &valid, &invalid, "--expect", "no"]).0, Some(1));
+    assert_eq!(run_check(&["etcd", &invalid, "--expect", "no"]).code, Some(0));
+    assert_eq!(run_check(&["etcd", &valid, &invalid, "--expect", "no"]).code, Some(1));
     assert_eq!(
-        run_check(&["etcd", &valid, "--budget", "1"]).0,
+        run_check(&["etcd", &valid, "--budget", "1"]).code,
         Some(1),
         "unknown must not count as valid"
     );
     assert_eq!(
-        run_check(&["etcd", &invalid, "--budget", "1", "--expect", "no"]).0,
+        run_check(&["etcd", &invalid, "--budget", "1", "--expect", "no"]).code,
         Some(1),
         "unknown must not count as invalid"
     );
-    let (code, printed) = run_check(&["etcd", &valid, "--json"]);
+    let CliRun { code, printed } = run_check(&["etcd", &valid, "--json"]);
     let line: Value = serde_json::from_str(&printed).expect("a line of JSON");
     assert_eq!((code, &line["operations"]), (Some(0), &Value::from(5)));
 }
@@ -151,11 +153,11 @@ fn malformed_history_exits_2_with_location() {
         ("elle", &transactional, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
-        let (code, printed) = run_check(&[format, file]);
+        let CliRun { code, printed } = run_check(&[format, file]);
         assert_eq!(code, Some(2), "{printed}");
         assert!(printed.contains(expected_text), "{printed}");
     }
-    assert_eq!(run_check(&["unknown-format", &truncated]).0, Some(2));
+    assert_eq!(run_check(&["unknown-format", &truncated]).code, Some(2));
 }
 
 #[test]
@@ -173,11 +175,11 @@ fn finds_anomalies_in_elle_histories() {
     ] {
         let format = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
         let path = folder.join(format!("{file}.json")).display().to_string();
-        let (_, printed) = run_check(&[format, &path, "--json"]);
+        let CliRun { printed, .. } = run_check(&[format, &path, "--json"]);
         let report: Value = serde_json::from_str(&printed).expect("the report is JSON");
         let found = report["anomalies"].as_array().expect("a JSON array");
         for name in expected {
-            assert!(found.iter().any(|it| it["name"] == *name), "{file}: {printed}");
+            assert!(found.iter().any(|anomaly| anomaly["name"] == *name), "{file}: {printed}");
         }
         // The report lists the violated levels, and every anomaly violates the strongest one.
         assert!(printed.contains("\"strict-serializable\""), "{file}: {printed}");

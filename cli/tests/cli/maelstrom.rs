@@ -6,14 +6,19 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
+use crate::CliRun;
+
 /// Runs `shardlab maelstrom` without partitions and returns its exit code and standard output.
-fn run_maelstrom(arguments: &str) -> (Option<i32>, String) {
+fn run_maelstrom(arguments: &str) -> CliRun {
     let command_line = format!("maelstrom --rate 300 --partition-interval 0 {arguments}");
     let output = Command::new(env!("CARGO_BIN_EXE_shardlab"))
         .args(command_line.split(' '))
         .output()
         .expect("the binary starts");
-    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+    CliRun {
+        code: output.status.code(),
+        printed: String::from_utf8_lossy(&output.stdout).into_owned(),
+    }
 }
 
 #[test]
@@ -21,13 +26,14 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
     std::thread::scope(|scope| {
         for workload in ["txn-list-append", "txn-rw-register"] {
             scope.spawn(move || {
-                let (code, stdout) = run_maelstrom(&format!("--seconds 2 --workload {workload}"));
+                let CliRun { code, printed: stdout } =
+                    run_maelstrom(&format!("--seconds 2 --workload {workload}"));
                 assert_eq!(code, Some(0), "{stdout}");
             });
         }
         // Runs use wall-clock time and may not produce a stale read, so retry.
         let finds_anomaly = |_| {
-            let (code, stdout) = run_maelstrom(
+            let CliRun { code, printed: stdout } = run_maelstrom(
                 "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
             );
             // G-single is Adya's anomaly of a dependency cycle with exactly one anti-dependency.
@@ -46,7 +52,7 @@ fn migration_preserves_linearizability() {
                 "--seconds {seconds} --nodes 4 --move-interval 0.1 --loss 1 -- --shards 4 \
                  --strategy {strategy} --snapshot-bytes 2000"
             );
-            let (code, stdout) = run_maelstrom(&arguments);
+            let CliRun { code, printed: stdout } = run_maelstrom(&arguments);
             assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
             // The exit code is nonzero if no shard moved. The summary contains `: 0 ok` if no
             // operation succeeded.
@@ -72,7 +78,8 @@ fn sharded_store_rejects_single_op_transactions() {
             .expect("stdin is open");
     }
     let mut lines = BufReader::new(node.stdout.take().expect("stdout is piped")).lines();
-    let reply = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
+    let reply =
+        lines.find(|line| line.as_ref().is_ok_and(|line| line.contains(r#""in_reply_to":2"#)));
     drop((node.kill(), node.wait()));
     assert!(reply.expect("the node replies").unwrap().contains("transactions are not supported"));
 }

@@ -13,6 +13,13 @@ mod vectors;
 
 use std::path::Path;
 
+/// The result of running the `shardlab` binary.
+struct CliRun {
+    /// The exit status; `None` if a signal ended the process.
+    code: Option<i32>,
+    printed: String,
+}
+
 /// The root of the repository.
 fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))

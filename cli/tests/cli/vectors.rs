@@ -5,24 +5,22 @@
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_conformance::vectors::{VectorError, VectorFile};
+use shardlab_conformance::vectors::{VectorError, VectorFile, VectorReport};
 
 fn golden() -> String {
     fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("the golden file exists")
 }
 
-/// Returns the number of vectors and the failure messages.
-fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
-    let file = VectorFile::parse(Path::new("some.json"), content)?;
-    let report = file.check()?;
-    Ok((report.vector_count, report.failures))
+fn check(content: &str) -> Result<VectorReport, VectorError> {
+    VectorFile::parse(Path::new("some.json"), content)?.check()
 }
 
 #[test]
 fn golden_vectors_pass() {
-    let (vectors, failures) = check(&golden()).expect("a valid vector file");
+    let VectorReport { vector_count, failures, .. } =
+        check(&golden()).expect("a valid vector file");
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(vectors >= 25, "{vectors}");
+    assert!(vector_count >= 25, "{vector_count}");
 }
 
 #[test]
@@ -57,7 +55,7 @@ fn detects_wrong_values() {
         ("6384BA69", "6384BA70"),
         ("0x31C3", "0x31C4"),
     ] {
-        let (_, failures) =
+        let VectorReport { failures, .. } =
             check(&golden.replacen(original, replacement, 1)).expect("a valid vector file");
         assert_eq!(failures.len(), 1, "{replacement}: {failures:#?}");
     }
@@ -104,7 +102,7 @@ fn extreme_ketama_weights_do_not_panic() {
         let text = format!(
             r#"{{"vectors": [{{"servers": {{"a": {weight}, "b": {weight}}}, "points": 1}}]}}"#
         );
-        check(&text).map(|(_, failures)| failures.len())
+        check(&text).map(|report| report.failures.len())
     };
     for weight in ["0", "1", "9223372036854775807", "18446744073709551615"] {
         assert_eq!(

@@ -1,14 +1,15 @@
-//! Renders the summary of a sweep, which runs one scenario under many seeds, as text or JSON.
+//! Renders the summary of a sweep as text or JSON, for `shardlab sweep` and `shardlab merge`.
 //!
-//! A seed without failures is *undecided* if its run was truncated (stopped early) or a verdict is
-//! unknown, and *untested* if an invariant was never exercised. A *missing* seed is in the sweep's
-//! range but has no result.
+//! [`SeedOutcome`] defines the outcomes that are counted. A *missing* seed is in the sweep's range
+//! but has no record.
 
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use super::{ExpectationCounts, MAX_LISTED_SEEDS, SeedOutcome, SweepSummary};
+use super::{
+    ExpectationCounts, MAX_LISTED_SEEDS, MetricSample, SeedOutcome, SweepSummary, Warning,
+};
 
 const MAX_LISTED_WARNINGS: usize = 20;
 
@@ -35,22 +36,17 @@ impl SweepSummary {
             let ExpectationCounts { passed, undecided, untested, total } = *count;
             let failed = total - passed - undecided - untested;
             json!({
-                "text": text, "total": total, "passed": passed, "failed": failed, "undecided": undecided,
-                "untested": untested,
+                "text": text, "total": total, "passed": passed, "failed": failed,
+                "undecided": undecided, "untested": untested,
             })
         };
-        // Each seed contributes a metric's numeric value and its formatted text.
-        let metric = |(name, mut values): (String, Vec<(f64, String)>)| {
-            values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
-            let at_percentile = |percentile: usize| {
-                values.get((values.len().max(1) - 1) * percentile / 100).map(|(value, _)| *value)
-            };
-            (
-                name,
-                json!({ "min": at_percentile(0), "median": at_percentile(50), "max": at_percentile(100) }),
-            )
+        let metric = |(name, samples): (String, Vec<MetricSample>)| {
+            let [min, median, max] = [0, 50, 100]
+                .map(|percent| percentile(&samples, percent).map(|sample| sample.value));
+            (name, json!({ "min": min, "median": median, "max": max }))
         };
-        let warning = |((line, message), seed_count): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seed_count });
+        let warning = |(Warning { line, message }, seeds): (Warning, u64)| json!({ "line": line, "message": message, "seeds": seeds });
+        let passed = self.seeds_where(|record| SeedOutcome::of(record) == SeedOutcome::Passed);
         json!({
             "title": self.title,
             // Despite its name, this field holds only a hash of the scenario's text.
@@ -58,7 +54,7 @@ impl SweepSummary {
             "range": [self.range.start, self.range.end],
             "seeds": self.records_by_seed.len(),
             "duplicates": self.duplicates,
-            "passed": self.seeds_where(|record| SeedOutcome::of(record) == SeedOutcome::Passed).len(),
+            "passed": passed.len(),
             "failing": self.failing(),
             "undecided": self.undecided(),
             "untested": self.untested(),
@@ -90,44 +86,9 @@ impl SweepSummary {
             let (count, list) = (truncated.len(), format_seeds(&truncated));
             let _ = writeln!(text, "  {count} truncated: {list}");
         }
-        for (expectation, ExpectationCounts { passed, undecided, untested, total }) in
-            self.counts_by_expectation()
-        {
-            let _ = write!(text, "  {passed:>8} of {total}  {expectation}");
-            for (count, label) in [(undecided, "undecided"), (untested, "untested")] {
-                if count > 0 {
-                    let _ = write!(text, " ({count} {label})");
-                }
-            }
-            text.push('\n');
-        }
-        let warnings = self.warnings();
-        for ((line, message), seed_count) in warnings.iter().take(MAX_LISTED_WARNINGS) {
-            let _ = writeln!(
-                text,
-                "  warning on line {line} ({seed_count} of {}): {message}",
-                self.records_by_seed.len()
-            );
-        }
-        if let omitted @ 1.. = warnings.len().saturating_sub(MAX_LISTED_WARNINGS) {
-            let _ = writeln!(text, "  and {omitted} more warnings; --json lists all");
-        }
-        let mut constant_metrics = 0;
-        for (name, mut values) in self.metrics() {
-            values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
-            let at_percentile = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
-            let ((min_value, min_text), (_, median_text), (max_value, max_text)) =
-                (at_percentile(0), at_percentile(50), at_percentile(100));
-            if min_value < max_value {
-                let _ = writeln!(
-                    text,
-                    "  {name}: min {min_text}, median {median_text}, max {max_text}"
-                );
-            } else {
-                constant_metrics += 1;
-            }
-        }
-        let _ = writeln!(text, "  {constant_metrics} metrics were constant across seeds");
+        self.write_expectations(&mut text);
+        self.write_warnings(&mut text);
+        self.write_metrics(&mut text);
         if !failing.is_empty() {
             let _ = writeln!(text, "  failing seeds: {}", format_seeds(&failing));
         }
@@ -140,6 +101,54 @@ impl SweepSummary {
         }
         text
     }
+
+    fn write_expectations(&self, text: &mut String) {
+        for (expectation, ExpectationCounts { passed, undecided, untested, total }) in
+            self.counts_by_expectation()
+        {
+            let _ = write!(text, "  {passed:>8} of {total}  {expectation}");
+            for (count, label) in [(undecided, "undecided"), (untested, "untested")] {
+                if count > 0 {
+                    let _ = write!(text, " ({count} {label})");
+                }
+            }
+            text.push('\n');
+        }
+    }
+
+    fn write_warnings(&self, text: &mut String) {
+        let warnings = self.warnings();
+        for (Warning { line, message }, seed_count) in warnings.iter().take(MAX_LISTED_WARNINGS) {
+            let _ = writeln!(
+                text,
+                "  warning on line {line} ({seed_count} of {}): {message}",
+                self.records_by_seed.len()
+            );
+        }
+        if let omitted @ 1.. = warnings.len().saturating_sub(MAX_LISTED_WARNINGS) {
+            let _ = writeln!(text, "  and {omitted} more warnings; --json lists all");
+        }
+    }
+
+    /// Lists the range of each metric that differs between seeds, and counts the others.
+    fn write_metrics(&self, text: &mut String) {
+        let mut constant_metrics = 0;
+        for (name, samples) in self.metrics() {
+            match [0, 50, 100].map(|percent| percentile(&samples, percent)) {
+                [Some(min), Some(median), Some(max)] if min.value < max.value => {
+                    let [min, median, max] = [min, median, max].map(|sample| &sample.formatted);
+                    let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
+                }
+                _ => constant_metrics += 1,
+            }
+        }
+        let _ = writeln!(text, "  {constant_metrics} metrics were constant across seeds");
+    }
+}
+
+/// Returns `None` if there are no samples.
+fn percentile(sorted: &[MetricSample], percent: usize) -> Option<&MetricSample> {
+    sorted.get(sorted.len().saturating_sub(1) * percent / 100)
 }
 
 /// Lists up to `MAX_LISTED_SEEDS` seeds, followed by the number omitted.
