@@ -1,4 +1,9 @@
-//! Browsers and their WebDriver servers.
+//! Finds or installs the browsers that the tests run in, and their WebDriver servers.
+//!
+//! A test controls a browser through a *driver*, a separate program that speaks the WebDriver
+//! protocol. Both must be present, and for Chromium their versions must match. Programs that are
+//! already installed are preferred, then a download into the user's cache, and then system
+//! packages.
 
 use std::env::consts::{ARCH, OS};
 use std::path::PathBuf;
@@ -47,16 +52,20 @@ impl Engine {
 
     /// Finds the browser and its driver without installing anything.
     pub fn find(self) -> Option<Browser> {
-        let (driver, binary) = match self {
-            Self::Chromium => find_system_chrome().or_else(find_cached_chrome)?,
+        match self {
+            Self::Chromium => find_system_chrome().or_else(find_cached_chrome),
             Self::Firefox => {
                 let macos = "/Applications/Firefox.app/Contents/MacOS/firefox";
-                (which("geckodriver")?, ["firefox-esr", "firefox", macos].iter().find_map(which)?)
+                let binary = ["firefox-esr", "firefox", macos].iter().find_map(which)?;
+                Some(Browser { engine: self, driver: which("geckodriver")?, binary })
             }
-            // WebKitGTK has no headless mode, so it also needs Xvfb, a virtual X display.
-            Self::WebKit => (which("Xvfb").and(which("WebKitWebDriver"))?, find_mini_browser()?),
-        };
-        Some(Browser { engine: self, driver, binary })
+            Self::WebKit => {
+                // WebKitGTK has no headless mode, so it also needs Xvfb, a virtual X display.
+                which("Xvfb")?;
+                let driver = which("WebKitWebDriver")?;
+                Some(Browser { engine: self, driver, binary: find_mini_browser()? })
+            }
+        }
     }
 
     /// Finds or installs the browser. System packages are the last resort.
@@ -122,24 +131,25 @@ impl Browser {
     }
 }
 
-/// Returns the paths of the driver and the browser.
-fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
+fn find_system_chrome() -> Option<Browser> {
     let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
     let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
     // Prefer Google Chrome to Chromium, because Ubuntu's AppArmor policy allows Chrome's sandbox.
     let names = [&chosen, "google-chrome", "chromium", "chromium-browser", macos];
-    which("chromedriver").zip(names.iter().find_map(which))
+    let binary = names.iter().find_map(which)?;
+    Some(Browser { engine: Engine::Chromium, driver: which("chromedriver")?, binary })
 }
 
-/// Returns the paths of the driver and the browser that `download_chrome` installed.
-fn find_cached_chrome() -> Option<(PathBuf, PathBuf)> {
+/// Finds the browser that `download_chrome` installed.
+fn find_cached_chrome() -> Option<Browser> {
     let files = shell::files(&tool_dir().join("chrome")).ok()?;
     let find = |name| {
         let file = files.iter().find(|file| file.ends_with(name))?;
         // A minimal Linux system may lack the shared libraries.
         stdout(command(file).arg("--version")).is_ok().then(|| file.clone())
     };
-    find("chromedriver").zip(find("chrome-headless-shell"))
+    let (driver, binary) = (find("chromedriver")?, find("chrome-headless-shell")?);
+    Some(Browser { engine: Engine::Chromium, driver, binary })
 }
 
 /// Downloads the stable Chrome for Testing and its matching driver.
@@ -181,5 +191,6 @@ fn apt_install(packages: &str) -> Result<()> {
         stdout(command("env").args(line.split_whitespace())).map(drop)
     };
     let install = format!("install --no-install-recommends {packages}");
+    // A fresh container has no package lists, so update them if the first attempt fails.
     apt(&install).or_else(|_| apt("update").and_then(|()| apt(&install)))
 }

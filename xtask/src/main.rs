@@ -1,4 +1,8 @@
 //! `cargo xtask`: builds, serves, tests and benchmarks Shardlab.
+//!
+//! This program takes the place of shell scripts, so that a contributor needs only Cargo. The
+//! *page* is Shardlab's web application, which Trunk bundles. The doc comments of [`Task`] are the
+//! help text.
 
 mod task;
 

@@ -91,7 +91,7 @@ pub fn write(file: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     written.with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Copies a file.
+/// Copies a file, creating the parent directories of the copy.
 pub fn copy(from: &Path, to: &Path) -> Result<()> {
     write(to, fs::read(from).with_context(|| format!("cannot read {}", from.display()))?)
 }

@@ -1,4 +1,8 @@
-//! Installs pinned tools into the user's cache.
+//! Installs pinned versions of the programs that build and test the web page.
+//!
+//! They go into a cache in the user's home directory, which all checkouts share, so nothing needs
+//! root and each tool is installed once. Every tool has a directory of its own there, and a link in
+//! the cache's `bin`, which [`shell::command`] puts first on `PATH`.
 //!
 //! A tool counts as installed only if it runs and reports a suitable version, so an interrupted
 //! installation is repeated.
@@ -54,6 +58,7 @@ impl Tool {
         bail!("cannot install {package} {version}; install it by hand and put it on PATH")
     }
 
+    /// The name of the package on conda-forge, crates.io or npm.
     fn package(self) -> &'static str {
         match self {
             Self::Trunk => "trunk",
@@ -94,12 +99,14 @@ impl Tool {
         })
     }
 
+    /// Whether the output of `--version` satisfies the pinned version.
     fn accepts(self, reported: &str, pinned: &str) -> bool {
         let (reported, pinned) = (parse_version(reported), parse_version(pinned));
         // The bindings format is unstable, so the program must match the crate exactly.
         if self == Self::WasmBindgen { reported == pinned } else { reported >= pinned }
     }
 
+    /// The archive in the project's GitHub release; `None` on an unsupported platform.
     fn release_url(self, version: &str, os: &str, arch: &str) -> Option<String> {
         let triple = match (os, arch) {
             ("linux", "x86_64") => "x86_64-unknown-linux-musl",
@@ -134,6 +141,7 @@ impl Tool {
         Some(format!("https://github.com/{repository}/releases/download/{asset}.tar.gz"))
     }
 
+    /// Each `install_` method installs into `prefix`, and returns the directory of the programs.
     fn install_conda(self, version: &str, prefix: &Path) -> Result<PathBuf> {
         ensure!(self != Self::WasmBindgen, "conda-forge: not packaged");
         let mut create = command(which("micromamba").context("conda-forge: needs micromamba")?);
@@ -240,6 +248,7 @@ pub(crate) fn lock_cache() -> Result<File> {
     Ok(lock)
 }
 
+/// A download that fails on an HTTP error or a stalled connection, and follows redirects.
 pub(crate) fn curl(url: &str) -> Command {
     let mut curl = command("curl");
     curl.args(["-fsSL", "--connect-timeout", "10", "--speed-time", "30", url]);
@@ -257,9 +266,11 @@ pub(crate) fn download(url: &str, dir: &Path) -> Result<()> {
 
 /// The components of the first dotted number in `text`.
 fn parse_version(text: &str) -> Option<Vec<u32>> {
-    text.split_whitespace().find_map(|word| word.split('.').map(|part| part.parse().ok()).collect())
+    let parse_word = |word: &str| word.split('.').map(|part| part.parse().ok()).collect();
+    text.split_whitespace().find_map(parse_word)
 }
 
+/// In `Cargo.lock`, the version of a package is on the line after its name.
 fn locked_version<'a>(lockfile: &'a str, package: &str) -> Option<&'a str> {
     let name = format!("name = \"{package}\"");
     let line = lockfile.lines().skip_while(|line| *line != name).nth(1)?;

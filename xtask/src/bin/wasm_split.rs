@@ -1,8 +1,11 @@
-//! Runs Leptos's upstream splitter on the page's module and replaces the files that Trunk staged.
+//! Splits the web page's wasm module in two, so that the start page appears sooner.
 //!
-//! Splitting must happen between the linker and wasm-bindgen, where Trunk has no hook.
+//! Most of the module is the labs, the simulated systems, which the start page does not need.
+//! Leptos's splitter moves them to a second module that is loaded later.
 //!
-//! The result is a main module and one lazily loaded module for the labs.
+//! Splitting must happen between the linker and wasm-bindgen, where Trunk, the page's bundler, has
+//! no hook. The post-build hook therefore runs this program, which starts again from the linker's
+//! output and replaces the files that Trunk staged.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,6 +32,7 @@ fn main() -> Result<()> {
     let [bindings, loader, main, labs] =
         [".js", "_loader.js", "_bg.wasm", "_labs.wasm"].map(|suffix| format!("./{stem}{suffix}"));
 
+    // Split the linker's output.
     let work_dir = target_dir().join("xtask/split");
     shell::recreate_dir(&work_dir)?;
     let (input, main_before_bindgen) = (fs::read(input)?, work_dir.join("main.wasm"));
@@ -40,6 +44,7 @@ fn main() -> Result<()> {
     let chunks = transform(options).map_err(|error| anyhow!("{error:#}"))?.split_modules;
     let [chunk] = &chunks[..] else { bail!("expected one lazy chunk, found {chunks:?}") };
 
+    // Repeat the steps that Trunk applied to the whole module.
     let mut bindgen = command("wasm-bindgen");
     bindgen.args([
         "--target=web",
@@ -68,6 +73,7 @@ fn main() -> Result<()> {
     )
 }
 
+/// Optimizes a module for size.
 fn optimize(input: &Path, output: &Path) -> Result<()> {
     run(command("wasm-opt").arg("-Oz").arg(input).arg("-o").arg(output))
 }

@@ -1,5 +1,8 @@
-//! `cargo xtask bench`. Browser and atomic commit benchmarks are in `tests/src/bench` and run
-//! through the `harness` binary. The others are in the `tests/peers` crate.
+//! `cargo xtask bench`: selects benchmarks, builds what they need and runs them.
+//!
+//! Browser and atomic commit benchmarks are in `tests/src/bench` and run through the `harness`
+//! binary. The others are in the `tests/peers` crate. The doc comments of [`Benchmark`] are the
+//! help text.
 
 use std::path::PathBuf;
 
@@ -10,6 +13,7 @@ use xtask::shell::{self, cargo};
 
 use super::{build, harness, value_name};
 
+/// Arguments of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// Run only these benchmarks.
@@ -79,24 +83,30 @@ impl Benchmark {
     }
 }
 
+/// The benchmarks to run. Some are in both lists.
+struct Selection {
+    native: Vec<Benchmark>,
+    browser: Vec<Benchmark>,
+}
+
 impl Options {
-    /// The benchmarks to run natively and those to run in the browser.
-    fn select(&self) -> (Vec<Benchmark>, Vec<Benchmark>) {
+    fn select(&self) -> Selection {
         let is_explicit = !self.benchmarks.is_empty();
         let selected = if is_explicit { &self.benchmarks } else { Benchmark::value_variants() };
         let wants_browser = self.browser || self.dist.is_some();
         let native = selected.iter().filter(|benchmark| benchmark.runs_natively());
         let browser = selected.iter().filter(|benchmark| {
-            benchmark.runs_in_browser()
-                && (wants_browser || is_explicit && !benchmark.runs_natively())
+            // Naming a benchmark that runs only in a browser implies `--browser`.
+            let needs_browser = is_explicit && !benchmark.runs_natively();
+            benchmark.runs_in_browser() && (wants_browser || needs_browser)
         });
-        (native.copied().collect(), browser.copied().collect())
+        Selection { native: native.copied().collect(), browser: browser.copied().collect() }
     }
 }
 
 pub(crate) fn run(options: &Options) -> Result<()> {
     const NATIVE_BENCH_ARGS: &str = "--release --manifest-path tests/peers/Cargo.toml";
-    let (native, browser) = options.select();
+    let Selection { native, browser } = options.select();
     if native.iter().any(|benchmark| *benchmark != Benchmark::Commit) {
         shell::run(&mut cargo(&format!("build {NATIVE_BENCH_ARGS}")))?;
     }
@@ -129,7 +139,7 @@ mod tests {
     #[test]
     fn browser_benchmarks_run_only_on_request() {
         let in_browser =
-            |benchmarks, browser| Options { benchmarks, browser, dist: None }.select().1;
+            |benchmarks, browser| Options { benchmarks, browser, dist: None }.select().browser;
         assert!(in_browser(vec![], false).is_empty());
         assert!(in_browser(vec![Raft, Shards], false).is_empty());
         assert!(in_browser(vec![Raft, Shards], true) == [Raft]);

@@ -1,4 +1,8 @@
-//! Builds the page with Trunk, and the JavaScript package with wasm-pack.
+//! Builds the web page with Trunk, and the JavaScript package with wasm-pack.
+//!
+//! A development build of the page is one unoptimized wasm module. A release build is optimized for
+//! size and split in two by the post-build hook (see `post_build`). Each function first installs
+//! the tools that it needs.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -19,6 +23,7 @@ fn install_wasm_tools() -> Result<()> {
     Tool::WasmBindgen.ensure_installed()
 }
 
+/// A Trunk command that writes the page to `dist`.
 fn trunk(subcommand: &str, dist: &Path) -> Result<Command> {
     install_wasm_tools()?;
     Tool::Trunk.ensure_installed()?;
@@ -41,6 +46,7 @@ pub(super) fn wasm_pack(args: &str) -> Result<Command> {
     Ok(wasm_pack)
 }
 
+/// Serves the page until interrupted, and rebuilds it on every change.
 pub(crate) fn serve(port: Option<u16>) -> Result<()> {
     // Probe the port first: Trunk would report a conflict only after the build.
     let probe = |port| TcpListener::bind(("127.0.0.1", port))?.local_addr();
@@ -150,7 +156,9 @@ fn inspect_artifacts(dist: &Path) -> Result<()> {
 /// Validates the URL of a directory and adds the trailing slash.
 pub(crate) fn parse_public_url(url: &str) -> Result<String> {
     let absolute = url.starts_with("https://") || url.starts_with("http://");
-    let has_unsafe_char = url.contains(|c: char| c.is_whitespace() || "\"'<>&#?".contains(c));
+    // The URL is inserted into HTML attributes without escaping, and file names are appended.
+    let has_unsafe_char =
+        url.contains(|symbol: char| symbol.is_whitespace() || "\"'<>&#?".contains(symbol));
     ensure!(absolute && !has_unsafe_char, "expected a URL such as https://example.org/lab/");
     Ok(format!("{}/", url.trim_end_matches('/')))
 }

@@ -1,4 +1,7 @@
-//! Bundles the course for the page.
+//! Bundles the course for the web page, as part of the post-build hook.
+//!
+//! The course is a directory of Markdown lessons, which may show excerpts of the engine's source.
+//! The page fetches two JSON files instead of one file per lesson and source.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +9,16 @@ use anyhow::Result;
 use serde_json::json;
 use xtask::shell::{self, root};
 
-/// Two named JSON objects from path to text. The first has the documents. The second has the source
-/// files and the chapters of the guided tour that they cite, which the page fetches only on demand.
-pub(super) fn bundles() -> Result<[(&'static str, String); 2]> {
+/// A file for the page.
+pub(super) struct Bundle {
+    pub(super) name: &'static str,
+    /// A JSON object from path to text.
+    pub(super) json: String,
+}
+
+/// The first bundle has the lessons. The second has the source files and the chapters of the guided
+/// tour that they cite, which the page fetches only on demand.
+pub(super) fn bundles() -> Result<[Bundle; 2]> {
     let directory = root().join("static/course");
     let mut documents = BTreeMap::new();
     for file in shell::files(&directory)? {
@@ -21,7 +31,10 @@ pub(super) fn bundles() -> Result<[(&'static str, String); 2]> {
         .filter_map(|path| Some((path.to_owned(), shell::read(&root().join(path)).ok()?)))
         .collect();
     sources.extend(tour_chapters()?);
-    Ok([("course", json!(documents).to_string()), ("sources", json!(sources).to_string())])
+    Ok([
+        Bundle { name: "course", json: json!(documents).to_string() },
+        Bundle { name: "sources", json: json!(sources).to_string() },
+    ])
 }
 
 /// The Markdown of each chapter by its path within the course, such as `tour/raft`. The chapters
@@ -46,7 +59,8 @@ fn tour_chapters() -> Result<BTreeMap<String, String>> {
     Ok(chapters)
 }
 
-/// Accepts only the engine's Rust files, so that a lesson cannot publish any other file.
+/// The quoted path in a line that starts with `source`. Accepts only the engine's Rust files, so
+/// that a lesson cannot publish any other file.
 fn cited_file(line: &str) -> Option<&str> {
     let path = line.strip_prefix("source")?.split(['"', '\'']).nth(1)?;
     (path.starts_with("core/") && path.ends_with(".rs") && !path.contains("..")).then_some(path)

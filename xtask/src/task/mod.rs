@@ -1,4 +1,7 @@
-//! Subcommand implementations.
+//! The subcommands of `cargo xtask`. The short ones are here, and the others have modules.
+//!
+//! This crate does not depend on the simulator, so that it compiles quickly. Tasks that need the
+//! simulator build and run `harness`, the binary in `tests/`.
 
 pub(crate) mod bench;
 pub(crate) mod build;
@@ -18,7 +21,7 @@ const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// This target has no `std`, so any dependency on it fails to compile.
 const NO_STD_TARGET: &str = "wasm32v1-none";
 
-/// Builds `harness`, the binary in `tests/` for tasks that need the simulator.
+/// Builds `harness`, and returns a command that runs one of its subcommands.
 fn harness(subcommand: &str) -> Result<Command> {
     // `--workspace --examples` resolves features as `cargo test --workspace` does, including
     // dev-dependencies, so both share one build of the simulator.
@@ -33,6 +36,7 @@ fn value_name(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
+/// Passes the arguments to `harness screenshots`, building the page first unless they name one.
 pub(crate) fn screenshots(args: &[String]) -> Result<()> {
     let has = |flag| args.iter().any(|arg| arg.split('=').next() == Some(flag));
     let mut screenshots = harness("screenshots")?;
@@ -45,11 +49,13 @@ pub(crate) fn screenshots(args: &[String]) -> Result<()> {
     run(screenshots.args(args))
 }
 
+/// Records the pictures on the cards of the scenario gallery.
 pub(crate) fn previews(all: bool) -> Result<()> {
     Engine::Chromium.find_or_install()?;
     run(harness("previews")?.arg(build::dev_page()?).args(all.then_some("--all")))
 }
 
+/// Installs the tools. Failing to install one that only some tests need is a warning.
 pub(crate) fn setup(full: bool) -> Result<()> {
     [WASM_TARGET, NO_STD_TARGET].into_iter().try_for_each(tools::install_target)?;
     for tool in [Tool::Trunk, Tool::WasmPack, Tool::WasmBindgen, Tool::WasmOpt] {

@@ -1,10 +1,13 @@
-//! Trunk's post-build hook. Adds everything that depends on the built files: the download size
-//! for the progress bar, the Content-Security-Policy and the service worker's file list. Also
-//! adds the files that the wasm module loads: the web worker, the course and the gallery previews.
+//! Completes the web page after Trunk, its bundler, has built it into `dist`.
 //!
-//! Trunk is the bundler that builds the page into `dist`. Sizes and URLs reach the page as `data-`
-//! attributes of its `<link rel="engine">` element, which the wasm loader reads. A *lab* is one
-//! simulated system, such as Raft.
+//! Trunk knows only the files that the HTML loads directly. This hook adds those that the wasm
+//! module loads later: the web worker, the course and the gallery previews. Each gets a hash of its
+//! content in its name, so that a browser never combines files of two versions.
+//!
+//! The hook then adds everything that depends on the finished files: the download size for the
+//! progress bar, the Content-Security-Policy, and the list of files that the service worker caches
+//! for offline use. Sizes and URLs reach the page as `data-` attributes of its
+//! `<link rel="engine">` element, which the wasm loader reads.
 
 use std::fs;
 use std::path::Path;
@@ -14,6 +17,8 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use xtask::shell::{self, cargo, replace_once, root};
+
+use super::course::{self, Bundle};
 
 /// Set by release builds to the path of the linker's output, which the hook then splits into the
 /// main module (`*_bg.wasm`) and a separately loaded one for the labs (`*_labs.wasm`).
@@ -27,21 +32,17 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     // Browsers normalize line endings before hashing inline elements.
     let html = merge_styles(&shell::read(&index)?.replace("\r\n", "\n"));
 
-    // Trunk adds content hashes only to files that the HTML loads directly, so hash these here.
+    // Add the files that the wasm module loads.
     let worker = shell::read(&root().join("static/worker.js"))?;
-    let worker_url = format!("./worker-{}.js", short_hash(&worker));
-    shell::write(&dist.join(&worker_url), worker)?;
-    let previews = bundle_previews()?;
-    let previews_url = format!("./previews-{}.json", short_hash(&previews));
-    shell::write(&dist.join(&previews_url), previews)?;
+    let worker_url = write_hashed(dist, "worker", "js", &worker)?;
+    let previews_url = write_hashed(dist, "previews", "json", &bundle_previews()?)?;
     let mut course_attributes = String::new();
-    for (name, bundle) in super::course::bundles()? {
-        let url = format!("./{name}-{}.json", short_hash(&bundle));
-        shell::write(&dist.join(&url), bundle)?;
+    for Bundle { name, json } in course::bundles()? {
+        let url = write_hashed(dist, name, "json", &json)?;
         course_attributes += &format!(r#"data-{name}="{url}" "#);
     }
-    // `fingerprint` covers every file, so that the build ID changes whenever any of them does.
 
+    // List the files. `fingerprint` covers them all, so the build ID changes whenever one does.
     let (mut urls, mut wasm_attributes, mut fingerprint) =
         (Vec::new(), String::new(), html.clone());
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
@@ -59,6 +60,7 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     }
     let build_id = short_hash(fingerprint);
 
+    // Write the URLs and the policy into the HTML.
     let link = r#"<link rel="engine""#;
     let data = format!(
         r#"{wasm_attributes}{course_attributes}data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build_id}""#
@@ -70,12 +72,20 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     );
     shell::write(&index, replace_once(&html, "<!-- Content-Security-Policy -->", &meta)?)?;
 
+    // Tell the service worker what to cache.
     let constants = format!("const BUILD = \"{build_id}\";\nconst FILES = {};\n", json!(urls));
     let service_worker = shell::read(&root().join("static/offline.js"))?;
     shell::write(&dist.join("offline.js"), constants + &service_worker)
 }
 
-/// Joins the per-lab JSON Lines files into one JSON array.
+/// Writes `<stem>-<hash>.<extension>` and returns its relative URL.
+fn write_hashed(dist: &Path, stem: &str, extension: &str, content: &str) -> Result<String> {
+    let url = format!("./{stem}-{}.{extension}", short_hash(content));
+    shell::write(&dist.join(&url), content)?;
+    Ok(url)
+}
+
+/// Joins the JSON Lines files of the previews into one JSON array.
 fn bundle_previews() -> Result<String> {
     let mut records = Vec::new();
     for file in shell::files(&root().join("static/previews"))? {
@@ -104,11 +114,16 @@ fn content_security_policy(html: &str) -> String {
 /// The policy's hash sources for the contents of all inline `tag` elements.
 fn inline_hashes(html: &str, tag: &str) -> String {
     let (open, close) = (format!("<{tag}"), format!("</{tag}>"));
-    html.split(&close)
-        .filter_map(|chunk| Some(chunk.split_once(&open)?.1.split_once('>')?.1))
-        .filter(|content| !content.is_empty())
-        .map(|content| format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(content))))
-        .collect()
+    let mut hashes = String::new();
+    // Each chunk ends with the content of one element.
+    for chunk in html.split(&close) {
+        let Some((_, element)) = chunk.split_once(&open) else { continue };
+        let Some((_attributes, content)) = element.split_once('>') else { continue };
+        if !content.is_empty() {
+            hashes += &format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(content)));
+        }
+    }
+    hashes
 }
 
 /// Joins adjacent style elements, so that the policy needs one hash for all of them.
@@ -123,6 +138,7 @@ fn merge_styles(html: &str) -> String {
     })
 }
 
+/// The first 64 bits of SHA-256, in hexadecimal.
 fn short_hash(content: impl AsRef<[u8]>) -> String {
     Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }

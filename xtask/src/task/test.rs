@@ -1,9 +1,11 @@
-//! `cargo xtask test`: runs the checks of CI (the "CI tier") or, with `--full`, all checks.
+//! `cargo xtask test`: runs the checks of CI (the *CI tier*) or, with `--full`, all checks.
 //!
-//! The "page" is the web application, and a "flow" is one end-to-end test of it. `harness` is the
-//! binary in `tests/` that drives the browsers.
-//! An `Engine` is a browser engine. "Sweeps" run many seeds, and "oracles" are other databases and
-//! checkers whose results ours must match.
+//! The checks are divided into parts, such as Clippy or the native tests. Each part runs another
+//! program. Its output is passed through and scanned for test results, so that the run can end with
+//! one summary of everything that failed or was skipped.
+//!
+//! A *flow* is one end-to-end test of the web page. `harness`, the binary in `tests/`, runs the
+//! flows in each browser [`Engine`].
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -18,6 +20,7 @@ use xtask::{corpora, tools};
 
 use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
 
+/// Arguments of `cargo xtask test`.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// Run only these parts.
@@ -40,6 +43,7 @@ pub(crate) struct Options {
     dist: Option<PathBuf>,
 }
 
+/// A group of checks. The parts run in this order.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
     /// Formatting.
@@ -106,6 +110,7 @@ fn elapsed(since: Instant) -> String {
     format!("{}m{:02}s", seconds / 60, seconds % 60)
 }
 
+/// Runs parts and accumulates their results.
 struct Runner<'a> {
     options: &'a Options,
     report: Report,
@@ -129,7 +134,6 @@ impl Runner<'_> {
                 shell::run(cargo("doc --workspace --no-deps").env("RUSTDOCFLAGS", "-D warnings"))
             }
             Part::Vectors => {
-                // `oracle_wasm` builds the module that checks the test vectors and histories.
                 let engines = self.engine_args()?;
                 self.run_tests(harness("vectors")?.arg(build::oracle_wasm()?).args(engines))
             }
@@ -160,6 +164,7 @@ impl Runner<'_> {
         self.run_tests(&mut test)
     }
 
+    /// Runs the `wasm-bindgen-test` suite in every browser, even after a failure in one.
     fn wasm(&mut self) -> Result<()> {
         let mut result = Ok(());
         for browser in self.browsers()? {
@@ -240,6 +245,7 @@ impl Runner<'_> {
     }
 }
 
+/// The numbers of tests so far, over all parts.
 #[derive(Default)]
 struct Report {
     passed: u64,
@@ -250,6 +256,7 @@ struct Report {
 }
 
 impl Report {
+    /// Reads a line of test output, such as `test result: ok. 10 passed; 0 failed; 1 ignored`.
     fn record(&mut self, line: &str) {
         if let Some(result) = line.strip_prefix("test result: ") {
             let count = |label| {
