@@ -35,13 +35,9 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
             };
             let header = cells.iter().map(|cell| cell.to_text(dialect));
             // Fold names to lowercase like unquoted identifiers, unless they match a column as is.
-            names.extend(
-                header.map(
-                    |name| {
-                        if is_existing_column(&name) { name } else { name.to_lowercase() }
-                    },
-                ),
-            );
+            let fold =
+                |name: String| if is_existing_column(&name) { name } else { name.to_lowercase() };
+            names.extend(header.map(fold));
             // SQLite has no date, timestamp or UUID types.
             let candidates = CANDIDATE_TYPES
                 .into_iter()
