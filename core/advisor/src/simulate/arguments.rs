@@ -8,11 +8,8 @@
 //! binder picks an order, uses its ID as `$1`, and then picks the customer of that order. A
 //! parameter that belongs to no column, such as a LIMIT, gets a fallback that suits its context.
 
-use super::population::Population;
-use super::rows::{PartialRow, State};
 use super::sample::SampledCall;
 use super::scope::Scope;
-use super::values::Values;
 use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::Call;
 use alloc::collections::BTreeMap;
@@ -20,6 +17,8 @@ use alloc::{string::String, vec, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
 use shardlab_sql::value::{Array, Type};
 use shardlab_sql::{Dialect, Value, parse::lexemes};
+use shardlab_sql_datagen::population::{PartialRow, State};
+use shardlab_sql_datagen::{Population, Values};
 
 /// The assumed length of array arguments.
 pub(super) const ARRAY_LENGTH: usize = 3;

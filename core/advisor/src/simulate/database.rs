@@ -10,11 +10,12 @@ use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
 use super::scope::Scope;
 use super::{Dataset, comma_separated, describe_failure};
 use crate::export::migrated_schema;
-use crate::model::{Cell, Column, Design, Placement, Schema, Table, TableDesign, Target};
+use crate::model::{Column, Design, Placement, Schema, Table, TableDesign, Target};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
+use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
-use shardlab_sql::{quote_identifier, quote_literal};
+use shardlab_sql_datagen::InsertHead;
 
 /// Rows per statement and node. Stops joins that explode on generated values.
 const WORK_LIMIT: u64 = 50_000;
@@ -95,7 +96,7 @@ impl Database {
         let mut database = Self::create(scope, design, scope.advisor.options.shards, &last_id);
         for &table in &scope.tables {
             for rows in dataset.rows[table].chunks(ROWS_PER_INSERT) {
-                let sql = insert_rows(&database.schema.tables[table], rows);
+                let sql = insert_head(&database.schema.tables[table]).values(rows);
                 database
                     .run(&sql)
                     .map_err(|it| format!("loading {}: {it}", scope.table(table).name))?;
@@ -211,21 +212,7 @@ impl Database {
     }
 }
 
-/// The start of an INSERT, and the positions of the columns that it lists.
-pub(super) fn insert_head(table: &Table) -> (String, Vec<usize>) {
-    let columns = &table.columns;
-    let stored: Vec<_> = (0..columns.len()).filter(|it| columns[*it].generated.is_none()).collect();
-    let mut head = format!("insert into {}", quote_identifier(&table.name));
-    if stored.len() < columns.len() {
-        head += &format!(" ({})", identifiers(stored.iter().map(|it| &columns[*it].name)));
-    }
-    (head, stored)
-}
-
-pub(super) fn insert_rows(table: &Table, rows: &[Vec<Cell>]) -> String {
-    let (head, columns) = insert_head(table);
-    let literal = |cell: &Cell| cell.as_deref().map_or_else(|| "null".into(), quote_literal);
-    let tuple =
-        |row: &Vec<Cell>| Vec::from_iter(columns.iter().map(|it| literal(&row[*it]))).join(",");
-    format!("{head} values ({})", Vec::from_iter(rows.iter().map(tuple)).join("),("))
+pub(super) fn insert_head(table: &Table) -> InsertHead {
+    let names: Vec<_> = table.columns.iter().map(|column| column.name.as_str()).collect();
+    InsertHead::stored_columns(&table.name, &names, |at| table.columns[at].generated.is_some())
 }

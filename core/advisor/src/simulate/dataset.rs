@@ -5,15 +5,15 @@
 //! INSERTs supply the key. Rows that a call inserts are backfilled too, but are not loaded.
 
 use super::rewrite::Rewrite;
-use super::rows::{State, project};
 use super::sample::{Sample, SampledCall};
-use super::values::to_cell;
 use crate::export::{Backfill, backfills, migrated_schema};
 use crate::input::instantiate;
 use crate::model::{Cell, Design, Schema};
 use alloc::{string::String, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
 use shardlab_sql::Value;
+use shardlab_sql_datagen::population::{State, project};
+use shardlab_sql_datagen::to_cell;
 
 /// Rows and statements for a design, with backfilled keys added as last columns.
 pub struct Dataset {

@@ -93,7 +93,7 @@ impl Indexes {
 /// The words of a scope's types, defaults and templates, which include every name they refer to.
 pub(super) struct UsedNames(BTreeSet<String>);
 
-pub(super) fn words(text: &str) -> impl Iterator<Item = String> {
+fn words(text: &str) -> impl Iterator<Item = String> {
     let words = text.split(|it: char| !it.is_alphanumeric() && it != '_');
     words.filter(|it| !it.is_empty()).map(str::to_lowercase)
 }

@@ -8,7 +8,7 @@
 //!
 //! - `scope` selects the tables and templates that fit the limits.
 //! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
-//!   their counts (`arguments`). `population` makes the rows, using `rows`, `values` and `checks`.
+//!   their counts (`arguments`). `population` describes the tables to the row generator.
 //! - `dataset` and `rewrite` adapt the sample to a design, and `database` and `definitions` load
 //!   it.
 //! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
@@ -16,7 +16,6 @@
 //! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
 
 mod arguments;
-mod checks;
 mod database;
 mod dataset;
 mod definitions;
@@ -25,13 +24,11 @@ mod latency;
 mod population;
 mod replay;
 mod rewrite;
-mod rows;
 mod sample;
 mod scenario;
 mod scope;
 mod skew;
 mod trace;
-mod values;
 
 pub use dataset::Dataset;
 pub use failure::describe_failure;

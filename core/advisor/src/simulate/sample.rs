@@ -4,13 +4,13 @@
 //! rows are made to fit their values. Without one, the rows come first and the calls take their
 //! arguments from them. Either way, the aim is that a call finds the rows that it asks for.
 
-use super::population::Population;
 use super::scope::Scope;
-use super::{arguments, trace};
+use super::{arguments, population, trace};
 use crate::Advisor;
 use crate::model::Call;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
+use shardlab_sql_datagen::Population;
 
 /// The size of a sample.
 #[derive(Clone, Copy)]
@@ -43,7 +43,7 @@ pub(super) struct Sample<'a> {
 impl<'a> Sample<'a> {
     pub(super) fn new(advisor: &'a Advisor, limits: Limits) -> Self {
         let scope = Rc::new(Scope::new(advisor, limits.tables, usize::MAX));
-        let mut population = Population::new(&scope, limits.rows);
+        let mut population = population::empty(&scope, limits.rows);
         let mut transactions;
         if advisor.input.workload.is_traced {
             transactions = trace::draw(&scope, limits);

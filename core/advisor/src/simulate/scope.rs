@@ -11,16 +11,7 @@ use crate::model::{Evidence, Relation, Table};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec, vec::Vec};
 use core::cmp::Reverse;
-
-/// A relation from a table to a parent, with positions in place of names.
-#[derive(Clone)]
-pub(super) struct Link {
-    pub(super) columns: Vec<usize>,
-    pub(super) parent: usize,
-    pub(super) parent_columns: Vec<usize>,
-    /// Whether the relation is a declared foreign key, as opposed to an inferred one.
-    pub(super) is_declared: bool,
-}
+use shardlab_sql_datagen::population::Link;
 
 /// The part of the schema and workload that is simulated. Tables and templates keep the numbers
 /// that they have in the input.

@@ -5,9 +5,7 @@
 //! also inserts row 4711, the row is only reserved and not loaded, so that the INSERT does not fail
 //! on a duplicate key.
 
-use super::population::Population;
 use super::rewrite::is_upsert;
-use super::rows::{PartialRow, State};
 use super::sample::{Limits, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, Operation, Shape};
@@ -18,6 +16,7 @@ use core::mem::swap;
 use shardlab_base::Rng;
 use shardlab_sql::Value;
 use shardlab_sql::value::{Array, Type};
+use shardlab_sql_datagen::population::{PartialRow, Population, State};
 
 const MAX_TRANSACTION_CALLS: usize = 500;
 const MAX_ROWS_PER_READ: usize = 8;

@@ -1,14 +1,15 @@
 //! Numbers the values of each type, so that equal numbers give equal keys in all tables.
 //!
-//! The generators work with numbers and need values of any SQL type. For each type, this module
+//! The generator works with numbers and needs values of any SQL type. For each type, this module
 //! finds a *pattern*: an SQL expression that maps a number to a value. Value 7 is `7` for an
 //! integer, the MD5 of `'7'` for a UUID, and seven days after 2025-01-01 for a date. The engine
 //! tries candidate patterns until one fits the type's precision and domain constraints.
 
-use crate::model::Cell;
+use crate::insert::row_numbers;
 use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::parse::scanner::{Class, Syntax, scan};
+use shardlab_sql::types::DeclaredType;
 use shardlab_sql::value::Type;
 use shardlab_sql::{Cluster, Dialect, Value};
 
@@ -28,26 +29,30 @@ const FOREIGN_TYPES: [(&str, &str); 8] = [
     ("time", "'12:00'"),
 ];
 
-pub(super) fn to_cell(value: &Value) -> Cell {
+/// A value in PostgreSQL's text format; `None` is NULL.
+pub type Cell = Option<String>;
+
+#[must_use]
+pub fn to_cell(value: &Value) -> Cell {
     (!value.is_null()).then(|| value.to_text(Dialect::Postgres))
 }
 
 /// Produces the numbered values of SQL types, and evaluates literals.
-pub(super) struct Values {
+pub struct Values {
     /// A scratch cluster with the schema's types and tables, which evaluates the expressions.
-    pub(super) cluster: Cluster,
+    pub cluster: Cluster,
     patterns: BTreeMap<String, String>,
     /// Cached runs of consecutive values, by type and first number.
     blocks: BTreeMap<(String, u64), Vec<Value>>,
 }
 
 impl Values {
-    pub(super) fn new(cluster: Cluster) -> Self {
+    pub fn new(cluster: Cluster) -> Self {
         Self { cluster, patterns: BTreeMap::new(), blocks: BTreeMap::new() }
     }
 
     /// An expression for the value whose number is the SQL operand `number`.
-    pub(super) fn expression(&mut self, sql_type: &str, number: &str) -> String {
+    pub fn expression(&mut self, sql_type: &str, number: &str) -> String {
         if !self.patterns.contains_key(sql_type) {
             let pattern = self.find_pattern(sql_type);
             self.patterns.insert(sql_type.into(), pattern);
@@ -56,19 +61,20 @@ impl Values {
     }
 
     /// The value of a type with the given number; NULL if no value of the type is known.
-    pub(super) fn nth(&mut self, sql_type: &str, number: u64) -> Value {
+    pub fn nth(&mut self, sql_type: &str, number: u64) -> Value {
         let first = number - number % BLOCK_SIZE;
         let key = (String::from(sql_type), first);
         if !self.blocks.contains_key(&key) {
             let (value, last) = (self.expression(sql_type, "i"), first + BLOCK_SIZE - 1);
-            let block = self.select(&format!("{value} from generate_series({first}, {last}) i"));
+            let numbers = row_numbers(&(first as i64..=last as i64));
+            let block = self.select(&format!("{value} from {numbers}"));
             self.blocks.insert(key.clone(), block.unwrap_or_default());
         }
         self.blocks[&key].get((number - first) as usize).cloned().unwrap_or(Value::Null)
     }
 
-    /// The value of a literal from the log.
-    pub(super) fn parse(&mut self, literal: &str) -> Option<Value> {
+    /// The value of a SQL literal.
+    pub fn parse(&mut self, literal: &str) -> Option<Value> {
         match scan(literal)
             .next()
             .filter(|token| token.class == Class::Text && token.text == literal)
@@ -94,16 +100,37 @@ impl Values {
             return if sql_type.ends_with(']') { "'{}'" } else { scalar }.replace('#', PLACEHOLDER);
         };
         for candidate in candidates(data_type) {
-            let bare = candidate.replace('#', PLACEHOLDER).replace("TYPE", sql_type);
-            let bare = if bare == PLACEHOLDER { bare } else { format!("({bare})") };
-            let cast = format!("{bare}::{sql_type}");
-            let samples = ["0", "1999999999"].map(|it| cast.replace(PLACEHOLDER, it));
+            let pattern = Pattern::new(candidate, sql_type);
+            let samples =
+                ["0", "1999999999"].map(|number| pattern.cast.replace(PLACEHOLDER, number));
             if self.select(&samples.join(", ")).is_some() {
-                return if data_type.is_integer() { bare } else { cast };
+                return if data_type.is_integer() { pattern.bare } else { pattern.cast };
             }
         }
         "null".into()
     }
+}
+
+/// A candidate pattern for one type, without and with a cast to that type.
+struct Pattern {
+    bare: String,
+    cast: String,
+}
+
+impl Pattern {
+    fn new(candidate: &str, sql_type: &str) -> Self {
+        let bare = candidate.replace('#', PLACEHOLDER).replace("TYPE", sql_type);
+        let bare = if bare == PLACEHOLDER { bare } else { format!("({bare})") };
+        Self { cast: format!("{bare}::{sql_type}"), bare }
+    }
+}
+
+/// An expression for value number `i` of a type, by its first pattern. Unlike the pattern that
+/// `Values` finds, this one may overflow a narrow type, but it repeats as late as possible.
+pub(crate) fn first_pattern(declared: &DeclaredType) -> String {
+    let pattern = Pattern::new(candidates(declared.data_type)[0], &declared.sql_name());
+    let text = if declared.data_type.is_number() { pattern.bare } else { pattern.cast };
+    text.replace(PLACEHOLDER, "i")
 }
 
 /// The patterns to try for a type, best first. `#` stands for the number and `TYPE` for the type's

@@ -16,11 +16,11 @@ use crate::simulate::database::{Database, insert_head};
 use crate::simulate::rewrite::Rewrite;
 use crate::simulate::scope::{Scope, positions, unique_keys};
 use crate::simulate::skew::distinct_keys;
-use crate::simulate::values::Values;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use shardlab_sql::quote_identifier;
+use shardlab_sql_datagen::{Values, with_conflict_fallback};
 
 pub(super) const ROWS: u64 = 300;
 /// Workload parameters: the number of an existing row, and that of a new one.
@@ -139,13 +139,13 @@ impl<'g> Generator<'g> {
 
     /// Inserts the rows of a table. A table whose rows are refused stays empty.
     fn fill(&mut self, table: usize) {
-        let (head, columns) = insert_head(&self.database.schema.tables[table]);
-        let values = comma_separated(columns.into_iter().map(|it| self.value(table, it, "i")));
-        let sql = format!("{head} select {values} from generate_series(1, {ROWS}) i");
-        let _ = self
-            .database
-            .run(&sql)
-            .or_else(|_| self.database.run(&(sql + " on conflict do nothing")));
+        let head = insert_head(&self.database.schema.tables[table]);
+        let insert = head.series(&(1..=ROWS as i64), |column| self.value(table, column, "i"));
+        for sql in with_conflict_fallback(insert) {
+            if self.database.run(&sql).is_ok() {
+                break;
+            }
+        }
     }
 
     /// The user's templates that run, most frequent first, weighted by their shares of all calls.

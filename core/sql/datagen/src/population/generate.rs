@@ -2,23 +2,20 @@
 //!
 //! A row is built in steps. Unknown columns first draw NULLs and most common values with their real
 //! frequencies, which reproduces skew. Each relation then finds or creates a parent row. Unique
-//! columns take the next unused value, other columns a random one, and `checks` repairs the result.
+//! columns take the next unused value, other columns a random one, and `repair` applies the checks.
 //!
 //! For example, an order item with only `order_id = 7` known causes order 7 to be added if it is
 //! missing, which may in turn add a customer. If the finished row duplicates a unique key or fails
 //! a check, it is built again with the next `Attempt`.
 
-use super::Population;
-use crate::model::Kind;
-use crate::simulate::rows::{PartialRow, State, project};
-use crate::simulate::scope::Link;
+use super::{Link, PartialRow, Population, State, project};
 use alloc::{rc::Rc, vec::Vec};
 use shardlab_sql::Value;
 
 const MAX_DEPTH: usize = 12;
 const DEFAULT_DISTINCT: u64 = 100;
 const MAX_DISTINCT: u64 = 4_000;
-/// Keeps the generated IDs of inserted rows apart from the IDs that the log mentions.
+/// Keeps the generated IDs of inserted rows apart from the IDs that the caller supplies.
 const FIRST_INSERTED_ID: u64 = 1_000_000_000;
 const MAX_SKIPPED_VALUES: usize = 1_000;
 
@@ -34,12 +31,7 @@ enum Attempt {
 
 impl Population<'_> {
     /// Adds a row with the `known` values, and the parents that it needs.
-    pub(in crate::simulate) fn add(
-        &mut self,
-        table: usize,
-        known: &PartialRow,
-        state: State,
-    ) -> Option<usize> {
+    pub fn add(&mut self, table: usize, known: &PartialRow, state: State) -> Option<usize> {
         use Attempt::{DistinctValues, IgnoreStatistics, NewParents, OtherParents, Plain};
         if self.tables[table].types.is_empty() {
             return None;
@@ -51,7 +43,7 @@ impl Population<'_> {
             self.remaining_attempts = self.remaining_attempts.checked_sub(1)?;
             let start = if attempt == IgnoreStatistics { known } else { &common };
             let row = self.complete(table, start.clone(), attempt, state)?;
-            let definition = self.scope.table(table);
+            let definition = &self.specs[table];
             self.tables[table].checks.repair(
                 definition,
                 row,
@@ -69,10 +61,10 @@ impl Population<'_> {
     /// Draws NULLs and most common values with their frequencies.
     fn with_common_values(&mut self, table: usize, known: &PartialRow) -> PartialRow {
         let mut row = known.clone();
-        for (at, column) in self.scope.table(table).columns.iter().enumerate() {
+        for (at, column) in self.specs[table].columns.iter().enumerate() {
             let is_implied =
                 |it: &Link| it.columns.contains(&at) && self.recent.contains_key(&it.parent);
-            let is_free = !row.contains_key(&at) && !self.scope.links[table].iter().any(is_implied);
+            let is_free = !row.contains_key(&at) && !self.specs[table].links.iter().any(is_implied);
             let Some(stats) = column.stats.as_ref().filter(|_| is_free) else { continue };
             let mut point = self.rng.next_u64() as f64 / u64::MAX as f64 - stats.null_share;
             let value = if point < 0.0 {
@@ -97,11 +89,11 @@ impl Population<'_> {
         attempt: Attempt,
         state: State,
     ) -> Option<Vec<Value>> {
-        let scope = Rc::clone(&self.scope);
-        for link in &scope.links[table] {
+        let specs = Rc::clone(&self.specs);
+        let definition = &specs[table];
+        for link in &definition.links {
             self.reference_parent(table, link, &mut row, attempt);
         }
-        let definition = scope.table(table);
         for (at, column) in definition.columns.iter().enumerate() {
             if !row.contains_key(&at) {
                 let completes = |key: &Vec<usize>| {
@@ -117,8 +109,8 @@ impl Population<'_> {
                 };
                 row.insert(at, value);
             }
-            let is_required = || column.not_null || definition.primary_key().contains(&column.name);
-            if row[&at].is_null() && column.generated.is_none() && is_required() {
+            let is_required = column.not_null || column.is_in_primary_key;
+            if row[&at].is_null() && !column.is_generated && is_required {
                 return None;
             }
         }
@@ -159,12 +151,9 @@ impl Population<'_> {
             }
         } else if link.is_declared {
             for &at in &link.columns {
-                let column = &self.scope.table(table).columns[at];
-                let value = if column.not_null {
-                    self.values.nth(&column.sql_type, 1)
-                } else {
-                    Value::Null
-                };
+                let column = &self.specs[table].columns[at];
+                let value =
+                    if column.not_null { self.values.nth(column.sql_type, 1) } else { Value::Null };
                 row.entry(at).or_insert(value);
             }
             let key = known(self, row);
@@ -215,18 +204,18 @@ impl Population<'_> {
     /// The value of a column with the given number, counted from 1. The histogram of a small column
     /// lists its real values, which are preferred because they decide the balance of shards.
     fn nth_value(&mut self, table: usize, at: usize, number: u64) -> Value {
-        let column = &self.scope.table(table).columns[at];
+        let column = &self.specs[table].columns[at];
         let stats = column.stats.as_ref();
         let listed =
             stats.filter(|it| (it.histogram.len() + it.common_values.len()) as f64 >= it.distinct);
         let text = listed.and_then(|it| it.histogram.get(number as usize - 1));
         let value = text.and_then(|it| self.parse(table, at, it));
-        value.unwrap_or_else(|| self.values.nth(&column.sql_type, number))
+        value.unwrap_or_else(|| self.values.nth(column.sql_type, number))
     }
 
     fn any_value(&mut self, table: usize, at: usize) -> Value {
-        let column = &self.scope.table(table).columns[at];
-        if column.kind == Kind::Other && !column.not_null {
+        let column = &self.specs[table].columns[at];
+        if column.is_opaque && !column.not_null {
             return Value::Null;
         }
         let rare =
@@ -236,9 +225,8 @@ impl Population<'_> {
     }
 
     fn unused_value(&mut self, table: usize, at: usize, state: State) -> Value {
-        let kind = self.scope.table(table).columns[at].kind;
-        let offset =
-            if state == State::Inserted && kind == Kind::Integer { FIRST_INSERTED_ID } else { 0 };
+        let is_integer = self.specs[table].columns[at].is_integer;
+        let offset = if state == State::Inserted && is_integer { FIRST_INSERTED_ID } else { 0 };
         let mut value = Value::Null;
         for _ in 0..MAX_SKIPPED_VALUES {
             let counter = self.tables[table].counters.entry(at).or_default();

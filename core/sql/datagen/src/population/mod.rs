@@ -1,37 +1,39 @@
-//! Rows that satisfy the schema's types, unique keys, checks and foreign keys.
+//! Rows held in memory, which resemble those of a real database.
 //!
 //! A simulation needs a small database that resembles the real one. Each table gets a part of a row
 //! budget, and fills it from the user's rows if there are any, or else with rows from `generate`.
-//! The sampled calls add the rows that they name, and every row brings the parents that it needs.
+//! The caller may add rows with given values, and every row brings the parents that it needs.
 //!
 //! Foreign keys may form cycles, as when a department refers to its manager and the manager to a
 //! department. The parent that closes a cycle is deferred. `settle` adds such parents at the end,
 //! and drops the rows whose parents could not be made.
 
 mod generate;
+mod repair;
+mod rows;
+mod spec;
 
-use super::checks::Checks;
-use super::database::{Database, unsharded};
-use super::rows::{PartialRow, Rows, State, project};
-use super::scope::{Scope, unique_keys};
-use super::values::Values;
-use crate::model::{Cell, Table};
+pub use rows::{PartialRow, Rows, State, project};
+pub use spec::{ColumnSpec, Distribution, Link, TableSpec};
+
+use crate::{Cell, Values};
 use alloc::collections::BTreeMap;
 use alloc::{rc::Rc, vec::Vec};
+use repair::Checks;
 use shardlab_base::Rng;
 use shardlab_sql::types::DeclaredType;
-use shardlab_sql::{Dialect, Value, catalog};
+use shardlab_sql::{Cluster, Dialect, Value, catalog};
 
 const MAX_ROWS_OF_UNKNOWN_TABLE: usize = 300;
-/// Bounds the rows that are attempted, including those for calls and parents.
+/// Bounds the rows that are attempted, including those that the caller adds, and parents.
 const MAX_ATTEMPTS: usize = 150_000;
 
 /// The rows of one table, and the state needed to generate more.
 #[derive(Default)]
-pub(super) struct TableState {
-    pub(super) rows: Rows,
-    pub(super) unique_keys: Vec<Vec<usize>>,
-    /// The type of each column. Empty if the table is not simulated.
+pub struct TableState {
+    pub rows: Rows,
+    pub unique_keys: Vec<Vec<usize>>,
+    /// The type of each column. Empty if the table is not filled.
     types: Vec<DeclaredType>,
     /// The user's rows, from which `rows` are taken where possible.
     supplied: Rows,
@@ -44,16 +46,18 @@ pub(super) struct TableState {
     counters: BTreeMap<usize, u64>,
 }
 
-/// The rows of a sample, for all tables, while they are generated.
-pub(super) struct Population<'a> {
-    scope: Rc<Scope<'a>>,
-    pub(super) tables: Vec<TableState>,
-    pub(super) values: Values,
-    pub(super) rng: Rng,
+/// The rows of all tables, while they are generated.
+pub struct Population<'a> {
+    specs: Rc<[TableSpec<'a>]>,
+    /// The tables to fill.
+    selected: Rc<[usize]>,
+    pub tables: Vec<TableState>,
+    pub values: Values,
+    pub rng: Rng,
     /// By table, the row that the current transaction last used. New rows prefer it as a parent.
-    pub(super) recent: BTreeMap<usize, usize>,
+    pub recent: BTreeMap<usize, usize>,
     /// The number of rows that were taken from the user's files.
-    pub(super) user_rows: usize,
+    pub user_rows: usize,
     /// The tables whose rows wait for a parent to be generated.
     ancestry: Vec<usize>,
     /// Parents that close a cycle of foreign keys.
@@ -61,35 +65,38 @@ pub(super) struct Population<'a> {
     remaining_attempts: usize,
 }
 
-/// The size of the real table, if known.
-pub(super) fn real_rows(table: &Table) -> Option<u64> {
-    table.rows.max((!table.sample.is_empty()).then_some(table.sample.len() as u64))
-}
-
 impl<'a> Population<'a> {
     /// Creates empty tables that aim at `budget` rows in all. Half of the budget is divided equally
     /// among the tables, and half by their sizes.
-    pub(super) fn new(scope: &Rc<Scope<'a>>, budget: usize) -> Self {
-        let design = unsharded(&scope.advisor.input.schema);
-        let mut values = Values::new(Database::create(scope, &design, 1, &|_, _| 0).cluster);
+    ///
+    /// Only the `selected` tables get rows, and parents should precede their children in that list.
+    /// `scratch` must have these tables, without rows, CHECK constraints or foreign keys.
+    pub fn new(
+        specs: Vec<TableSpec<'a>>,
+        selected: &[usize],
+        scratch: Cluster,
+        budget: usize,
+    ) -> Self {
+        let mut values = Values::new(scratch);
         let catalog = Rc::clone(values.cluster.gateway().catalog());
-        let mut tables: Vec<_> = design.tables.iter().map(|_| TableState::default()).collect();
-        let sizes = scope.tables.iter().filter_map(|it| real_rows(scope.table(*it)));
+        let mut tables: Vec<_> = specs.iter().map(|_| TableState::default()).collect();
+        let sizes = selected.iter().filter_map(|table| specs[*table].real_rows);
         let scale = (budget / 2) as f64 / sizes.fold(1.0, |sum, it| sum + it as f64);
-        let floor = (budget / 2 / scope.tables.len().max(1)).max(1);
-        for &position in &scope.tables {
-            let (table, state) = (scope.table(position), &mut tables[position]);
-            let Some(created) = catalog.tables.get(&table.name) else { continue };
+        let floor = (budget / 2 / selected.len().max(1)).max(1);
+        for &position in selected {
+            let (table, state) = (&specs[position], &mut tables[position]);
+            let Some(created) = catalog.tables.get(table.name) else { continue };
             state.types = created.columns.iter().map(catalog::Column::declared_type).collect();
             state.checks = Checks::new(table, &state.types, &mut values);
-            state.unique_keys = unique_keys(table);
-            state.target_rows = match real_rows(table) {
+            state.unique_keys.clone_from(&table.unique_keys);
+            state.target_rows = match table.real_rows {
                 Some(rows) => rows.min(floor as u64 + (rows as f64 * scale) as u64) as usize,
                 None => floor.min(MAX_ROWS_OF_UNKNOWN_TABLE),
             };
         }
         let mut population = Self {
-            scope: Rc::clone(scope),
+            specs: specs.into(),
+            selected: selected.into(),
             tables,
             values,
             rng: Rng::derive(0, 0),
@@ -99,13 +106,13 @@ impl<'a> Population<'a> {
             deferred: Vec::new(),
             remaining_attempts: MAX_ATTEMPTS,
         };
-        for &table in &scope.tables {
+        for &table in selected {
             population.tables[table].supplied = population.parse_sample(table);
         }
         population
     }
 
-    pub(super) fn cast(&self, table: usize, column: usize, value: &Value) -> Option<Value> {
+    pub fn cast(&self, table: usize, column: usize, value: &Value) -> Option<Value> {
         self.tables[table].types.get(column)?.cast(value, Dialect::Postgres).ok()
     }
 
@@ -119,7 +126,7 @@ impl<'a> Population<'a> {
         let value = |(column, cell): (usize, &Cell)| {
             cell.as_ref().map_or(Some(Value::Null), |text| self.parse(table, column, text))
         };
-        for cells in self.scope.table(table).sample.iter().filter(|it| it.len() == width) {
+        for cells in self.specs[table].sample.iter().filter(|it| it.len() == width) {
             if let Some(row) = cells.iter().enumerate().map(value).collect() {
                 rows.push(row, State::Loaded);
             }
@@ -128,8 +135,8 @@ impl<'a> Population<'a> {
     }
 
     /// Adds rows until each table has its share: the user's if there are any.
-    pub(super) fn fill(&mut self) {
-        for &table in &Rc::clone(&self.scope).tables {
+    pub fn fill(&mut self) {
+        for &table in &*Rc::clone(&self.selected) {
             let state = &self.tables[table];
             let (supplied, target) = (state.supplied.values.len(), state.target_rows);
             let missing =
@@ -155,19 +162,19 @@ impl<'a> Population<'a> {
     }
 
     /// An existing row that has the same value as `row` in one of the unique keys.
-    pub(super) fn conflict(&mut self, table: usize, row: &PartialRow) -> Option<usize> {
+    pub fn conflict(&mut self, table: usize, row: &PartialRow) -> Option<usize> {
         let state = &mut self.tables[table];
         state.rows.conflict(&state.unique_keys, row)
     }
 
     /// Whether the table has as many rows as the real one.
-    pub(super) fn is_full(&self, table: usize) -> bool {
+    pub fn is_full(&self, table: usize) -> bool {
         let loaded = self.tables[table].rows.loaded_count as u64;
-        real_rows(self.scope.table(table)).is_some_and(|rows| loaded >= rows)
+        self.specs[table].real_rows.is_some_and(|rows| loaded >= rows)
     }
 
-    /// A row with the `known` values or the same unique key, from the sample or the user's rows.
-    pub(super) fn find(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
+    /// A row with the `known` values or the same unique key, among those added or the user's rows.
+    pub fn find(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
         let found = self.tables[table].rows.find(known).first().copied();
         let row = found.or_else(|| self.conflict(table, known)).or_else(|| {
             let position = *self.tables[table].supplied.find(known).first()?;
@@ -177,22 +184,22 @@ impl<'a> Population<'a> {
         Some(row)
     }
 
-    pub(super) fn find_or_add(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
+    pub fn find_or_add(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
         self.find(table, known).or_else(|| self.add(table, known, State::Loaded))
     }
 
     /// Adds the deferred parents, then drops the rows that still lack a declared parent.
-    pub(super) fn settle(&mut self) {
+    pub fn settle(&mut self) {
         while let Some((table, known)) = self.deferred.pop() {
             self.find_or_add(table, &known);
         }
-        let scope = Rc::clone(&self.scope);
-        while scope.tables.iter().filter(|it| self.drop_orphans(**it)).count() > 0 {}
+        let selected = Rc::clone(&self.selected);
+        while selected.iter().filter(|it| self.drop_orphans(**it)).count() > 0 {}
     }
 
     fn drop_orphans(&mut self, table: usize) -> bool {
         let mut has_dropped = false;
-        for link in self.scope.links[table].iter().filter(|it| it.is_declared) {
+        for link in self.specs[table].links.iter().filter(|it| it.is_declared) {
             for row in 0..self.tables[table].rows.values.len() {
                 let rows = &self.tables[table].rows;
                 let key = project(&rows.values[row], &link.columns, &link.parent_columns);

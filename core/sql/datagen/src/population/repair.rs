@@ -1,21 +1,15 @@
-//! Satisfies CHECK constraints by trial on the engine, with values taken from their literals.
+//! Changes a row until it passes its table's CHECK constraints.
 //!
-//! A constraint can be any expression, so solving it is impractical. Its literals, however, are
-//! usually close to a solution. For `CHECK (quantity > 10)`, the candidates include 9, 10 and 11. A
-//! row is inserted into a scratch cluster that has the constraints, and is retried with random
+//! The row is inserted into a scratch cluster that has the constraints, and is retried with random
 //! candidates until the engine accepts it or the trials run out.
 
-use super::database::insert_rows;
-use super::definitions::words;
-use super::rows::PartialRow;
-use super::values::{Values, to_cell};
-use crate::model::Table;
+use super::{PartialRow, TableSpec};
+use crate::checks::{candidates, mentions_column};
+use crate::{InsertHead, Values, to_cell};
 use alloc::{format, vec::Vec};
 use shardlab_base::Rng;
-use shardlab_sql::parse::scanner::{Class, scan};
-use shardlab_sql::quote_identifier;
 use shardlab_sql::types::DeclaredType;
-use shardlab_sql::{Dialect, Value};
+use shardlab_sql::{Value, quote_identifier};
 
 /// Failed trials after which a table stops searching. Each valid row earns some back.
 const INITIAL_TRIALS: u32 = 400;
@@ -29,22 +23,24 @@ pub(super) struct Checks {
     /// The last accepted row. Its values are tried if the first random candidates fail.
     last_valid: Option<Vec<Value>>,
     remaining_trials: u32,
+    head: InsertHead,
 }
 
 impl Checks {
-    pub(super) fn new(table: &Table, types: &[DeclaredType], values: &mut Values) -> Self {
-        let mut checks = Self { remaining_trials: INITIAL_TRIALS, ..Self::default() };
-        for check in &table.checks {
-            let sql = format!("alter table {} add check ({check})", quote_identifier(&table.name));
+    pub(super) fn new(table: &TableSpec<'_>, types: &[DeclaredType], values: &mut Values) -> Self {
+        let names: Vec<_> = table.columns.iter().map(|column| column.name).collect();
+        let head =
+            InsertHead::stored_columns(table.name, &names, |at| table.columns[at].is_generated);
+        let mut checks = Self { remaining_trials: INITIAL_TRIALS, head, ..Self::default() };
+        for check in table.checks {
+            let sql = format!("alter table {} add check ({check})", quote_identifier(table.name));
             if values.cluster.run(&sql).is_err() {
                 continue;
             }
-            let (literals, names) = (literals(check, values), Vec::from_iter(words(check)));
             for (at, (column, declared)) in table.columns.iter().zip(types).enumerate() {
-                if words(&column.name).all(|it| names.contains(&it)) {
-                    let cast = |it| declared.cast(it, Dialect::Postgres).ok();
-                    let mut candidates: Vec<_> = literals.iter().filter_map(cast).collect();
-                    candidates.extend([1, 2].map(|it| values.nth(&column.sql_type, it)));
+                if mentions_column(check, column.name) {
+                    let mut candidates = candidates(check, declared);
+                    candidates.extend([1, 2].map(|it| values.nth(column.sql_type, it)));
                     candidates.extend((!column.not_null).then_some(Value::Null));
                     checks.candidates.push((at, candidates));
                 }
@@ -56,23 +52,18 @@ impl Checks {
     /// Changes the columns outside `fixed` until the engine accepts the row.
     pub(super) fn repair(
         &mut self,
-        table: &Table,
+        table: &TableSpec<'_>,
         row: Vec<Value>,
         fixed: &PartialRow,
         values: &mut Values,
         rng: &mut Rng,
     ) -> Option<Vec<Value>> {
-        let has_expression_key =
-            table.indexes.iter().any(|it| it.is_unique && it.columns.is_empty());
-        if self.candidates.is_empty() && !has_expression_key {
+        if self.candidates.is_empty() && !table.has_expression_key {
             return Some(row);
         }
         let mut trial = row.clone();
         for attempt in 0..TRIALS_PER_ROW.min(self.remaining_trials) {
-            if values
-                .cluster
-                .run(&insert_rows(table, &[trial.iter().map(to_cell).collect()]))
-                .is_ok()
+            if values.cluster.run(&self.head.values(&[trial.iter().map(to_cell).collect()])).is_ok()
             {
                 self.remaining_trials += 4;
                 return Some(self.last_valid.insert(trial).clone());
@@ -86,16 +77,4 @@ impl Checks {
         }
         None
     }
-}
-
-/// The literals of a condition, and the neighbors of its integers.
-fn literals(check: &str, values: &mut Values) -> Vec<Value> {
-    let tokens = scan(check).filter(|token| matches!(token.class, Class::Text | Class::Number));
-    let with_neighbors = |value| match value {
-        Value::Integer(number) => {
-            [-1, 0, 1].map(|it| Value::Integer(number.saturating_add(it))).into()
-        }
-        other => Vec::from([other]),
-    };
-    tokens.filter_map(|token| values.parse(token.text)).flat_map(with_neighbors).collect()
 }

@@ -1,4 +1,4 @@
-//! The rows of one table in a sample.
+//! The rows of one table in a population.
 //!
 //! The generator constantly looks rows up by some of their columns, to find parents and to avoid
 //! duplicate keys. `Rows` builds an index for each such set of columns on first use. Rows are only
@@ -9,14 +9,14 @@ use alloc::vec::Vec;
 use shardlab_sql::Value;
 
 /// The known values of a row, by column.
-pub(super) type PartialRow = BTreeMap<usize, Value>;
+pub type PartialRow = BTreeMap<usize, Value>;
 
-/// Whether and how a row gets into the simulated database.
+/// Whether and how a row gets into the database.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
-    /// The row is loaded before the replay.
+pub enum State {
+    /// The row is part of the initial data.
     Loaded,
-    /// A replayed statement inserts the row.
+    /// The row is reserved for a later statement, which inserts it.
     Inserted,
     /// The row violates a foreign key.
     Dropped,
@@ -30,17 +30,17 @@ struct Index {
 
 /// The values of a table's rows, with the state of each at the same position.
 #[derive(Default)]
-pub(super) struct Rows {
-    pub(super) values: Vec<Vec<Value>>,
-    pub(super) states: Vec<State>,
+pub struct Rows {
+    pub values: Vec<Vec<Value>>,
+    pub states: Vec<State>,
     /// The number of rows that were added as `Loaded`.
-    pub(super) loaded_count: usize,
+    pub loaded_count: usize,
     /// Built on demand for each set of columns.
     indexes: BTreeMap<Vec<usize>, Index>,
 }
 
 /// Gives the columns `to` the values that `row` has in the columns `from`.
-pub(super) fn project(row: &[Value], from: &[usize], to: &[usize]) -> PartialRow {
+pub fn project(row: &[Value], from: &[usize], to: &[usize]) -> PartialRow {
     from.iter().zip(to).map(|(from, to)| (*to, row[*from].clone())).collect()
 }
 
@@ -53,7 +53,7 @@ impl Rows {
     }
 
     /// The rows that have the `known` values, in any state.
-    pub(super) fn find(&mut self, known: &PartialRow) -> &[usize] {
+    pub fn find(&mut self, known: &PartialRow) -> &[usize] {
         let index = self.indexes.entry(known.keys().copied().collect()).or_default();
         for (position, row) in self.values.iter().enumerate().skip(index.indexed_rows) {
             let key = known.keys().map(|it| row[*it].clone()).collect();
@@ -64,7 +64,7 @@ impl Rows {
     }
 
     /// A loaded row with the `known` values, selected by `draw`.
-    pub(super) fn choose(&mut self, known: &PartialRow, draw: u64) -> Option<usize> {
+    pub fn choose(&mut self, known: &PartialRow, draw: u64) -> Option<usize> {
         let states = core::mem::take(&mut self.states);
         let matches = self.find(known);
         let loaded = || matches.iter().copied().filter(|it| states[*it] == State::Loaded);

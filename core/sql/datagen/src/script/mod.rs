@@ -4,32 +4,26 @@
 //! satisfy all constraints. Parents are filled before their children. A cycle of foreign keys is
 //! broken by *seeding* one table with a few rows that reference nothing, or themselves.
 
-mod insert;
-mod values;
+mod constrained;
+mod plausible;
+mod statement;
 
-use crate::dry_run::copy_cluster;
-use crate::{Message, Process, waterfall};
-use alloc::collections::BTreeSet;
+use crate::with_conflict_fallback;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use insert::{Insert, Strictness};
-use shardlab_runtime::session::Session;
 use shardlab_sql::catalog::{ForeignKeyConstraint, Table};
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::scanner::starts_with_keyword;
-use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value, quote_identifier};
-
-/// The client that runs the generated statements.
-pub const CLIENT: &str = "loader";
+use statement::{Insert, Strictness};
 
 const SEED_ROWS: i64 = 10;
 const REFERENCE_ROWS: i64 = 20;
 const PARENT_ROWS: i64 = 100;
 const CHILD_ROWS: i64 = 300;
 
+/// The statements that fill a database, in the order in which they must run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FillScript {
     pub statements: Vec<String>,
@@ -37,37 +31,27 @@ pub struct FillScript {
     pub warnings: Vec<String>,
 }
 
-/// `None` while a part of the cluster is down.
-#[must_use]
-pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
-    let (copy, connection) = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
+/// Writes a script for the database of which `copy` is a copy, using its connection `connection`.
+/// A table is left out if `skip_reason` gives a reason for its name. Returns `None` if the copy
+/// cannot run statements.
+pub fn fill_script(
+    copy: Cluster,
+    connection: u32,
+    skip_reason: impl Fn(&str) -> Option<&'static str>,
+) -> Option<FillScript> {
     let mut filler = Filler { copy, connection, script: FillScript::default() };
     // Any transaction refreshes the gateway's cached catalog.
     filler.run("select 1").ok()?;
     let catalog = Rc::clone(filler.copy.gateway().catalog());
-    let audited = workload_tables(session);
-    let (skipped, tables): (Vec<&Table>, _) =
-        catalog.tables.values().map(Rc::as_ref).partition(|it| audited.contains(&*it.name));
-    for table in skipped {
-        filler.warn(table, "the workload loads and audits its rows");
+    let mut tables: Vec<&Table> = Vec::new();
+    for table in catalog.tables.values() {
+        match skip_reason(&table.name) {
+            Some(reason) => filler.warn(table, reason),
+            None => tables.push(table),
+        }
     }
     filler.fill_all(tables);
     Some(filler.script)
-}
-
-fn workload_tables(session: &Session) -> BTreeSet<String> {
-    let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
-    let names = messages.filter_map(|message| {
-        let Message::Statement(request) = message else { return None };
-        if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
-            return None;
-        }
-        match parse(&request.text, Dialect::Postgres).ok()?.pop()? {
-            (Statement::CreateTable(table), _) => Some(table.name.text),
-            _ => None,
-        }
-    });
-    names.collect()
 }
 
 struct Filler {
@@ -115,7 +99,7 @@ impl Filler {
         let mut reason = String::new();
         for strictness in [Strictness::Plain, Strictness::FollowChecks, Strictness::ExplicitIds] {
             let insert = Insert::build(self, table, rows, strictness)?;
-            for sql in [insert.clone(), insert + " on conflict do nothing"] {
+            for sql in with_conflict_fallback(insert) {
                 match self.run(&sql) {
                     Ok(reply) if reply.command_tag.ends_with(" 0") => {
                         reason = "no unused key was found".into();
@@ -146,8 +130,11 @@ impl Filler {
 
     /// The value of an aggregate over a table, if it is an integer.
     fn aggregate(&mut self, table: &str, aggregate: &str) -> Option<i64> {
-        let reply =
-            self.run(&format!("select {aggregate} from {}", quote_identifier(table))).ok()?;
+        self.select_integer(&format!("select {aggregate} from {}", quote_identifier(table)))
+    }
+
+    fn select_integer(&mut self, query: &str) -> Option<i64> {
+        let reply = self.run(query).ok()?;
         if let Value::Integer(value) = reply.rows.first()?.first()? { Some(*value) } else { None }
     }
 

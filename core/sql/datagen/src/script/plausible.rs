@@ -1,11 +1,10 @@
 //! SQL expressions of the row number `i` that suit a column's name and type.
 
+use crate::values::first_pattern;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::parse::find_identifier;
-use shardlab_sql::parse::scanner::{Class, Syntax, Token, scan};
 use shardlab_sql::quote_literal;
 use shardlab_sql::value::Type;
 
@@ -48,9 +47,10 @@ pub(super) fn uniform(position: usize, low: i64, high: i64) -> String {
     format!("uniform(i + {}, {low}, {high})", (position + 1) * 1000)
 }
 
-fn one_of<'w>(position: usize, words: impl Iterator<Item = &'w str>) -> String {
-    let arms: Vec<_> =
-        words.zip(1..).map(|(it, n)| format!("when {n} then {}", quote_literal(it))).collect();
+/// A uniform choice among SQL literals.
+pub(super) fn one_of(position: usize, literals: impl IntoIterator<Item = String>) -> String {
+    let arm = |(number, literal)| format!("when {number} then {literal}");
+    let arms: Vec<_> = (1_u32..).zip(literals).map(arm).collect();
     format!("case {} {} end", uniform(position, 1, arms.len() as i64), arms.join(" "))
 }
 
@@ -62,22 +62,13 @@ pub(super) fn distinct(table: &Table, position: usize) -> String {
             format!("right({}, {length})", numbered_text(&table.name, &column.name))
         }
         data_type if data_type.is_string() => numbered_text(&table.name, &column.name),
-        Type::Enum(_) => {
-            let labels = format!("enum_range(null::{})", column.declared_type().name());
-            format!("({labels})[1 + i % cardinality({labels})]")
-        }
-        Type::Array(_) | Type::Json | Type::Jsonb => "'{}'".into(),
-        Type::Time => "time '08:00' + i * interval '1 second'".into(),
         Type::Boolean => format!("{} > 1", uniform(position, 1, 4)),
-        Type::Uuid => "('00000000-0000-4000-8000-' || (100000000000 + i))::uuid".into(),
-        Type::Bytes => "('data' || i)::bytea".into(),
         // Later columns get later times, so that an end follows its start.
         Type::Date => format!("date '2024-01-{:02}' + i", position % 31 + 1),
         Type::Timestamp | Type::TimestampTz => {
             format!("timestamp '2025-01-{:02}' + i * interval '97 minutes'", position % 31 + 1)
         }
-        Type::Interval => "i * interval '1 minute'".into(),
-        _ => "i".into(),
+        _ => first_pattern(&column.declared_type()),
     }
 }
 
@@ -100,7 +91,8 @@ fn singular(noun: &str) -> String {
     noun.strip_suffix("ies").map_or_else(regular, |stem| format!("{stem}y"))
 }
 
-pub(super) fn plausible(table: &Table, position: usize) -> String {
+/// A value for a column that need not be unique.
+pub(super) fn value(table: &Table, position: usize) -> String {
     let column = &table.columns[position];
     let range = RANGES.iter().find(|(words, ..)| mentions(&column.name, words));
     let (low, high) = range.map_or((1, 100), |(_, low, high)| (*low, *high));
@@ -127,7 +119,7 @@ pub(super) fn plausible(table: &Table, position: usize) -> String {
 
 fn vocabulary_text(table: &Table, position: usize) -> Option<String> {
     let is = |words| mentions(&table.columns[position].name, words);
-    let pick = |words: &str| one_of(position, words.split(' '));
+    let pick = |words: &str| one_of(position, words.split(' ').map(quote_literal));
     if is("name") && is("last family") {
         Some(pick(LAST_NAMES))
     } else if is("name") && (is(PEOPLE) || mentions(&table.name, PEOPLE)) {
@@ -136,42 +128,4 @@ fn vocabulary_text(table: &Table, position: usize) -> Option<String> {
         let entry = VOCABULARIES.iter().find(|(words, _)| is(words) && !is("id email phone"));
         entry.map(|(_, values)| pick(values))
     }
-}
-
-/// Guesses values from the literals of the column's CHECK constraints: a list or a range.
-pub(super) fn from_checks(table: &Table, position: usize) -> Option<String> {
-    let column = &table.columns[position];
-    let checks = table.checks.iter().map(|check| check.text.as_str());
-    let checks = checks.filter(|check| !find_identifier(check, &column.name).is_empty());
-    let tokens: Vec<Token<'_>> = checks.flat_map(scan).collect();
-    let has = |words: &[&str]| tokens.iter().any(|token| token.is_any(words));
-    let (has_lower_bound, has_upper_bound) = (has(&[">", ">=", "<>"]), has(&["<", "<=", "<>"]));
-    if column.data_type.is_string() {
-        let strings = tokens.iter().filter(|token| token.class == Class::Text);
-        let strings: Vec<String> = strings.map(|token| token.value(Syntax::Postgres)).collect();
-        let is_pattern = strings.iter().any(|string| string.contains('%'));
-        let is_list = !(strings.is_empty() || is_pattern || has_lower_bound || has_upper_bound);
-        return is_list.then(|| one_of(position, strings.iter().map(String::as_str)));
-    }
-    let bounds = integers(&tokens);
-    let (min, max) = (*bounds.iter().min()?, *bounds.iter().max()?);
-    let (low, high) = (min + i64::from(has(&[">", "<>"])), max - i64::from(has(&["<"])));
-    let (low, high) = match (has_lower_bound, has_upper_bound) {
-        (true, false) => (low, low + 8),
-        (false, true) => (high.min(0), high),
-        (false, false) if !has(&["between"]) => (min, min),
-        _ => (low, high.max(low)),
-    };
-    column.data_type.is_number().then(|| uniform(position, low, high))
-}
-
-/// The integer parts of the numbers among `tokens`, with their signs.
-fn integers(tokens: &[Token<'_>]) -> Vec<i64> {
-    let integer = |(position, token): (usize, &Token<'_>)| {
-        let text = token.value(Syntax::Postgres);
-        let magnitude = i64::from(text.split('.').next()?.parse::<i32>().ok()?);
-        let is_negative = tokens[..position].last().is_some_and(|previous| previous.text == "-");
-        Some(if is_negative { -magnitude } else { magnitude })
-    };
-    tokens.iter().enumerate().filter_map(integer).collect()
 }

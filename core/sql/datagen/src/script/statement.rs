@@ -1,12 +1,14 @@
 //! Builds one `INSERT … SELECT`, whose values are expressions of the row number `i`.
 
-use super::{Filler, is_one_to_one, values};
+use super::{Filler, constrained, is_one_to_one, plausible};
+use crate::InsertHead;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::ops::RangeInclusive;
 use shardlab_sql::catalog::{Column, ForeignKeyConstraint, Table};
 use shardlab_sql::quote_identifier;
 use shardlab_sql::value::Type;
@@ -15,7 +17,7 @@ use shardlab_sql::value::Type;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Strictness {
     Plain,
-    /// Takes values from the literals of CHECK constraints.
+    /// Replaces the values that fail a CHECK constraint.
     FollowChecks,
     /// Bypasses the sequences of identity columns.
     ExplicitIds,
@@ -43,15 +45,21 @@ impl<'t> Insert<'t> {
         for key in keys {
             insert.reference_parent(filler, key);
         }
-        insert.generate_values(strictness);
+        let last = last_row_number(filler, table);
+        let numbers = last.saturating_add(1)..=last.saturating_add(rows);
+        insert.generate_values(filler, strictness, &numbers);
         for key in parentless {
             insert.reference_nothing(key)?;
         }
-        let last = last_row_number(filler, table);
-        Ok(insert.render(last.saturating_add(1), last.saturating_add(rows)))
+        Ok(insert.render(&numbers))
     }
 
-    fn generate_values(&mut self, strictness: Strictness) {
+    fn generate_values(
+        &mut self,
+        filler: &mut Filler,
+        strictness: Strictness,
+        numbers: &RangeInclusive<i64>,
+    ) {
         let table = self.table;
         for (position, column) in table.columns.iter().enumerate() {
             let uses_sequence = column.is_identity && strictness != Strictness::ExplicitIds;
@@ -59,11 +67,13 @@ impl<'t> Insert<'t> {
                 continue;
             }
             let value = if is_distinct(table, position) {
-                values::distinct(table, position)
+                plausible::distinct(table, position)
+            } else if strictness == Strictness::Plain {
+                plausible::value(table, position)
             } else {
-                values::from_checks(table, position)
-                    .filter(|_| strictness != Strictness::Plain)
-                    .unwrap_or_else(|| values::plausible(table, position))
+                let preferred = plausible::value(table, position);
+                constrained::replacement(filler, table, position, &preferred, numbers)
+                    .unwrap_or(preferred)
             };
             self.values.insert(position, value);
         }
@@ -77,7 +87,7 @@ impl<'t> Insert<'t> {
         let position = key.columns.last().copied().unwrap_or(0);
         let pick = |first: i64| match is_one_to_one(table, key) {
             true => format!("{first} + (i - 1) % {count}"),
-            false => values::uniform(position, first, first + (count - 1)),
+            false => plausible::uniform(position, first, first + (count - 1)),
         };
         if let [target] = targets[..]
             && !self.values.contains_key(&position)
@@ -127,27 +137,22 @@ impl<'t> Insert<'t> {
         for (position, target) in key.columns.iter().zip(&key.referenced_columns) {
             let source = if nullable.is_some() { *position } else { *target };
             let value =
-                self.values.entry(source).or_insert_with(|| values::distinct(table, source));
+                self.values.entry(source).or_insert_with(|| plausible::distinct(table, source));
             let value = if nullable == Some(position) { "null".into() } else { value.clone() };
             self.values.insert(*position, value);
         }
         Ok(())
     }
 
-    fn render(&self, first: i64, last: i64) -> String {
-        let name = |position: &usize| quote_identifier(&self.table.columns[*position].name);
-        format!(
-            "insert into {} ({}){} select {} from generate_series({first}, {last}) i{}",
-            quote_identifier(&self.table.name),
-            self.values.keys().map(name).collect::<Vec<_>>().join(", "),
-            if self.values.keys().any(|it| self.table.columns[*it].identity.is_some()) {
-                " overriding system value"
-            } else {
-                ""
-            },
-            self.values.values().cloned().collect::<Vec<_>>().join(", "),
-            self.joins.concat()
-        )
+    fn render(&self, numbers: &RangeInclusive<i64>) -> String {
+        let columns = &self.table.columns;
+        let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
+        let mut head =
+            InsertHead::listing(&self.table.name, &names, self.values.keys().copied().collect());
+        if self.values.keys().any(|position| columns[*position].identity.is_some()) {
+            head.override_identities();
+        }
+        head.series(numbers, |position| self.values[&position].clone()) + &self.joins.concat()
     }
 }
 

@@ -1,0 +1,40 @@
+//! The "Fill tables" command: a script that adds generated rows to the tables of a cluster.
+
+use crate::dry_run::copy_cluster;
+use crate::{Message, Process, waterfall};
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use shardlab_runtime::session::Session;
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::scanner::starts_with_keyword;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql_datagen::{FillScript, fill_script};
+
+/// The client that runs the generated statements.
+pub const CLIENT: &str = "loader";
+
+/// `None` while a part of the cluster is down.
+#[must_use]
+pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
+    let (copy, connection) = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
+    let audited = workload_tables(session);
+    fill_script(copy, connection, |table| {
+        audited.contains(table).then_some("the workload loads and audits its rows")
+    })
+}
+
+fn workload_tables(session: &Session) -> BTreeSet<String> {
+    let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
+    let names = messages.filter_map(|message| {
+        let Message::Statement(request) = message else { return None };
+        if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
+            return None;
+        }
+        match parse(&request.text, Dialect::Postgres).ok()?.pop()? {
+            (Statement::CreateTable(table), _) => Some(table.name.text),
+            _ => None,
+        }
+    });
+    names.collect()
+}

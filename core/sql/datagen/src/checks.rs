@@ -1,0 +1,41 @@
+//! Proposes values that may satisfy a CHECK constraint.
+//!
+//! A constraint can be any expression, so solving it is impractical. Its literals, however, are
+//! usually close to a solution. For `CHECK (quantity > 10)`, the candidates are 9, 10 and 11, and
+//! the caller lets the engine decide which of them pass.
+
+use alloc::vec::Vec;
+use shardlab_sql::parse::find_identifier;
+use shardlab_sql::parse::scanner::{Class, Syntax, scan};
+use shardlab_sql::types::DeclaredType;
+use shardlab_sql::{Dialect, Value};
+
+pub(crate) fn mentions_column(check: &str, column: &str) -> bool {
+    !find_identifier(check, column).is_empty()
+}
+
+/// The literals of a condition and the integers next to its numbers, as far as they fit a type.
+pub(crate) fn candidates(check: &str, declared: &DeclaredType) -> Vec<Value> {
+    let mut literals = Vec::new();
+    let mut follows_minus = false;
+    for token in scan(check) {
+        match token.class {
+            Class::Text => literals.push(Value::text(&token.value(Syntax::Postgres))),
+            Class::Number => {
+                let sign = if follows_minus { "-" } else { "" };
+                literals.extend(number_and_neighbors(&[sign, token.text].concat()));
+            }
+            _ => {}
+        }
+        follows_minus = token.text == "-";
+    }
+    literals.iter().filter_map(|literal| declared.cast(literal, Dialect::Postgres).ok()).collect()
+}
+
+fn number_and_neighbors(number: &str) -> Vec<Value> {
+    let integer_part = number.split('.').next().and_then(|digits| digits.parse::<i64>().ok());
+    let Some(integer) = integer_part else { return [Value::text(number)].into() };
+    let exact = if number.contains('.') { Value::text(number) } else { Value::Integer(integer) };
+    [Value::Integer(integer.saturating_sub(1)), exact, Value::Integer(integer.saturating_add(1))]
+        .into()
+}

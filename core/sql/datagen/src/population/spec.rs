@@ -1,0 +1,60 @@
+//! The description of the database that a population imitates. Tables and columns are identified
+//! by their positions.
+
+use crate::Cell;
+use alloc::{string::String, vec::Vec};
+
+/// A table's definition, with whatever is known of its real rows.
+#[derive(Clone, Debug, Default)]
+pub struct TableSpec<'a> {
+    pub name: &'a str,
+    pub columns: Vec<ColumnSpec<'a>>,
+    pub unique_keys: Vec<Vec<usize>>,
+    /// Whether a unique index is on an expression, so that only the engine can find duplicates.
+    pub has_expression_key: bool,
+    /// The conditions of the CHECK constraints.
+    pub checks: &'a [String],
+    /// The links to the table's parents, in the order in which a row satisfies them.
+    pub links: Vec<Link>,
+    /// The size of the real table, if known.
+    pub real_rows: Option<u64>,
+    /// Real rows, which are preferred to generated ones.
+    pub sample: &'a [Vec<Cell>],
+}
+
+/// A column's definition and statistics.
+#[derive(Clone, Debug, Default)]
+pub struct ColumnSpec<'a> {
+    pub name: &'a str,
+    /// The type in PostgreSQL's syntax. The engine need not support it.
+    pub sql_type: &'a str,
+    pub is_integer: bool,
+    /// Whether the form of the type's values is unknown, so that NULL is the safest value.
+    pub is_opaque: bool,
+    pub not_null: bool,
+    pub is_in_primary_key: bool,
+    pub is_generated: bool,
+    pub is_serial: bool,
+    pub stats: Option<Distribution<'a>>,
+}
+
+/// The distribution of a column's values, as in `pg_stats`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Distribution<'a> {
+    /// The absolute number of distinct values.
+    pub distinct: f64,
+    pub null_share: f64,
+    /// Values with their shares of the rows.
+    pub common_values: &'a [(String, f64)],
+    pub histogram: &'a [String],
+}
+
+/// A reference from `columns` of a table to `parent_columns` of the table `parent`.
+#[derive(Clone, Debug)]
+pub struct Link {
+    pub columns: Vec<usize>,
+    pub parent: usize,
+    pub parent_columns: Vec<usize>,
+    /// Whether the link is a declared foreign key. An inferred link may lack its parent row.
+    pub is_declared: bool,
+}

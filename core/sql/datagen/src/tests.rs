@@ -1,0 +1,130 @@
+use crate::checks::candidates;
+use crate::population::{ColumnSpec, Distribution, Link, PartialRow, State, TableSpec};
+use crate::{InsertHead, Population, Values, fill_script, to_cell};
+use alloc::{string::String, vec, vec::Vec};
+use shardlab_sql::{Cluster, Dialect, Settings, Value};
+
+fn cluster(schema: &str) -> Cluster {
+    let mut cluster = Cluster::new(Settings::default());
+    cluster.run(schema).unwrap();
+    cluster
+}
+
+fn first_column(cluster: &mut Cluster, query: &str) -> Vec<String> {
+    let reply = cluster.run(query).unwrap().pop().unwrap();
+    reply.rows.iter().map(|row| row[0].to_text(Dialect::Postgres)).collect()
+}
+
+/// Creates a schema and runs its fill script, which must cover every table.
+fn filled(schema: &str) -> Cluster {
+    let mut cluster = cluster(schema);
+    let script = fill_script(cluster.clone(), 0, |_| None).unwrap();
+    assert!(script.warnings.is_empty(), "{script:#?}");
+    for statement in &script.statements {
+        cluster.run(statement).unwrap();
+    }
+    cluster
+}
+
+/// A table of NOT NULL integer columns, the first of which is unique.
+fn integer_table<'a>(name: &'a str, columns: &[&'a str]) -> TableSpec<'a> {
+    let column = |name: &&'a str| ColumnSpec {
+        name,
+        sql_type: "integer",
+        is_integer: true,
+        not_null: true,
+        ..ColumnSpec::default()
+    };
+    let columns = columns.iter().map(column).collect();
+    TableSpec { name, columns, unique_keys: vec![vec![0]], ..TableSpec::default() }
+}
+
+#[test]
+fn numbered_values_fit_their_types() {
+    let mut values = Values::new(cluster("create type mood as enum ('sad', 'glad')"));
+    let mut text = |sql_type, number| to_cell(&values.nth(sql_type, number)).unwrap();
+    assert_eq!(text("integer", 40_000), "40000");
+    assert_eq!(text("smallint", 40_000), "10000");
+    assert_eq!(text("date", 7), "2025-01-08");
+    assert_eq!(text("mood", 3), "glad");
+}
+
+#[test]
+fn candidates_surround_the_numbers_of_a_check() {
+    let mut cluster = cluster("create table t (n int)");
+    let declared = cluster.gateway().catalog().tables["t"].columns[0].declared_type();
+    assert_eq!(
+        candidates("n between -5 and 10", &declared),
+        [-6, -5, -4, 9, 10, 11].map(Value::Integer)
+    );
+    assert!(candidates("n > 0 /* 7 */ or kind = 'x'", &declared).len() == 3);
+}
+
+#[test]
+fn inserts_leave_out_generated_columns() {
+    let head = InsertHead::stored_columns("t", &["a", "b", "c"], |column| column == 1);
+    let row = vec![Some("it's".into()), Some("unused".into()), None];
+    assert_eq!(head.values(&[row]), "insert into t (a, c) values ('it''s',null)");
+}
+
+#[test]
+fn script_fills_parents_before_children() {
+    let mut cluster = filled(
+        "create table z (id uuid primary key); \
+         create table a (id int primary key, z uuid not null references z)",
+    );
+    assert_eq!(first_column(&mut cluster, "select count(*) from a join z on a.z = z.id"), ["300"]);
+}
+
+#[test]
+fn script_replaces_only_the_values_that_fail_a_check() {
+    let mut cluster = filled(
+        "create table t (id int primary key, email text check (email like '%@%'), \
+         status text check (status in ('on', 'off')), low int, high int, \
+         check (low < -5 and high > 500))",
+    );
+    assert_eq!(
+        first_column(&mut cluster, "select distinct status from t order by 1"),
+        ["off", "on"]
+    );
+    assert_eq!(
+        first_column(&mut cluster, "select email from t where id = 1"),
+        ["user1@example.com"]
+    );
+}
+
+#[test]
+fn script_explains_skipped_tables() {
+    let script = fill_script(cluster("create table t (n int)"), 0, |_| Some("it is busy")).unwrap();
+    assert!(script.statements.is_empty());
+    assert_eq!(script.warnings, ["Skipped t: it is busy."]);
+}
+
+#[test]
+fn added_row_brings_its_parent() {
+    let scratch =
+        cluster("create table orders (id int); create table items (id int, order_id int)");
+    let link = Link { columns: vec![1], parent: 0, parent_columns: vec![0], is_declared: true };
+    let items = TableSpec { links: vec![link], ..integer_table("items", &["id", "order_id"]) };
+    let specs = vec![integer_table("orders", &["id"]), items];
+    let mut population = Population::new(specs, &[0, 1], scratch, 100);
+    population.add(1, &PartialRow::from([(1, Value::Integer(7))]), State::Loaded).unwrap();
+    assert_eq!(population.tables[0].rows.values, [[Value::Integer(7)]]);
+}
+
+#[test]
+fn population_follows_checks_and_common_values() {
+    let (checks, common_values) = (["n > 500".into()], [("42".into(), 1.0)]);
+    let mut table = TableSpec { checks: &checks, ..integer_table("t", &["id", "n", "tenant"]) };
+    table.columns[2].stats = Some(Distribution {
+        distinct: 1.0,
+        common_values: &common_values,
+        ..Distribution::default()
+    });
+    let scratch = cluster("create table t (id int, n int, tenant int)");
+    let mut population = Population::new(vec![table], &[0], scratch, 40);
+    population.fill();
+    let rows = &population.tables[0].rows.values;
+    assert_eq!(rows.len(), 20);
+    assert!(rows.iter().all(|row| row[1..] == [501, 42].map(Value::Integer)), "{rows:?}");
+}
