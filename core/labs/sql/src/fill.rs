@@ -14,7 +14,7 @@ use shardlab_sql_datagen::{FillScript, fill_script};
 /// The client that runs the generated statements.
 pub const CLIENT: &str = "loader";
 
-/// `None` while a part of the cluster is down.
+/// The script for the present state of a cluster; `None` while a part of the cluster is down.
 #[must_use]
 pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
     let (copy, connection) = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
@@ -24,6 +24,7 @@ pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
     })
 }
 
+/// The tables that a workload created, as opposed to a `run` command of the scenario.
 fn workload_tables(session: &Session) -> BTreeSet<String> {
     let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
     let names = messages.filter_map(|message| {

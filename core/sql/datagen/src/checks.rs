@@ -10,6 +10,7 @@ use shardlab_sql::parse::scanner::{Class, Syntax, scan};
 use shardlab_sql::types::DeclaredType;
 use shardlab_sql::{Dialect, Value};
 
+/// Whether the condition `check` names a column, outside its strings and comments.
 pub(crate) fn mentions_column(check: &str, column: &str) -> bool {
     !find_identifier(check, column).is_empty()
 }
@@ -32,10 +33,12 @@ pub(crate) fn candidates(check: &str, declared: &DeclaredType) -> Vec<Value> {
     literals.iter().filter_map(|literal| declared.cast(literal, Dialect::Postgres).ok()).collect()
 }
 
+/// A numeric literal, between the integers before and after its integer part. A fraction is
+/// returned as text, which the cast to the column's type reads without loss.
 fn number_and_neighbors(number: &str) -> Vec<Value> {
     let integer_part = number.split('.').next().and_then(|digits| digits.parse::<i64>().ok());
     let Some(integer) = integer_part else { return [Value::text(number)].into() };
     let exact = if number.contains('.') { Value::text(number) } else { Value::Integer(integer) };
-    [Value::Integer(integer.saturating_sub(1)), exact, Value::Integer(integer.saturating_add(1))]
-        .into()
+    let (before, after) = (integer.saturating_sub(1), integer.saturating_add(1));
+    [Value::Integer(before), exact, Value::Integer(after)].into()
 }

@@ -9,6 +9,7 @@ use shardlab_sql::{quote_identifier, quote_literal};
 #[derive(Clone, Debug, Default)]
 pub struct InsertHead {
     text: String,
+    /// The positions of the columns that get a value.
     columns: Vec<usize>,
 }
 
@@ -43,10 +44,13 @@ impl InsertHead {
     #[must_use]
     pub fn values(&self, rows: &[Vec<Cell>]) -> String {
         let literal = |cell: &Cell| cell.as_deref().map_or_else(|| "null".into(), quote_literal);
-        let tuple = |row: &Vec<Cell>| {
-            Vec::from_iter(self.columns.iter().map(|column| literal(&row[*column]))).join(",")
-        };
-        format!("{} values ({})", self.text, Vec::from_iter(rows.iter().map(tuple)).join("),("))
+        let mut tuples = Vec::new();
+        for row in rows {
+            let literals: Vec<_> =
+                self.columns.iter().map(|column| literal(&row[*column])).collect();
+            tuples.push(literals.join(","));
+        }
+        format!("{} values ({})", self.text, tuples.join("),("))
     }
 
     /// Inserts a row for each `i` in `numbers`. `expression` gives the SQL for a column's value.

@@ -1,14 +1,17 @@
 //! Generates rows that satisfy a schema's types, unique keys, CHECK constraints and foreign keys.
 //!
-//! The generator does not solve constraints. It proposes values, and a scratch cluster of the SQL
-//! engine accepts or rejects them. Three modules do the work that every caller needs:
+//! The generator does not solve constraints. It proposes values, and the SQL engine accepts or
+//! rejects them. The modules share these terms:
 //!
-//! - `values` *numbers* the values of each type. Value 7 of a type is the same in every table, so
-//!   keys are unique and references match if their numbers do.
-//! - `checks` proposes *candidates* for a column from the literals of a CHECK constraint.
-//! - `insert` writes the INSERT statements.
+//! - A *scratch cluster* is an in-process `Cluster` on which proposals are tried.
+//! - The values of each type are *numbered* (`values`). Value 7 of a type is the same in every
+//!   table, so keys differ if their numbers do, and a reference matches the key with its number.
+//! - A *candidate* is a value that is likely to pass a CHECK constraint (`checks`).
+//! - A foreign key leads from a *child* table or row to its *parent*.
+//! - The *row number* is the variable `i` in `INSERT … SELECT … FROM generate_series(…) i`
+//!   (`insert`).
 //!
-//! The rows come in two forms:
+//! From these parts, the rows are built in two forms:
 //!
 //! - [`fill_script`] writes one `INSERT … SELECT` per table, whose values are expressions of the
 //!   row number. A script is short enough for a scenario and its link, however many rows it adds.

@@ -1,3 +1,5 @@
+//! Tests of the shared parts, and of both forms of rows.
+
 use crate::checks::candidates;
 use crate::population::{ColumnSpec, Distribution, Link, PartialRow, State, TableSpec};
 use crate::{InsertHead, Population, Values, fill_script, to_cell};
@@ -57,7 +59,10 @@ fn candidates_surround_the_numbers_of_a_check() {
         candidates("n between -5 and 10", &declared),
         [-6, -5, -4, 9, 10, 11].map(Value::Integer)
     );
-    assert!(candidates("n > 0 /* 7 */ or kind = 'x'", &declared).len() == 3);
+    assert_eq!(
+        candidates("n > 0 /* 7 */ or kind = 'x'", &declared),
+        [-1, 0, 1].map(Value::Integer)
+    );
 }
 
 #[test]
@@ -91,6 +96,12 @@ fn script_replaces_only_the_values_that_fail_a_check() {
         first_column(&mut cluster, "select email from t where id = 1"),
         ["user1@example.com"]
     );
+}
+
+#[test]
+fn script_uses_the_whole_range_of_a_check() {
+    let mut cluster = filled("create table t (grade int check (grade between 1 and 6))");
+    assert_eq!(first_column(&mut cluster, "select count(distinct grade) from t"), ["6"]);
 }
 
 #[test]

@@ -4,11 +4,14 @@
 //! budget, and fills it from the user's rows if there are any, or else with rows from `generate`.
 //! The caller may add rows with given values, and every row brings the parents that it needs.
 //!
-//! Foreign keys may form cycles, as when a department refers to its manager and the manager to a
-//! department. The parent that closes a cycle is deferred. `settle` adds such parents at the end,
-//! and drops the rows whose parents could not be made.
+//! For example, with a budget of 6,000 rows, a table of a thousand customers and one of a million
+//! orders each get 1,500 as their equal part, and the orders get nearly all of the other 3,000. No
+//! table exceeds its real size, so the result is 1,000 customers and about 4,500 orders.
+//!
+//! Tables, columns and rows are identified by their positions.
 
 mod generate;
+mod parents;
 mod repair;
 mod rows;
 mod spec;
@@ -19,11 +22,13 @@ pub use spec::{ColumnSpec, Distribution, Link, TableSpec};
 use crate::{Cell, Values};
 use alloc::collections::BTreeMap;
 use alloc::{rc::Rc, vec::Vec};
+use parents::DeferredParent;
 use repair::Checks;
 use shardlab_base::Rng;
 use shardlab_sql::types::DeclaredType;
 use shardlab_sql::{Cluster, Dialect, Value, catalog};
 
+/// The most rows that a table aims at if its real size is unknown.
 const MAX_ROWS_OF_UNKNOWN_TABLE: usize = 300;
 /// Bounds the rows that are attempted, including those that the caller adds, and parents.
 const MAX_ATTEMPTS: usize = 150_000;
@@ -32,6 +37,7 @@ const MAX_ATTEMPTS: usize = 150_000;
 #[derive(Default)]
 pub struct TableState {
     pub rows: Rows,
+    /// The columns of each unique index.
     pub unique_keys: Vec<Vec<usize>>,
     /// The type of each column. Empty if the table is not filled.
     types: Vec<DeclaredType>,
@@ -42,7 +48,7 @@ pub struct TableState {
     target_rows: usize,
     /// Whether an attempt to add a parent row to this table has failed.
     has_failed: bool,
-    /// The number of the last distinct value, by column.
+    /// By column, the number of the last value that was handed out as unused.
     counters: BTreeMap<usize, u64>,
 }
 
@@ -53,15 +59,17 @@ pub struct Population<'a> {
     selected: Rc<[usize]>,
     pub tables: Vec<TableState>,
     pub values: Values,
+    /// The source of all random choices. Its seed is fixed.
     pub rng: Rng,
-    /// By table, the row that the current transaction last used. New rows prefer it as a parent.
+    /// By table, the row that was last found or added. New rows prefer it as a parent, so a caller
+    /// clears this map between unrelated transactions.
     pub recent: BTreeMap<usize, usize>,
     /// The number of rows that were taken from the user's files.
     pub user_rows: usize,
     /// The tables whose rows wait for a parent to be generated.
     ancestry: Vec<usize>,
     /// Parents that close a cycle of foreign keys.
-    deferred: Vec<(usize, PartialRow)>,
+    deferred: Vec<DeferredParent>,
     remaining_attempts: usize,
 }
 
@@ -81,8 +89,10 @@ impl<'a> Population<'a> {
         let catalog = Rc::clone(values.cluster.gateway().catalog());
         let mut tables: Vec<_> = specs.iter().map(|_| TableState::default()).collect();
         let sizes = selected.iter().filter_map(|table| specs[*table].real_rows);
-        let scale = (budget / 2) as f64 / sizes.fold(1.0, |sum, it| sum + it as f64);
-        let floor = (budget / 2 / selected.len().max(1)).max(1);
+        // The sum starts at 1, so that it can be a divisor.
+        let total_size = sizes.fold(1.0, |sum, size| sum + size as f64);
+        let scale = (budget / 2) as f64 / total_size;
+        let equal_part = (budget / 2 / selected.len().max(1)).max(1);
         for &position in selected {
             let (table, state) = (&specs[position], &mut tables[position]);
             let Some(created) = catalog.tables.get(table.name) else { continue };
@@ -90,8 +100,8 @@ impl<'a> Population<'a> {
             state.checks = Checks::new(table, &state.types, &mut values);
             state.unique_keys.clone_from(&table.unique_keys);
             state.target_rows = match table.real_rows {
-                Some(rows) => rows.min(floor as u64 + (rows as f64 * scale) as u64) as usize,
-                None => floor.min(MAX_ROWS_OF_UNKNOWN_TABLE),
+                Some(rows) => rows.min(equal_part as u64 + (rows as f64 * scale) as u64) as usize,
+                None => equal_part.min(MAX_ROWS_OF_UNKNOWN_TABLE),
             };
         }
         let mut population = Self {
@@ -112,6 +122,7 @@ impl<'a> Population<'a> {
         population
     }
 
+    /// Converts a value to a column's type; `None` if it does not fit.
     pub fn cast(&self, table: usize, column: usize, value: &Value) -> Option<Value> {
         self.tables[table].types.get(column)?.cast(value, Dialect::Postgres).ok()
     }
@@ -126,7 +137,7 @@ impl<'a> Population<'a> {
         let value = |(column, cell): (usize, &Cell)| {
             cell.as_ref().map_or(Some(Value::Null), |text| self.parse(table, column, text))
         };
-        for cells in self.specs[table].sample.iter().filter(|it| it.len() == width) {
+        for cells in self.specs[table].sample.iter().filter(|cells| cells.len() == width) {
             if let Some(row) = cells.iter().enumerate().map(value).collect() {
                 rows.push(row, State::Loaded);
             }
@@ -139,26 +150,35 @@ impl<'a> Population<'a> {
         for &table in &*Rc::clone(&self.selected) {
             let state = &self.tables[table];
             let (supplied, target) = (state.supplied.values.len(), state.target_rows);
-            let missing =
-                if supplied > 0 { 0 } else { target.saturating_sub(state.rows.loaded_count) };
-            for position in 0..supplied {
-                if self.rng.below(supplied as u64) < target as u64 {
-                    self.add_supplied(table, position);
+            if supplied > 0 {
+                // Each of the user's rows is taken with probability `target / supplied`.
+                for position in 0..supplied {
+                    if self.rng.below(supplied as u64) < target as u64 {
+                        self.add_supplied(table, position);
+                    }
                 }
-            }
-            for _ in 0..missing {
-                self.recent.clear();
-                self.add(table, &PartialRow::new(), State::Loaded);
+            } else {
+                let missing = target.saturating_sub(state.rows.loaded_count);
+                for _ in 0..missing {
+                    self.recent.clear();
+                    self.add(table, &PartialRow::new(), State::Loaded);
+                }
             }
         }
         self.settle();
     }
 
+    /// Adds the user's row at `position` in `supplied`, unless a row with its key exists already.
+    /// Returns the position of either among the added rows.
     fn add_supplied(&mut self, table: usize, position: usize) -> Option<usize> {
-        let state = &mut self.tables[table];
-        let row = state.supplied.values[position].iter().cloned().enumerate().collect();
-        self.conflict(table, &row)
-            .or_else(|| self.add(table, &row, State::Loaded).inspect(|_| self.user_rows += 1))
+        let row =
+            self.tables[table].supplied.values[position].iter().cloned().enumerate().collect();
+        if let Some(existing) = self.conflict(table, &row) {
+            return Some(existing);
+        }
+        let added = self.add(table, &row, State::Loaded)?;
+        self.user_rows += 1;
+        Some(added)
     }
 
     /// An existing row that has the same value as `row` in one of the unique keys.
@@ -184,34 +204,8 @@ impl<'a> Population<'a> {
         Some(row)
     }
 
+    /// Like `find`, but generates a loaded row if there is none.
     pub fn find_or_add(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
         self.find(table, known).or_else(|| self.add(table, known, State::Loaded))
-    }
-
-    /// Adds the deferred parents, then drops the rows that still lack a declared parent.
-    pub fn settle(&mut self) {
-        while let Some((table, known)) = self.deferred.pop() {
-            self.find_or_add(table, &known);
-        }
-        let selected = Rc::clone(&self.selected);
-        while selected.iter().filter(|it| self.drop_orphans(**it)).count() > 0 {}
-    }
-
-    fn drop_orphans(&mut self, table: usize) -> bool {
-        let mut has_dropped = false;
-        for link in self.specs[table].links.iter().filter(|it| it.is_declared) {
-            for row in 0..self.tables[table].rows.values.len() {
-                let rows = &self.tables[table].rows;
-                let key = project(&rows.values[row], &link.columns, &link.parent_columns);
-                if rows.states[row] == State::Loaded
-                    && !key.values().any(Value::is_null)
-                    && self.tables[link.parent].rows.choose(&key, 0).is_none()
-                {
-                    self.tables[table].rows.states[row] = State::Dropped;
-                    has_dropped = true;
-                }
-            }
-        }
-        has_dropped
     }
 }

@@ -12,7 +12,7 @@ use shardlab_sql::Value;
 pub type PartialRow = BTreeMap<usize, Value>;
 
 /// Whether and how a row gets into the database.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// The row is part of the initial data.
     Loaded,
@@ -22,8 +22,10 @@ pub enum State {
     Dropped,
 }
 
+/// Finds rows by their values in one set of columns.
 #[derive(Default)]
 struct Index {
+    /// The number of rows that `entries` covers. Later rows are added at the next lookup.
     indexed_rows: usize,
     entries: BTreeMap<Vec<Value>, Vec<usize>>,
 }
@@ -45,6 +47,7 @@ pub fn project(row: &[Value], from: &[usize], to: &[usize]) -> PartialRow {
 }
 
 impl Rows {
+    /// Appends a row and returns its position.
     pub(super) fn push(&mut self, row: Vec<Value>, state: State) -> usize {
         self.loaded_count += usize::from(state == State::Loaded);
         self.values.push(row);
@@ -56,30 +59,47 @@ impl Rows {
     pub fn find(&mut self, known: &PartialRow) -> &[usize] {
         let index = self.indexes.entry(known.keys().copied().collect()).or_default();
         for (position, row) in self.values.iter().enumerate().skip(index.indexed_rows) {
-            let key = known.keys().map(|it| row[*it].clone()).collect();
+            let key = known.keys().map(|column| row[*column].clone()).collect();
             index.entries.entry(key).or_default().push(position);
         }
         index.indexed_rows = self.values.len();
-        index.entries.get(&Vec::from_iter(known.values().cloned())).map_or(&[], Vec::as_slice)
+        let wanted: Vec<_> = known.values().cloned().collect();
+        index.entries.get(&wanted).map_or(&[], Vec::as_slice)
     }
 
-    /// A loaded row with the `known` values, selected by `draw`.
+    /// A loaded row with the `known` values, selected by the random number `draw`.
     pub fn choose(&mut self, known: &PartialRow, draw: u64) -> Option<usize> {
+        // The result of `find` borrows all of `self`, so the states are moved out meanwhile.
         let states = core::mem::take(&mut self.states);
         let matches = self.find(known);
-        let loaded = || matches.iter().copied().filter(|it| states[*it] == State::Loaded);
-        let offset = |count: usize| (draw % count.max(1) as u64) as usize;
-        let first = matches.get(offset(matches.len())).filter(|it| states[**it] == State::Loaded);
-        let chosen = first.copied().or_else(|| loaded().nth(offset(loaded().count())));
+        let is_loaded = |row: &usize| states[*row] == State::Loaded;
+        let drawn_index = |count: usize| (draw % count.max(1) as u64) as usize;
+        // Most rows are loaded, so a draw among all matches usually saves counting them.
+        let chosen =
+            matches.get(drawn_index(matches.len())).copied().filter(is_loaded).or_else(|| {
+                let mut loaded = matches.iter().copied().filter(is_loaded);
+                let count = loaded.clone().count();
+                loaded.nth(drawn_index(count))
+            });
         self.states = states;
         chosen
     }
 
-    /// A row that agrees with `row` on one of the unique `keys`.
+    /// Whether a loaded row has the `known` values.
+    pub(super) fn has_loaded(&mut self, known: &PartialRow) -> bool {
+        self.choose(known, /* draw */ 0).is_some()
+    }
+
+    /// A row that agrees with `row` on one of the unique `keys`. A key with an unknown or NULL column
+    /// agrees with none.
     pub(super) fn conflict(&mut self, keys: &[Vec<usize>], row: &PartialRow) -> Option<usize> {
-        let entry = |at: &usize| Some((*at, row.get(at).filter(|it| !it.is_null())?.clone()));
+        let entry = |column: &usize| {
+            let value = row.get(column).filter(|value| !value.is_null())?;
+            Some((*column, value.clone()))
+        };
         keys.iter().find_map(|key| {
-            self.find(&key.iter().map(entry).collect::<Option<_>>()?).first().copied()
+            let key_values = key.iter().map(entry).collect::<Option<PartialRow>>()?;
+            self.find(&key_values).first().copied()
         })
     }
 }

@@ -9,6 +9,7 @@ use alloc::{string::String, vec::Vec};
 pub struct TableSpec<'a> {
     pub name: &'a str,
     pub columns: Vec<ColumnSpec<'a>>,
+    /// The columns of each unique index, including the primary key.
     pub unique_keys: Vec<Vec<usize>>,
     /// Whether a unique index is on an expression, so that only the engine can find duplicates.
     pub has_expression_key: bool,
@@ -33,7 +34,9 @@ pub struct ColumnSpec<'a> {
     pub is_opaque: bool,
     pub not_null: bool,
     pub is_in_primary_key: bool,
+    /// Whether the engine computes the column from the others, so that its value here is unused.
     pub is_generated: bool,
+    /// Whether a sequence numbers the column.
     pub is_serial: bool,
     pub stats: Option<Distribution<'a>>,
 }
@@ -44,9 +47,22 @@ pub struct Distribution<'a> {
     /// The absolute number of distinct values.
     pub distinct: f64,
     pub null_share: f64,
-    /// Values with their shares of the rows.
+    /// The most common values, with their shares of the rows.
     pub common_values: &'a [(String, f64)],
+    /// Values that divide the other rows into groups of equal size.
     pub histogram: &'a [String],
+}
+
+impl Distribution<'_> {
+    /// Whether the column has so few values that the statistics name every one.
+    pub(super) fn lists_all_values(&self) -> bool {
+        (self.histogram.len() + self.common_values.len()) as f64 >= self.distinct
+    }
+
+    /// The number of distinct values that are not among the most common.
+    pub(super) fn rare_values(&self) -> u64 {
+        (self.distinct - self.common_values.len() as f64) as u64
+    }
 }
 
 /// A reference from `columns` of a table to `parent_columns` of the table `parent`.

@@ -1,5 +1,9 @@
 //! Finds an expression for a column that passes its CHECK constraints.
 //!
+//! The column keeps its plausible value if that passes. Otherwise its candidates (see `checks`) are
+//! tested one by one, and it chooses among those that pass. For `grade BETWEEN 1 AND 6`, these are
+//! 1, 2, 5 and 6. Integers suggest a range, so `uniform(…, 1, 6)` is tested too, and is preferred.
+//!
 //! Each column is tested alone, with NULL in the others. A constraint is violated only if it is
 //! false, so `quantity > 0 AND price < 50` then tests just the half that concerns the column.
 
@@ -11,15 +15,17 @@ use core::ops::RangeInclusive;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::{Dialect, quote_identifier, quote_literal};
 
-/// A choice among the candidates that pass. Returns `None` if there are none, or if `preferred`
-/// passes in all the rows that have the given `numbers`.
-pub(super) fn replacement(
+/// The number of values in a range for which the constraints give only the start.
+const OPEN_RANGE_LENGTH: i64 = 9;
+
+/// An expression for the column at `position` that passes its checks in the rows with the given
+/// `numbers`. If none is found, the result is the plausible value, and the INSERT will fail.
+pub(super) fn value(
     filler: &mut Filler,
     table: &Table,
     position: usize,
-    preferred: &str,
     numbers: &RangeInclusive<i64>,
-) -> Option<String> {
+) -> String {
     let column = &table.columns[position];
     let checks = table.checks.iter().map(|check| check.text.as_str());
     let checks: Vec<_> = checks.filter(|check| mentions_column(check, &column.name)).collect();
@@ -29,24 +35,46 @@ pub(super) fn replacement(
             filler.select_integer(&query) == Some(0)
         })
     };
-    if passes(preferred, numbers) {
-        return None;
+    let preferred = plausible::value(table, position);
+    if passes(&preferred, numbers) {
+        return preferred;
     }
+
     let (declared, is_number) = (column.declared_type(), column.data_type.is_number());
     let mut literals = Vec::new();
     for candidate in checks.iter().flat_map(|check| candidates(check, &declared)) {
         let text = candidate.to_text(Dialect::Postgres);
         let literal = if is_number { text } else { quote_literal(&text) };
+        // A literal is the same in every row, so one row tests it.
         if !literals.contains(&literal) && passes(&literal, &(1..=1)) {
             literals.push(literal);
         }
     }
     if literals.is_empty() {
-        return None;
+        return preferred;
+    }
+
+    // Text is quoted, so only numbers can parse.
+    let integers: Vec<i64> = literals.iter().filter_map(|literal| literal.parse().ok()).collect();
+    for range in likely_ranges(&integers) {
+        let expression = plausible::uniform(position, *range.start(), *range.end());
+        if passes(&expression, numbers) {
+            return expression;
+        }
     }
     let choice = plausible::one_of(position, literals);
     let needs_cast = !is_number && !column.data_type.is_string();
-    Some(if needs_cast { format!("({choice})::{}", declared.sql_name()) } else { choice })
+    if needs_cast { format!("({choice})::{}", declared.sql_name()) } else { choice }
+}
+
+/// Ranges that may pass if the `valid` integers do. They suit a constraint with an upper bound, one
+/// with a lower bound, and one with both.
+fn likely_ranges(valid: &[i64]) -> Vec<RangeInclusive<i64>> {
+    let (Some(&low), Some(&high)) = (valid.iter().min(), valid.iter().max()) else {
+        return Vec::new();
+    };
+    let open_end = high.max(low.saturating_add(OPEN_RANGE_LENGTH - 1));
+    [low.min(0)..=high, low..=open_end, low..=high].into()
 }
 
 /// Counts the rows that violate `check` if the column at `position` holds `expression`.

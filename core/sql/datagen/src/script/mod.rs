@@ -1,8 +1,12 @@
 //! Generates `INSERT … SELECT` statements that fill every table with plausible rows.
 //!
 //! Each statement first runs on a copy of the cluster, so the script contains only statements that
-//! satisfy all constraints. Parents are filled before their children. A cycle of foreign keys is
-//! broken by *seeding* one table with a few rows that reference nothing, or themselves.
+//! satisfy all constraints. If one fails, it is built again with more care (see `Strictness`).
+//!
+//! Parents are filled before their children. A cycle of foreign keys is broken by *seeding* one
+//! table with a few rows that reference nothing, or themselves. For example, if each employee needs
+//! a team and a team may have a head, 10 teams without heads come first. The employees can then
+//! join those teams, and further teams can have employees as their heads.
 
 mod constrained;
 mod plausible;
@@ -18,6 +22,7 @@ use shardlab_sql::parse::parse;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value, quote_identifier};
 use statement::{Insert, Strictness};
 
+// The number of rows that one statement adds, by the role of its table; see `batch_size`.
 const SEED_ROWS: i64 = 10;
 const REFERENCE_ROWS: i64 = 20;
 const PARENT_ROWS: i64 = 100;
@@ -54,6 +59,7 @@ pub fn fill_script(
     Some(filler.script)
 }
 
+/// Tries statements on a copy of the database, and collects those that succeed.
 struct Filler {
     copy: Cluster,
     connection: u32,
@@ -63,8 +69,8 @@ struct Filler {
 impl Filler {
     fn fill_all(&mut self, mut pending: Vec<&Table>) {
         while !pending.is_empty() {
-            let is_pending = |name: &str| pending.iter().any(|it| it.name == name);
-            let ready = pending.iter().position(|it| !parents(it).any(is_pending));
+            let is_pending = |name: &str| pending.iter().any(|table| table.name == name);
+            let ready = pending.iter().position(|table| !parents(table).any(is_pending));
             let next = ready.unwrap_or_else(|| self.break_cycle(&pending));
             let table = pending.remove(next);
             if let Err(reason) = self.insert(table, batch_size(table)) {
@@ -73,34 +79,41 @@ impl Filler {
         }
     }
 
-    /// Seeds tables until all parents of a referenced table have rows, and returns its position.
+    /// Chooses the next table when every pending table has a pending parent, and returns its
+    /// position. Tables are seeded until one that others wait for has rows in all its parents.
     fn break_cycle(&mut self, pending: &[&Table]) -> usize {
-        let is_referenced =
-            |table: &Table| pending.iter().flat_map(|it| parents(it)).any(|it| it == table.name);
-        let candidates = || pending.iter().enumerate().filter(|(_, it)| is_referenced(it));
+        let is_awaited = |table: &Table| {
+            pending.iter().any(|child| parents(child).any(|parent| parent == table.name))
+        };
+        let awaited = || pending.iter().enumerate().filter(|(_, table)| is_awaited(table));
         loop {
-            let ready = candidates().find(|(_, it)| parents(it).all(|it| self.count(it) > 0));
+            let ready =
+                awaited().find(|(_, table)| parents(table).all(|parent| self.count(parent) > 0));
             if let Some((position, _)) = ready {
                 return position;
             }
-            if !candidates().any(|(_, table)| self.seed(table)) {
+            if !awaited().any(|(_, table)| self.seed(table)) {
+                // The cycle cannot be broken. Taking any table reports that in a warning.
                 return 0;
             }
         }
     }
 
+    /// Gives an empty table its first rows. Returns whether that worked.
     fn seed(&mut self, table: &Table) -> bool {
         self.count(&table.name) == 0
             && self.insert(table, SEED_ROWS).is_ok()
             && self.count(&table.name) > 0
     }
 
+    /// Adds the first statement that inserts any rows to the script, or returns the last failure.
     fn insert(&mut self, table: &Table, rows: i64) -> Result<(), String> {
         let mut reason = String::new();
         for strictness in [Strictness::Plain, Strictness::FollowChecks, Strictness::ExplicitIds] {
             let insert = Insert::build(self, table, rows, strictness)?;
             for sql in with_conflict_fallback(insert) {
                 match self.run(&sql) {
+                    // The tag ends in the number of inserted rows.
                     Ok(reply) if reply.command_tag.ends_with(" 0") => {
                         reason = "no unused key was found".into();
                     }
@@ -119,13 +132,15 @@ impl Filler {
         self.script.warnings.push(format!("Skipped {}: {reason}.", table.name));
     }
 
+    /// Runs one statement on the copy. A wait for a lock is an error, since nothing would end it.
     fn run(&mut self, sql: &str) -> Result<Reply, String> {
-        let statements = parse(sql, Dialect::Postgres).map_err(|it| it.to_string())?;
-        let Progress::Done(result) = self.copy.start(self.connection, &statements[0].0) else {
+        let statements = parse(sql, Dialect::Postgres).map_err(|error| error.to_string())?;
+        let (statement, _) = &statements[0];
+        let Progress::Done(result) = self.copy.start(self.connection, statement) else {
             self.copy.cancel(self.connection);
             return Err("an open transaction holds a lock".into());
         };
-        result.map_err(|it| it.to_string())
+        result.map_err(|error| error.to_string())
     }
 
     /// The value of an aggregate over a table, if it is an integer.
@@ -144,20 +159,24 @@ impl Filler {
 }
 
 fn parents(table: &Table) -> impl Iterator<Item = &str> {
-    table.foreign_keys.iter().map(|it| it.referenced_table.as_str())
+    table.foreign_keys.iter().map(|key| key.referenced_table.as_str())
 }
 
+/// Whether a unique index allows each parent only one child through `key`.
 fn is_one_to_one(table: &Table, key: &ForeignKeyConstraint) -> bool {
-    let mut unique = table.indexes.iter().filter(|it| it.unique);
-    unique.any(|index| index.columns.iter().all(|it| key.columns.contains(it)))
+    let mut unique = table.indexes.iter().filter(|index| index.unique);
+    unique.any(|index| index.columns.iter().all(|column| key.columns.contains(column)))
 }
 
+/// The number of rows to add. A child table gets several for each parent row, if it may have them.
 fn batch_size(table: &Table) -> i64 {
-    let is_child = parents(table).any(|it| it != table.name)
+    let is_child = parents(table).any(|parent| parent != table.name)
         && !table.foreign_keys.iter().any(|key| is_one_to_one(table, key));
-    match (table.is_reference(), is_child) {
-        (true, _) => REFERENCE_ROWS,
-        (false, true) => CHILD_ROWS,
-        (false, false) => PARENT_ROWS,
+    if table.is_reference() {
+        REFERENCE_ROWS
+    } else if is_child {
+        CHILD_ROWS
+    } else {
+        PARENT_ROWS
     }
 }

@@ -1,4 +1,15 @@
 //! Builds one `INSERT … SELECT`, whose values are expressions of the row number `i`.
+//!
+//! Most columns take their expressions from `plausible`. A foreign key is harder, because it must
+//! name a parent row that exists. If the parent's keys are consecutive integers, arithmetic is
+//! enough: with customers 1 to 100, `customer_id` becomes `uniform(i + 2000, 1, 100)`. Otherwise
+//! the statement numbers the parent's rows and joins one of them:
+//!
+//! ```text
+//! insert into orders (id, customer_id) select i, p1.k0 from generate_series(1, 300) i
+//!   join (select id k0, row_number() over (order by id) n from customers) p1
+//!   on p1.n = uniform(i + 2000, 1, 100)
+//! ```
 
 use super::{Filler, constrained, is_one_to_one, plausible};
 use crate::InsertHead;
@@ -13,24 +24,29 @@ use shardlab_sql::catalog::{Column, ForeignKeyConstraint, Table};
 use shardlab_sql::quote_identifier;
 use shardlab_sql::value::Type;
 
-/// The fallbacks after a constraint violation. Each includes the previous one.
+/// The ways to build a statement, in the order in which they are tried. Each includes the previous
+/// ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Strictness {
+    /// Chooses values by the names and types of the columns alone.
     Plain,
     /// Replaces the values that fail a CHECK constraint.
     FollowChecks,
-    /// Bypasses the sequences of identity columns.
+    /// Bypasses the sequences of identity columns, which may lag behind the existing IDs.
     ExplicitIds,
 }
 
+/// A statement under construction.
 pub(super) struct Insert<'t> {
     table: &'t Table,
-    /// By column position.
+    /// The SQL expressions chosen so far, by column position. Other columns get their defaults.
     values: BTreeMap<usize, String>,
+    /// JOIN clauses that supply the keys of parent rows.
     joins: Vec<String>,
 }
 
 impl<'t> Insert<'t> {
+    /// SQL that adds `rows` rows to `table`, or the reason why a foreign key cannot be satisfied.
     pub(super) fn build(
         filler: &mut Filler,
         table: &'t Table,
@@ -38,22 +54,23 @@ impl<'t> Insert<'t> {
         strictness: Strictness,
     ) -> Result<String, String> {
         let mut insert = Self { table, values: BTreeMap::new(), joins: Vec::new() };
-        let (mut keys, parentless): (Vec<_>, Vec<_>) =
-            table.foreign_keys.iter().partition(|it| filler.count(&it.referenced_table) > 0);
+        let (mut keys, keys_without_parents): (Vec<_>, Vec<_>) =
+            table.foreign_keys.iter().partition(|key| filler.count(&key.referenced_table) > 0);
         // A composite key often implies the narrower keys that it overlaps.
-        keys.sort_by_key(|it| Reverse(it.columns.len()));
+        keys.sort_by_key(|key| Reverse(key.columns.len()));
         for key in keys {
             insert.reference_parent(filler, key);
         }
         let last = last_row_number(filler, table);
         let numbers = last.saturating_add(1)..=last.saturating_add(rows);
         insert.generate_values(filler, strictness, &numbers);
-        for key in parentless {
+        for key in keys_without_parents {
             insert.reference_nothing(key)?;
         }
         Ok(insert.render(&numbers))
     }
 
+    /// Chooses expressions for the columns that neither a foreign key nor the engine fills.
     fn generate_values(
         &mut self,
         filler: &mut Filler,
@@ -71,23 +88,26 @@ impl<'t> Insert<'t> {
             } else if strictness == Strictness::Plain {
                 plausible::value(table, position)
             } else {
-                let preferred = plausible::value(table, position);
-                constrained::replacement(filler, table, position, &preferred, numbers)
-                    .unwrap_or(preferred)
+                constrained::value(filler, table, position, numbers)
             };
             self.values.insert(position, value);
         }
     }
 
+    /// Satisfies a key whose parent table has rows.
     fn reference_parent(&mut self, filler: &mut Filler, key: &ForeignKeyConstraint) {
         let parent = Rc::clone(&filler.copy.gateway().catalog().tables[&key.referenced_table]);
         let targets: Vec<_> =
-            key.referenced_columns.iter().map(|it| &parent.columns[*it]).collect();
+            key.referenced_columns.iter().map(|target| &parent.columns[*target]).collect();
         let (table, count) = (self.table, filler.count(&parent.name));
         let position = key.columns.last().copied().unwrap_or(0);
-        let pick = |first: i64| match is_one_to_one(table, key) {
-            true => format!("{first} + (i - 1) % {count}"),
-            false => plausible::uniform(position, first, first + (count - 1)),
+        // SQL that picks a parent, if the parents are numbered from `first`.
+        let pick = |first: i64| {
+            if is_one_to_one(table, key) {
+                format!("{first} + (i - 1) % {count}")
+            } else {
+                plausible::uniform(position, first, first + (count - 1))
+            }
         };
         if let [target] = targets[..]
             && !self.values.contains_key(&position)
@@ -100,24 +120,31 @@ impl<'t> Insert<'t> {
     }
 
     /// Joins the `pick`-th parent row among those that agree with the columns assigned so far.
+    ///
+    /// The subquery calls the referenced columns `k0`, `k1` and so on, the number of a row `n`, and
+    /// the number of rows that agree `c`. The names are short because a link must hold the script.
     fn join_parent(&mut self, key: &ForeignKeyConstraint, targets: &[&Column], pick: &str) {
         let alias = format!("p{}", self.joins.len() + 1);
-        let names: Vec<_> = targets.iter().map(|it| quote_identifier(&it.name)).collect();
-        let (mut outputs, mut shared, mut conditions) = (String::new(), Vec::new(), String::new());
+        let names: Vec<_> = targets.iter().map(|target| quote_identifier(&target.name)).collect();
+        let (mut outputs, mut conditions) = (String::new(), String::new());
+        // The referenced columns whose values an overlapping foreign key has already decided.
+        let mut decided = Vec::new();
         for (index, (position, name)) in key.columns.iter().zip(&names).enumerate() {
             outputs += &format!("{name} k{index}, ");
             if let Some(value) = self.values.get(position) {
-                shared.push(name.as_str());
+                decided.push(name.as_str());
                 conditions += &format!(" and {alias}.k{index} = {value}");
             } else {
                 self.values.insert(*position, format!("{alias}.k{index}"));
             }
         }
-        let (mut window, mut rank) = (format!("order by {}", names.join(", ")), String::from(pick));
-        if !shared.is_empty() {
-            let partition = format!("partition by {}", shared.join(", "));
+        let mut window = format!("order by {}", names.join(", "));
+        let mut rank = String::from(pick);
+        if !decided.is_empty() {
+            let partition = format!("partition by {}", decided.join(", "));
             outputs += &format!("count(*) over ({partition}) c, ");
-            (window, rank) = (format!("{partition} {window}"), format!("1 + ({pick}) % {alias}.c"));
+            window = format!("{partition} {window}");
+            rank = format!("1 + ({pick}) % {alias}.c");
         }
         self.joins.push(format!(
             " join (select {outputs}row_number() over ({window}) n from {}) {alias} \
@@ -129,26 +156,35 @@ impl<'t> Insert<'t> {
     /// Satisfies a key whose parent table is empty, with NULL or a reference to the row itself.
     fn reference_nothing(&mut self, key: &ForeignKeyConstraint) -> Result<(), String> {
         let table = self.table;
-        let nullable = key.columns.iter().rfind(|it| !table.columns[**it].not_null);
-        if nullable.is_none() && key.referenced_table != table.name {
+        let nullable = key.columns.iter().rfind(|position| !table.columns[**position].not_null);
+        if let Some(&nullable) = nullable {
+            // One NULL exempts the row from the foreign key, whatever its other columns hold.
+            for &position in &key.columns {
+                self.value_or_distinct(position);
+            }
+            self.values.insert(nullable, "null".into());
+        } else if key.referenced_table == table.name {
+            for (&position, &target) in key.columns.iter().zip(&key.referenced_columns) {
+                let own_key = self.value_or_distinct(target).into();
+                self.values.insert(position, own_key);
+            }
+        } else {
             let parent = &key.referenced_table;
             return Err(format!("a NOT NULL foreign key needs a row in {parent}, which is empty"));
         }
-        for (position, target) in key.columns.iter().zip(&key.referenced_columns) {
-            let source = if nullable.is_some() { *position } else { *target };
-            let value =
-                self.values.entry(source).or_insert_with(|| plausible::distinct(table, source));
-            let value = if nullable == Some(position) { "null".into() } else { value.clone() };
-            self.values.insert(*position, value);
-        }
         Ok(())
+    }
+
+    /// The expression of a column. A column that has none yet is given distinct values.
+    fn value_or_distinct(&mut self, position: usize) -> &str {
+        self.values.entry(position).or_insert_with(|| plausible::distinct(self.table, position))
     }
 
     fn render(&self, numbers: &RangeInclusive<i64>) -> String {
         let columns = &self.table.columns;
         let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
-        let mut head =
-            InsertHead::listing(&self.table.name, &names, self.values.keys().copied().collect());
+        let assigned = self.values.keys().copied().collect();
+        let mut head = InsertHead::listing(&self.table.name, &names, assigned);
         if self.values.keys().any(|position| columns[*position].identity.is_some()) {
             head.override_identities();
         }
@@ -157,37 +193,40 @@ impl<'t> Insert<'t> {
 }
 
 fn is_foreign_key(table: &Table, position: usize) -> bool {
-    table.foreign_keys.iter().any(|it| it.columns.contains(&position))
+    table.foreign_keys.iter().any(|key| key.columns.contains(&position))
 }
 
-/// Whether the column gets a different value in each row. One such column makes a key unique.
+/// Whether the column gets a different value in each row. One such column makes a key unique, and
+/// the last one that can vary freely is chosen.
 fn is_distinct(table: &Table, position: usize) -> bool {
-    let is_free = |it: &&usize| {
-        !is_foreign_key(table, **it) && table.columns[**it].data_type != Type::Boolean
+    let can_vary = |column: &usize| {
+        !is_foreign_key(table, *column) && table.columns[*column].data_type != Type::Boolean
     };
-    let mut unique = table.indexes.iter().filter(|it| it.unique);
+    let mut unique = table.indexes.iter().filter(|index| index.unique);
     table.columns[position].name == "id"
-        || unique.any(|index| index.columns.iter().rfind(is_free) == Some(&position))
+        || unique.any(|index| index.columns.iter().copied().rfind(can_vary) == Some(position))
 }
 
 /// New rows are numbered above the row count and above every numeric key.
 fn last_row_number(filler: &mut Filler, table: &Table) -> i64 {
-    let count = filler.count(&table.name);
-    let columns = table.columns.iter().enumerate();
-    columns
-        .filter(|(position, it)| it.data_type.is_number() && is_distinct(table, *position))
-        .filter_map(|(_, it)| {
-            filler.aggregate(&table.name, &format!("max({})::bigint", quote_identifier(&it.name)))
-        })
-        .fold(count, i64::max)
+    let mut last = filler.count(&table.name);
+    for (position, column) in table.columns.iter().enumerate() {
+        if column.data_type.is_number() && is_distinct(table, position) {
+            let largest = format!("max({})::bigint", quote_identifier(&column.name));
+            last = last.max(filler.aggregate(&table.name, &largest).unwrap_or(0));
+        }
+    }
+    last
 }
 
 /// The smallest value of a unique column, if its values are consecutive integers. Identity values
 /// depend on the gateway, so those of the copy prove nothing.
 fn dense_range_start(filler: &mut Filler, table: &Table, column: &Column) -> Option<i64> {
     let name = quote_identifier(&column.name);
-    let [min, max, count] =
-        ["min", "max", "count"].map(|it| filler.aggregate(&table.name, &format!("{it}({name})")));
-    let is_dense = max?.checked_sub(min?)? == count? - 1 && count? == filler.count(&table.name);
-    min.filter(|_| is_dense && !column.is_identity)
+    let [min, max, count] = ["min", "max", "count"]
+        .map(|function| filler.aggregate(&table.name, &format!("{function}({name})")));
+    let (min, max, count) = (min?, max?, count?);
+    let has_gaps = max.checked_sub(min)? != count - 1;
+    let has_nulls = count != filler.count(&table.name);
+    (!has_gaps && !has_nulls && !column.is_identity).then_some(min)
 }
