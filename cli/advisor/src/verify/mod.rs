@@ -16,7 +16,7 @@ use crate::terminal::{printable_json, with_printable_error};
 use shardlab_advisor::Advisor;
 use shardlab_advisor::export::postgres::Setup;
 use shardlab_advisor::model::{Design, TableDesign, Target};
-use shardlab_advisor::simulate::{self, Dataset};
+use shardlab_advisor::simulate::{self, Dataset, Statement};
 use shardlab_base::number::pluralize;
 use shardlab_sql::Cluster;
 use shardlab_sql::catalog::Table;
@@ -195,7 +195,7 @@ impl<'a> Experiment<'a> {
         let check = |sql: &str| StatementCheck { sql: sql.into(), ..Default::default() };
         let templates = self.advisor.input.workload.templates.iter();
         let mut checks: BTreeMap<_, _> = templates.map(|it| check(&it.sql)).enumerate().collect();
-        for (template, sql) in self.dataset.transactions.iter().flatten() {
+        for Statement { template, sql } in self.dataset.transactions.iter().flatten() {
             checks.entry(*template).or_default().record(call(*template, sql)?);
         }
         Ok(checks.into_values().collect())

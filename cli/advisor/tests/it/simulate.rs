@@ -70,7 +70,7 @@ fn rows_and_inserts_get_the_key_of_their_parent() {
     let dataset = simulate::dataset(&advisor, &design);
     let mut cluster = simulate::load(&advisor, &design, &dataset).unwrap();
     assert!(!dataset.transactions.is_empty());
-    for (_, sql) in dataset.transactions.iter().flatten() {
+    for simulate::Statement { sql, .. } in dataset.transactions.iter().flatten() {
         assert!(cluster.run(sql).unwrap()[0].command_tag.ends_with(" 1"), "{sql}");
         assert_eq!(cluster.footprint(0).statement.len(), 1);
     }

@@ -1,6 +1,7 @@
 //! `shardlab verify` against real servers.
 
 use shardlab_advisor::model::{Options, Pin, Placement, Target};
+use shardlab_advisor::simulate::Statement;
 use shardlab_advisor::{Advisor, input::read_all};
 use shardlab_advisor_cli::servers::{MongoClient, MongoDb, Package, Postgres};
 use shardlab_advisor_cli::verify::{Experiment, KeyUpdate, Servers, Verification};
@@ -75,7 +76,9 @@ fn advisor(target: Target) -> Advisor {
 fn experiment(advisor: &Advisor) -> Experiment<'_> {
     let mut experiment = Experiment::new(advisor).unwrap();
     let unused_templates = (100..100 + STATEMENTS.len()).cycle();
-    experiment.dataset.transactions = vec![unused_templates.zip(workload()).collect()];
+    let statements =
+        unused_templates.zip(workload()).map(|(template, sql)| Statement { template, sql });
+    experiment.dataset.transactions = vec![statements.collect()];
     experiment
 }
 

@@ -7,8 +7,11 @@
 //! For example, for `orders JOIN customers ON customer_id = customers.id WHERE orders.id = $1`, the
 //! binder picks an order, uses its ID as `$1`, and then picks the customer of that order. A
 //! parameter that belongs to no column, such as a LIMIT, gets a fallback that suits its context.
+//!
+//! The crate's documentation defines templates, shapes, accesses and classes.
 
-use super::sample::SampledCall;
+use super::SESSION;
+use super::sample::{RowId, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::Call;
@@ -22,6 +25,7 @@ use shardlab_sql_datagen::{Population, Values};
 
 /// The assumed length of array arguments.
 pub(super) const ARRAY_LENGTH: usize = 3;
+/// The mean number of calls per template, unless the total would exceed `MAX_CALLS`.
 const CALLS_PER_TEMPLATE: usize = 120;
 const MAX_CALLS: usize = 2_000;
 
@@ -34,56 +38,88 @@ pub(super) struct Parameter {
 
 /// Describes the parameters of a template, starting with `$1`.
 pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
-    let types =
-        values.cluster.describe(0, sql, &[]).map(|it| it.parameter_types).unwrap_or_default();
+    let described = values.cluster.describe(SESSION, sql, &[]);
+    let types = described.map(|statement| statement.parameter_types).unwrap_or_default();
     let lowercase = sql.to_ascii_lowercase();
     let tokens = lexemes(&lowercase, Dialect::Postgres).unwrap_or_default();
-    let number = |token: &str| token.strip_prefix('$')?.parse::<u16>().ok()?.checked_sub(1);
-    let contexts: BTreeMap<usize, &[&str]> = (0..tokens.len())
-        .filter_map(|at| Some((number(tokens[at])?.into(), &tokens[..at])))
-        .collect();
-    let parameter = |at: usize| {
-        let data_type = types.get(at).copied().flatten();
-        let fallback = match (contexts.get(&at).copied().unwrap_or_default(), data_type) {
-            ([.., "limit"], _) => "10".into(),
-            ([.., "offset"], _) => "0".into(),
-            ([.., "zone"], _) => "'UTC'".into(),
-            ([.., "interval"], _) => "'1 day'".into(),
-            ([.., "date" | "timestamp"], _) => "'2025-01-01'".into(),
-            ([.., "date_trunc" | "date_part" | "extract", "("], _) => "'day'".into(),
-            (_, Some(data_type)) => literal(&value_of_type(data_type, values)),
-            (_, None) => if types.is_empty() { "'1'" } else { "1" }.into(),
+    // By parameter, the tokens before its last use.
+    let mut contexts = BTreeMap::new();
+    for (index, token) in tokens.iter().enumerate() {
+        if let Some(parameter) = parameter_position(token) {
+            contexts.insert(parameter, &tokens[..index]);
+        }
+    }
+    let describe = |parameter: usize| {
+        let data_type = types.get(parameter).copied().flatten();
+        let by_context = contexts.get(&parameter).and_then(|tokens| literal_after(tokens));
+        let fallback = match (by_context, data_type) {
+            (Some(text), _) => text.into(),
+            (None, Some(data_type)) => literal(&value_of_type(data_type, values)),
+            // The engine could not describe the statement. A quoted literal fits the most types.
+            (None, None) if types.is_empty() => "'1'".into(),
+            (None, None) => "1".into(),
         };
         Parameter { is_array: data_type.is_some_and(Type::is_array), fallback }
     };
-    (0..contexts.last_key_value().map_or(0, |it| it.0 + 1)).map(parameter).collect()
+    let count = contexts.keys().next_back().map_or(0, |last| last + 1);
+    (0..count).map(describe).collect()
+}
+
+/// 0 for the token `$1`, and so on.
+fn parameter_position(token: &str) -> Option<usize> {
+    token.strip_prefix('$')?.parse::<u16>().ok()?.checked_sub(1).map(usize::from)
+}
+
+/// A literal to follow `tokens`, in the places where not every value of the type makes sense.
+fn literal_after(tokens: &[&str]) -> Option<&'static str> {
+    match tokens {
+        [.., "limit"] => Some("10"),
+        [.., "offset"] => Some("0"),
+        [.., "zone"] => Some("'UTC'"),
+        [.., "interval"] => Some("'1 day'"),
+        [.., "date" | "timestamp"] => Some("'2025-01-01'"),
+        [.., "date_trunc" | "date_part" | "extract", "("] => Some("'day'"),
+        _ => None,
+    }
 }
 
 fn value_of_type(data_type: Type, values: &mut Values) -> Value {
     let scalar = data_type.element().unwrap_or(data_type);
     let name = values.cluster.gateway().catalog().declared_type(scalar).sql_name();
-    match data_type.is_array() {
-        true => array((1..=ARRAY_LENGTH as u64).map(|it| values.nth(&name, it)).collect()),
-        false => values.nth(&name, 1),
+    if data_type.is_array() {
+        array((1..=ARRAY_LENGTH as u64).map(|number| values.nth(&name, number)).collect())
+    } else {
+        values.nth(&name, 1)
     }
 }
 
+/// The array is only printed as a literal, so its element type does not matter.
 fn array(elements: Vec<Value>) -> Value {
     Value::Array(Array::new(Type::Text, elements).into())
 }
 
-/// Draws calls, each as a transaction of its own. Systematic sampling gives each template its share
-/// of the calls, to within one call.
+/// A call with the values that decide its place in the workload.
+struct DrawnCall {
+    deletes: bool,
+    shuffle_key: u64,
+    call: SampledCall,
+}
+
+/// Draws at most `limit` calls in random order, each as a transaction of its own. Systematic
+/// sampling gives each template its share of the calls, to within one call.
 pub(super) fn draw(
     scope: &Scope<'_>,
     population: &mut Population<'_>,
     limit: usize,
 ) -> Vec<Vec<SampledCall>> {
+    // Some counters come with an example call, whose arguments make the best fallbacks.
     let examples = scope.advisor.input.workload.sample.iter().flatten();
-    let examples: BTreeMap<_, _> = examples.map(|it| (it.template, &it.arguments)).collect();
+    let examples: BTreeMap<_, _> = examples.map(|call| (call.template, &call.arguments)).collect();
     let count = (scope.templates.len() * CALLS_PER_TEMPLATE).min(limit).min(MAX_CALLS);
-    let total: f64 = scope.templates.keys().map(|it| scope.calls(*it) as f64).sum();
-    let (mut calls, mut due) = (Vec::new(), 0.5);
+    let total: f64 = scope.templates.keys().map(|template| scope.calls(*template) as f64).sum();
+    let mut calls = Vec::new();
+    // The number of calls that the templates so far deserve. Starting at one half rounds it.
+    let mut due = 0.5;
     for (&template, shape) in &scope.templates {
         due += scope.calls(template) as f64 / total * count as f64;
         if calls.len() >= due as usize {
@@ -91,24 +127,28 @@ pub(super) fn draw(
         }
         let mut parameters = parameters(scope.sql(template), &mut population.values);
         let example = examples.get(&template).copied().into_iter().flatten();
-        for (parameter, literal) in parameters.iter_mut().zip(example).filter(|it| !it.0.is_array) {
-            parameter.fallback.clone_from(literal);
+        for (parameter, literal) in parameters.iter_mut().zip(example) {
+            if !parameter.is_array {
+                parameter.fallback.clone_from(literal);
+            }
         }
-        // Deletes run last, so that the other calls find their rows.
-        let deletes = shape.accesses.iter().any(|it| it.operation == Operation::Delete);
+        let deletes = shape.accesses.iter().any(|access| access.operation == Operation::Delete);
         while calls.len() < due as usize {
-            let order = (deletes, population.rng.next_u64());
-            calls.push((order, Binder::bind(population, template, shape, &parameters)));
+            let shuffle_key = population.rng.next_u64();
+            let call = Binder::bind(population, template, shape, &parameters);
+            calls.push(DrawnCall { deletes, shuffle_key, call });
         }
     }
-    calls.sort_by_key(|it| it.0);
-    calls.into_iter().map(|it| vec![it.1]).collect()
+    // Deletes run last, so that the other calls find their rows.
+    calls.sort_by_key(|drawn| (drawn.deletes, drawn.shuffle_key));
+    calls.into_iter().map(|drawn| vec![drawn.call]).collect()
 }
 
 /// Chooses the arguments of one call.
 struct Binder<'b, 'a> {
     population: &'b mut Population<'a>,
     shape: &'b Shape,
+    /// The values chosen so far, by parameter.
     arguments: BTreeMap<usize, Value>,
     /// The value of each class of equated columns, so that joins find rows.
     classes: BTreeMap<usize, Value>,
@@ -127,35 +167,49 @@ impl<'b, 'a> Binder<'b, 'a> {
         population.recent.clear();
         let (arguments, classes, rows, sampled) = Default::default();
         let mut binder = Self { population, shape, arguments, classes, rows, sampled };
-        shape.accesses.iter().for_each(|access| binder.bind_access(access));
-        let arguments = parameters.iter().enumerate().map(|(at, parameter)| {
-            let value = binder.arguments.remove(&at).or_else(|| binder.column_value(at));
-            let fits =
-                |it: &Value| !it.is_null() && (!parameter.is_array || it.as_array().is_some());
-            value.filter(fits).map_or_else(|| parameter.fallback.clone(), |it| literal(&it))
-        });
+        for access in &shape.accesses {
+            binder.bind_access(access);
+        }
+        let arguments = parameters.iter().enumerate();
+        let arguments = arguments.map(|(position, parameter)| binder.argument(position, parameter));
         SampledCall { call: Call { template, arguments: arguments.collect() }, ..binder.sampled }
     }
 
+    /// The literal for a parameter, once all accesses have their rows.
+    fn argument(&mut self, position: usize, parameter: &Parameter) -> String {
+        let fits =
+            |value: &Value| !value.is_null() && (!parameter.is_array || value.as_array().is_some());
+        match self.arguments.remove(&position).or_else(|| self.column_value(position)) {
+            Some(value) if fits(&value) => literal(&value),
+            _ => parameter.fallback.clone(),
+        }
+    }
+
+    /// Picks as many rows as the access names, and gives their values to its parameters. A
+    /// parameter keeps the first value that it gets.
     fn bind_access(&mut self, access: &Access) {
-        let lengths = access.equalities.iter().map(|it| match &self.shape.classes[it.1] {
-            Binding::List(list) => list.len(),
-            Binding::Array(_) => ARRAY_LENGTH,
-            _ => 1,
-        });
-        let rows: Vec<_> =
-            (0..lengths.max().unwrap_or(1)).filter_map(|_| self.next_row(access)).collect();
+        let lengths =
+            access.equalities.iter().map(|&(_, class)| match &self.shape.classes[class] {
+                Binding::List(list) => list.len(),
+                Binding::Array(_) => ARRAY_LENGTH,
+                _ => 1,
+            });
+        let row_count = lengths.max().unwrap_or(1);
+        let rows: Vec<_> = (0..row_count).filter_map(|_| self.next_row(access)).collect();
+        if rows.is_empty() {
+            return;
+        }
         let stored = &self.population.tables[access.table].rows.values;
-        for &(column, class) in access.equalities.iter().filter(|_| !rows.is_empty()) {
-            let values = rows.iter().map(|it| stored[*it][column].clone());
+        for &(column, class) in &access.equalities {
+            let values = rows.iter().map(|row| stored[*row][column].clone());
             let bound: Vec<_> = match &self.shape.classes[class] {
-                Binding::Parameter(at) => [at].into_iter().zip(values).collect(),
+                Binding::Parameter(parameter) => [parameter].into_iter().zip(values).collect(),
                 Binding::List(list) => list.iter().zip(values).collect(),
-                Binding::Array(at) => vec![(at, array(values.collect()))],
+                Binding::Array(parameter) => vec![(parameter, array(values.collect()))],
                 _ => Vec::new(),
             };
-            for (at, value) in bound {
-                self.arguments.entry(*at).or_insert(value);
+            for (parameter, value) in bound {
+                self.arguments.entry(*parameter).or_insert(value);
             }
         }
     }
@@ -169,13 +223,21 @@ impl<'b, 'a> Binder<'b, 'a> {
         });
         let known: PartialRow = known.collect();
         let is_insert = access.operation == Operation::Insert;
-        let new = is_insert.then(|| population.add(table, &known, State::Inserted)).flatten();
-        self.sampled.may_conflict |= is_insert && (new.is_none() || self.shape.accesses.len() > 1);
+        let mut new_row = None;
+        if is_insert {
+            new_row = population.add(table, &known, State::Inserted);
+            // With a second access, the values may come from a query and not from the new row.
+            self.sampled.may_conflict |= new_row.is_none() || self.shape.accesses.len() > 1;
+        }
         let (draw, rows) = (population.rng.next_u64(), &mut population.tables[table].rows);
-        let row = new
+        let row = new_row
             .or_else(|| rows.choose(&known, draw))
             .or_else(|| rows.choose(&PartialRow::new(), draw))?;
-        self.sampled.inserted.extend(is_insert.then_some((table, row)));
+
+        // Later accesses and arguments must agree with this row.
+        if is_insert {
+            self.sampled.inserted.push(RowId { table, row });
+        }
         self.rows.entry(table).or_insert(row);
         for &(column, class) in &access.equalities {
             if matches!(self.shape.classes[class], Binding::Free | Binding::Parameter(_)) {
@@ -190,9 +252,11 @@ impl<'b, 'a> Binder<'b, 'a> {
     fn column_value(&mut self, parameter: usize) -> Option<Value> {
         let (table, column) = (*self.shape.parameters.get(parameter)?)?;
         let state = &mut self.population.tables[table];
-        let row = match state.unique_keys.iter().any(|key| key.contains(&column)) {
-            true => *self.rows.get(&table)?,
-            false => state.rows.choose(&PartialRow::new(), self.population.rng.next_u64())?,
+        let is_in_unique_key = state.unique_keys.iter().any(|key| key.contains(&column));
+        let row = if is_in_unique_key {
+            *self.rows.get(&table)?
+        } else {
+            state.rows.choose(&PartialRow::new(), self.population.rng.next_u64())?
         };
         Some(state.rows.values[row][column].clone())
     }

@@ -1,14 +1,14 @@
 //! An in-process cluster with a design's tables.
 //!
-//! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
-//!
 //! `Database` creates the tables with the target's hash function where the engine has it, and loads
 //! a dataset. A definition that the engine refuses is left out and counted in the notes, so that
 //! one unsupported feature does not prevent the simulation.
+//!
+//! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
 
 use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
 use super::scope::Scope;
-use super::{Dataset, comma_separated, describe_failure};
+use super::{Dataset, SESSION, comma_separated, describe_failure};
 use crate::export::migrated_schema;
 use crate::model::{Column, Design, Placement, Schema, Table, TableDesign, Target};
 use alloc::{format, string::String, vec::Vec};
@@ -17,7 +17,7 @@ use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
 use shardlab_sql_datagen::InsertHead;
 
-/// Rows per statement and node. Stops joins that explode on generated values.
+/// The most rows that a statement may process on one node. Generated values can make a join explode.
 const WORK_LIMIT: u64 = 50_000;
 const ROWS_PER_INSERT: usize = 500;
 
@@ -34,9 +34,16 @@ pub(super) struct Database {
     refused_definitions: usize,
 }
 
+/// Whether column definitions include their defaults, identities and generation expressions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Defaults {
+    Kept,
+    Omitted,
+}
+
 /// The design that shards nothing.
 pub(super) fn unsharded(schema: &Schema) -> Design {
-    let table = |it: &Table| TableDesign { table: it.name.clone(), ..TableDesign::default() };
+    let table = |table: &Table| TableDesign { table: table.name.clone(), ..TableDesign::default() };
     Design { tables: schema.tables.iter().map(table).collect() }
 }
 
@@ -62,15 +69,18 @@ impl Database {
             refused_definitions: 0,
         };
         let (mut used, target) = (UsedNames::new(scope), scope.advisor.options.target);
+        // Views are created last but selected first, because they may use further types.
         let views = used.filter(&schema.views);
-        used.filter(&schema.prerequisites).into_iter().for_each(|sql| database.define(sql));
+        for sql in used.filter(&schema.prerequisites) {
+            database.define(sql);
+        }
         for &position in &scope.tables {
             let (table, design) = (&schema.tables[position], &design.tables[position]);
             let indexes = Indexes::new(table, design, target, &used);
             // If the engine refuses the table, it is tried again without defaults.
-            let is_created = [true, false].into_iter().any(|has_defaults| {
-                let columns = table.columns.iter().enumerate().map(|(at, column)| {
-                    database.column_definition(column, has_defaults, || last_id(position, at))
+            let is_created = [Defaults::Kept, Defaults::Omitted].into_iter().any(|defaults| {
+                let columns = table.columns.iter().enumerate().map(|(index, column)| {
+                    database.column_definition(column, defaults, || last_id(position, index))
                 });
                 let body = comma_separated(columns.chain(indexes.constraints.clone()));
                 database.create_table(&body, design, target)
@@ -99,37 +109,39 @@ impl Database {
                 let sql = insert_head(&database.schema.tables[table]).values(rows);
                 database
                     .run(&sql)
-                    .map_err(|it| format!("loading {}: {it}", scope.table(table).name))?;
+                    .map_err(|error| format!("loading {}: {error}", scope.table(table).name))?;
             }
         }
         Ok(database)
     }
 
+    /// Runs a statement, and adds it to the script if it succeeds.
     pub(super) fn run(&mut self, sql: &str) -> Result<(), String> {
         self.cluster.run(sql).map_err(|error| describe_failure(&error))?;
         self.script.push(sql.into());
         Ok(())
     }
 
+    /// Runs DDL that the simulation can do without.
     fn define(&mut self, sql: &str) {
         self.refused_definitions += usize::from(self.run(sql).is_err());
     }
 
     fn supports(&mut self, expression: &str) -> bool {
-        self.cluster.describe(0, &format!("select {expression}"), &[]).is_ok()
+        self.cluster.describe(SESSION, &format!("select {expression}"), &[]).is_ok()
     }
 
     /// Text stands in for a type that the engine lacks.
     fn column_definition(
         &mut self,
         column: &Column,
-        has_default: bool,
+        defaults: Defaults,
         last_id: impl Fn() -> i64,
     ) -> String {
         let is_supported = self.supports(&format!("null::{}", column.sql_type));
         let sql_type = if is_supported { &column.sql_type } else { "text" };
         let default = match (&column.generated, &column.default) {
-            _ if !has_default => String::new(),
+            _ if defaults == Defaults::Omitted => String::new(),
             _ if column.is_serial => {
                 format!(" generated by default as identity (start {})", last_id().saturating_add(1))
             }
@@ -140,6 +152,7 @@ impl Database {
         format!("{} {sql_type}{default}", quote_identifier(&column.name))
     }
 
+    /// Creates a table with the target's hash, or else with Shardlab's. Returns whether either worked.
     fn create_table(&mut self, body: &str, design: &TableDesign, target: Target) -> bool {
         let rule = match design.placement {
             Placement::Unsharded => "none".into(),
@@ -160,13 +173,16 @@ impl Database {
     /// Adds the foreign keys that the target keeps unchanged. Those to reference tables are left
     /// out: the target checks its local copy, whereas the engine would lock a row on another shard.
     pub(super) fn add_foreign_keys(&mut self, scope: &Scope<'_>, design: &Design) {
-        for key in scope.tables.iter().flat_map(|it| &scope.table(*it).foreign_keys) {
-            let Some((table, link)) = scope.resolve(key) else { continue };
-            let (child, parent) = (&design.tables[table], &design.tables[link.parent]);
-            let is_paired = |pair| key.columns.iter().zip(&key.parent_columns).any(|it| it == pair);
-            let is_local = (child.placement, child.key.len())
-                == (parent.placement, parent.key.len())
-                && child.key.iter().zip(&parent.key).all(is_paired);
+        for key in scope.tables.iter().flat_map(|table| &scope.table(*table).foreign_keys) {
+            let Some(resolved) = scope.resolve(key) else { continue };
+            let (child, parent) =
+                (&design.tables[resolved.table], &design.tables[resolved.link.parent]);
+            // A row shares a shard with its parent if the foreign key equates their shard keys.
+            let is_equated =
+                |pair| key.columns.iter().zip(&key.parent_columns).any(|equated| equated == pair);
+            let is_local = child.placement == parent.placement
+                && child.key.len() == parent.key.len()
+                && child.key.iter().zip(&parent.key).all(is_equated);
             let is_kept = match scope.advisor.options.target {
                 Target::CockroachDb => true,
                 Target::Postgres | Target::Citus | Target::Vitess => is_local,
@@ -196,7 +212,7 @@ impl Database {
                 pluralize(count, "table")
             ),
         }]);
-        if design.tables.iter().any(|it| !it.global_indexes.is_empty()) {
+        if design.tables.iter().any(|table| !table.global_indexes.is_empty()) {
             notes.push("Global indexes are synchronous and use Shardlab's own hash.".into());
             if !matches!(target, Target::Vitess | Target::CockroachDb) {
                 notes.push(
@@ -212,7 +228,9 @@ impl Database {
     }
 }
 
+/// The start of an INSERT into all columns of `table` that are not generated.
 pub(super) fn insert_head(table: &Table) -> InsertHead {
     let names: Vec<_> = table.columns.iter().map(|column| column.name.as_str()).collect();
-    InsertHead::stored_columns(&table.name, &names, |at| table.columns[at].generated.is_some())
+    let is_generated = |column: usize| table.columns[column].generated.is_some();
+    InsertHead::stored_columns(&table.name, &names, is_generated)
 }

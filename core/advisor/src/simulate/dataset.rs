@@ -3,6 +3,9 @@
 //! The sample follows the user's schema, but a design may add backfilled keys. This module performs
 //! that migration: it copies each key from the parent row, and renders the calls as SQL whose
 //! INSERTs supply the key. Rows that a call inserts are backfilled too, but are not loaded.
+//!
+//! For example, if `items` is backfilled with `customer_id` from `orders`, an item of order 5 gets
+//! that order's `customer_id` as a new last column.
 
 use super::rewrite::Rewrite;
 use super::sample::{Sample, SampledCall};
@@ -19,8 +22,14 @@ use shardlab_sql_datagen::to_cell;
 pub struct Dataset {
     /// By table, the rows to load. The cells of generated columns are arbitrary.
     pub rows: Vec<Vec<Vec<Cell>>>,
-    /// Each statement with its template.
-    pub transactions: Vec<Vec<(usize, String)>>,
+    pub transactions: Vec<Vec<Statement>>,
+}
+
+/// A call as SQL text, with its arguments filled in and adapted to the design.
+pub struct Statement {
+    /// The position of the call's template in the workload.
+    pub template: usize,
+    pub sql: String,
 }
 
 impl Dataset {
@@ -28,19 +37,24 @@ impl Dataset {
         let mut migrated = Migrated {
             design,
             schema: migrated_schema(&sample.scope.advisor.input.schema, design),
-            rows: sample.population.tables.iter().map(|it| it.rows.values.clone()).collect(),
+            rows: sample.population.tables.iter().map(|table| table.rows.values.clone()).collect(),
         };
         for backfill in backfills(design) {
             migrated.backfill(sample, &backfill);
         }
-        let rows = migrated.rows.iter().zip(&sample.population.tables).map(|(rows, table)| {
-            let loaded = rows.iter().zip(&table.rows.states).filter(|it| *it.1 == State::Loaded);
-            loaded.map(|it| it.0.iter().map(to_cell).collect()).collect()
-        });
-        let statement = |it: &SampledCall| (it.call.template, migrated.statement(sample, it));
-        let transactions = sample.transactions.iter().map(|it| it.iter().map(statement).collect());
+        let tables = migrated.rows.iter().zip(&sample.population.tables);
+        let rows = tables.map(|(rows, table)| loaded_rows(rows, &table.rows.states));
+        let transactions = sample
+            .transactions
+            .iter()
+            .map(|calls| calls.iter().map(|call| migrated.statement(sample, call)).collect());
         Self { rows: rows.collect(), transactions: transactions.collect() }
     }
+}
+
+fn loaded_rows(rows: &[Vec<Value>], states: &[State]) -> Vec<Vec<Cell>> {
+    let loaded = rows.iter().zip(states).filter(|(_, state)| **state == State::Loaded);
+    loaded.map(|(row, _)| row.iter().map(to_cell).collect()).collect()
 }
 
 /// The sample's rows while the backfilled keys are added to them.
@@ -63,31 +77,38 @@ impl Migrated<'_> {
         sample: &mut Sample<'_>,
         &Backfill { table, parent, relation }: &Backfill<'_>,
     ) {
-        let link = sample.scope.resolve(relation).map(|it| it.1);
+        let link = sample.scope.resolve(relation).map(|resolved| resolved.link);
         let keys = self.design.tables[table].key.iter().zip(&self.design.tables[parent].key);
-        let added: Vec<_> =
-            keys.filter(|it| sample.scope.table(table).column(it.0).is_none()).collect();
+        // The parent's key columns whose counterparts the table lacks.
+        let copied: Vec<_> = keys
+            .filter(|(own, _)| sample.scope.table(table).column(own).is_none())
+            .map(|(_, column)| column)
+            .collect();
         for row in 0..self.rows[table].len() {
             let source = link.as_ref().and_then(|link| {
                 let key = project(&self.rows[table][row], &link.columns, &link.parent_columns);
                 sample.population.tables[parent].rows.find(&key).first().copied()
             });
             let source = source.unwrap_or(row % self.rows[parent].len().max(1));
-            for (_, column) in &added {
+            for column in &copied {
                 let value = self.value(parent, source, column).unwrap_or(Value::Null);
                 self.rows[table][row].push(value);
             }
         }
     }
 
-    fn statement(&self, sample: &Sample<'_>, sampled: &SampledCall) -> String {
+    fn statement(&self, sample: &Sample<'_>, sampled: &SampledCall) -> Statement {
         let SampledCall { call, inserted, may_conflict } = sampled;
         let key = &mut |table: usize, number: usize, column: &str| {
-            let row = inserted.iter().filter(|it| it.0 == table).take(number + 1).last();
-            literal(&row.and_then(|it| self.value(table, it.1, column)).unwrap_or(Value::Null))
+            // If the statement has more rows than were reserved for it, the last one is reused.
+            let rows = inserted.iter().filter(|reserved| reserved.table == table);
+            let reserved = rows.take(number + 1).last();
+            let value = reserved.and_then(|reserved| self.value(table, reserved.row, column));
+            literal(&value.unwrap_or(Value::Null))
         };
-        let (scope, design) = (&*sample.scope, self.design);
-        Rewrite { scope, design, ignores_conflicts: *may_conflict, key }
-            .apply(call.template, instantiate(scope.sql(call.template), &call.arguments))
+        let (scope, design, template) = (&sample.scope, self.design, call.template);
+        let sql = instantiate(scope.sql(template), &call.arguments);
+        let mut rewrite = Rewrite { scope, design, ignores_conflicts: *may_conflict, key };
+        Statement { template, sql: rewrite.apply(template, sql) }
     }
 }

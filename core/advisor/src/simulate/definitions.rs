@@ -12,11 +12,12 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::quote_identifier;
 use shardlab_sql::{Dialect, parse::lexemes};
 
+/// The names as a SQL list, quoted where necessary.
 pub(super) fn identifiers<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
-    comma_separated(names.into_iter().map(|it| quote_identifier(it)))
+    comma_separated(names.into_iter().map(|name| quote_identifier(name)))
 }
 
-/// The engine's keyword for the target's hash function.
+/// The engine's keyword for the target's hash function; `None` if the engine lacks it.
 pub(super) fn vendor_hash(target: Target) -> Option<&'static str> {
     match target {
         Target::Postgres => Some("postgres"),
@@ -62,31 +63,36 @@ impl Indexes {
 
     fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
         let is_unique = index.is_unique || index.is_primary;
+        // A unique index that lacks a part of the shard key either gains it or becomes global.
         let is_missing = |column: &&String| is_unique && !index.columns.contains(column);
         let added: Vec<_> = required_in_unique(design, target).iter().filter(is_missing).collect();
-        let is_global = added.is_empty() && design.key.iter().any(|it| is_missing(&it));
+        let is_global = added.is_empty() && design.key.iter().any(|column| is_missing(&column));
         let columns = match &index.expression {
-            // The engine would check such an index on every shard.
+            // An index on an expression matters only if it is unique. On a sharded table, it is
+            // left out even then, because the engine would check it on every shard.
             Some(_) if !is_unique || !design.key.is_empty() => return,
             Some(expression) => expression.clone(),
             None => identifiers(index.columns.iter().chain(added.iter().copied())),
         };
-        if is_unique && !is_global && index.predicate.is_none() && index.expression.is_none() {
+        let can_be_constraint =
+            is_unique && !is_global && index.predicate.is_none() && index.expression.is_none();
+        if can_be_constraint {
             // A widened primary key is only declared unique, because an added column may be NULL.
             let kind = if index.is_primary && added.is_empty() { "primary key" } else { "unique" };
+            // The name is needed only by a template with ON CONFLICT ON CONSTRAINT.
             let is_named = used.contains("constraint") && used.contains(&index.name);
             let name = is_named.then(|| format!("constraint {} ", quote_identifier(&index.name)));
-            return self
-                .constraints
-                .push(format!("{}{kind} ({columns})", name.unwrap_or_default()));
+            self.constraints.push(format!("{}{kind} ({columns})", name.unwrap_or_default()));
+        } else {
+            let filter = index.predicate.as_ref().map(|predicate| format!(" where {predicate}"));
+            self.statements.push(format!(
+                "create {}index on {} ({columns}){}{}",
+                if is_unique { "unique " } else { "" },
+                quote_identifier(&design.table),
+                if is_global { " global" } else { "" },
+                filter.unwrap_or_default(),
+            ));
         }
-        self.statements.push(format!(
-            "create {}index on {} ({columns}){}{}",
-            if is_unique { "unique " } else { "" },
-            quote_identifier(&design.table),
-            if is_global { " global" } else { "" },
-            index.predicate.as_ref().map(|it| format!(" where {it}")).unwrap_or_default(),
-        ));
     }
 }
 
@@ -94,23 +100,24 @@ impl Indexes {
 pub(super) struct UsedNames(BTreeSet<String>);
 
 fn words(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|it: char| !it.is_alphanumeric() && it != '_');
-    words.filter(|it| !it.is_empty()).map(str::to_lowercase)
+    let words = text.split(|symbol: char| !symbol.is_alphanumeric() && symbol != '_');
+    words.filter(|word| !word.is_empty()).map(str::to_lowercase)
 }
 
 impl UsedNames {
     pub(super) fn new(scope: &Scope<'_>) -> Self {
-        let columns = scope.tables.iter().flat_map(|it| &scope.table(*it).columns);
-        let texts = columns.flat_map(|it| it.default.iter().chain([&it.sql_type]));
-        let templates = scope.templates.keys().map(|it| scope.sql(*it));
+        let columns = scope.tables.iter().flat_map(|table| &scope.table(*table).columns);
+        let texts = columns.flat_map(|column| column.default.iter().chain([&column.sql_type]));
+        let templates = scope.templates.keys().map(|template| scope.sql(*template));
         Self(texts.map(String::as_str).chain(templates).flat_map(words).collect())
     }
 
     fn contains(&self, name: &str) -> bool {
-        !name.is_empty() && words(name).all(|it| self.0.contains(&it))
+        !name.is_empty() && words(name).all(|word| self.0.contains(&word))
     }
 
-    /// The CREATE statements whose objects are used, directly or by a later statement.
+    /// The CREATE statements whose objects are used, directly or by a later statement. The
+    /// names in those statements count as used from then on.
     pub(super) fn filter<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
         let mut kept = Vec::new();
         for sql in statements.iter().rev() {
@@ -124,11 +131,14 @@ impl UsedNames {
     }
 }
 
+/// The name, without its schema, of the type, domain, sequence or view that `sql` creates.
 fn created_name(sql: &str) -> Option<&str> {
     let tokens = lexemes(sql, Dialect::Postgres).ok()?;
     let is_kind =
-        |it: &&str| matches!(&*it.to_lowercase(), "type" | "domain" | "sequence" | "view");
-    match tokens[tokens.iter().position(is_kind)? + 1..] {
+        |token: &&str| matches!(&*token.to_lowercase(), "type" | "domain" | "sequence" | "view");
+    let kind = tokens.iter().position(is_kind)?;
+    match tokens[kind + 1..] {
+        // The name follows IF NOT EXISTS, a schema, or the kind itself.
         ["if" | "IF", _, _, name, ..] | [_, ".", name, ..] | [name, ..] => Some(name),
         [] => None,
     }

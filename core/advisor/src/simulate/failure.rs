@@ -10,6 +10,7 @@ use shardlab_sql::SqlError;
 /// The condition of an error, such as `unique violation (SQLSTATE 23505)`.
 #[must_use]
 pub fn describe_failure(error: &SqlError) -> String {
+    // The words come from the state's variant name, such as `UniqueViolation`.
     let mut condition = String::new();
     for letter in format!("{:?}", error.state).chars() {
         if letter.is_ascii_uppercase() && !condition.is_empty() {

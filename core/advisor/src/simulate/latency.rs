@@ -5,11 +5,11 @@
 //! time, and takes the 99th percentile. The tables are tiny, so the result compares the round trips
 //! of designs and does not predict the latency of a real system.
 
-use super::Dataset;
 use super::database::{Database, unsharded};
 use super::replay::WorkGuard;
 use super::sample::{Limits, Sample};
-use super::scenario::{LABS, fits_scenario, setup};
+use super::scenario::{LABS, Setup, fits_scenario, setup};
+use super::{Dataset, Statement};
 use crate::Advisor;
 use crate::model::Design;
 use alloc::{format, string::String, vec::Vec};
@@ -18,9 +18,13 @@ use shardlab_lab_sql::{Process, fill};
 use shardlab_runtime::session::{MAX_SOURCE_BYTES, Session};
 
 const LIMITS: Limits = Limits { tables: 60, rows: 200, calls: 500, has_transactions: false };
+/// With fewer calls, the 99th percentile would be just the maximum.
 const MIN_CALLS: usize = 100;
 const INTERVAL_MS: usize = 2;
+/// Calls rotate among this many clients, so that one rarely waits for the previous call to end.
 const CLIENTS: usize = 64;
+/// The size limit for the scenario without a design. The rest is for a design's keys and indexes.
+const MAX_UNSHARDED_BYTES: usize = MAX_SOURCE_BYTES / 8 * 7;
 /// Longer than the statement timeout, so that every call ends.
 const DRAIN_MS: usize = 2_500;
 /// The lab remembers only its latest statements, so it is polled after this many events.
@@ -33,26 +37,33 @@ pub(super) struct Latency {
     pub(super) conditions: String,
 }
 
+/// A scenario that loads a dataset and issues its calls.
+struct Script {
+    text: String,
+    calls: usize,
+}
+
+/// Measures a design, or returns the reason why that is not possible.
 pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, String> {
     let mut sample = fitting_sample(advisor)?;
-    let (text, calls) = script(&mut sample, design)?;
-    let mut latencies = run(&text, calls)?;
+    let mut latencies = run(&script(&mut sample, design)?)?;
     let count = latencies.len();
     if count < MIN_CALLS {
         return Err(format!("it needs {MIN_CALLS} calls, and {count} ran"));
     }
     latencies.sort_unstable();
-    let conditions = format!(
+    let p99_micros = latencies[(count * 99).div_ceil(100) - 1];
+    let mut conditions = format!(
         "p99 comes from a separate run of {count} autocommit statements at {} per second, on small \
          tables without replicas. It compares round trips and does not predict your latency; small \
          differences are noise. At this light load a scatter adds little delay; shards per call \
          shows its cost in capacity.",
         1_000 / INTERVAL_MS
     );
-    Ok(Latency {
-        p99_ms: latencies[(count * 99).div_ceil(100) - 1] as f64 / 1_000.0,
-        conditions: Vec::from_iter([conditions].into_iter().chain(sample.scope.note())).join(" "),
-    })
+    if let Some(note) = sample.scope.note() {
+        conditions += &format!(" {note}");
+    }
+    Ok(Latency { p99_ms: p99_micros as f64 / 1_000.0, conditions })
 }
 
 /// Shrinks the sample until it fits a scenario, with room for any design's keys and indexes.
@@ -60,59 +71,61 @@ fn fitting_sample(advisor: &Advisor) -> Result<Sample<'_>, String> {
     let design = unsharded(&advisor.input.schema);
     for divisor in [1, 2, 4] {
         let [tables, rows, calls] =
-            [LIMITS.tables, LIMITS.rows, LIMITS.calls].map(|it| it / divisor);
+            [LIMITS.tables, LIMITS.rows, LIMITS.calls].map(|limit| limit / divisor);
         let mut sample = Sample::new(advisor, Limits { tables, rows, calls, ..LIMITS });
-        if script(&mut sample, &design)?.0.len() < MAX_SOURCE_BYTES / 8 * 7 {
+        if script(&mut sample, &design)?.text.len() < MAX_UNSHARDED_BYTES {
             return Ok(sample);
         }
     }
     Err("the statements and their rows are too large for a scenario".into())
 }
 
-/// A scenario of the calls that succeed in process, and their number.
-fn script(sample: &mut Sample<'_>, design: &Design) -> Result<(String, usize), String> {
+/// A scenario of the calls that succeed in process.
+fn script(sample: &mut Sample<'_>, design: &Design) -> Result<Script, String> {
     let dataset = Dataset::new(sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;
-    let (mut text, mut time) = setup(&database)?;
+    let Setup { mut text, end_ms: mut time } = setup(&database)?;
     let (mut calls, mut guard) = (0, WorkGuard::default());
-    for (template, sql) in dataset.transactions.iter().flatten() {
+    for Statement { template, sql } in dataset.transactions.iter().flatten() {
         if fits_scenario(sql) && guard.run(&mut database.cluster, *template, sql).is_ok() {
-            text += &format!(
-                "at {time}ms {}\n",
-                to_scenario_line(&format!("app{}", calls % CLIENTS), sql)
-            );
+            let client = format!("app{}", calls % CLIENTS);
+            text += &format!("at {time}ms {}\n", to_scenario_line(&client, sql));
             calls += 1;
         }
         time += INTERVAL_MS;
     }
-    Ok((text + &format!("end {}ms\n", time + DRAIN_MS), calls))
+    text += &format!("end {}ms\n", time + DRAIN_MS);
+    Ok(Script { text, calls })
 }
 
 /// Latencies in microseconds. A timeout counts, but an error does not, because it may be fast.
-fn run(text: &str, mut remaining: usize) -> Result<Vec<u64>, String> {
-    let mut session = Session::open(LABS, text);
+fn run(script: &Script) -> Result<Vec<u64>, String> {
+    let mut session = Session::open(LABS, &script.text);
     if session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning) {
         // The diagnostic would quote the scenario, which has the user's rows and arguments.
         return Err("the statements cannot be written as a scenario".into());
     }
-    let (mut latencies, mut seen) = (Vec::new(), 0);
+    let (mut latencies, mut remaining, mut last_seq) = (Vec::new(), script.calls, 0);
     while remaining > 0 {
         if session.is_complete() {
             return Err("the run ended before its last call".into());
         }
         session.compute(EVENTS_PER_POLL);
         let view = session.final_lab_views::<Process>().next();
-        let Some(metrics) = view.and_then(|it| it.lab_metrics()) else { continue };
-        for completed in
-            &metrics.completed[metrics.completed.partition_point(|it| it.seq <= seen)..]
-        {
-            let (outcome, is_done) =
-                (&completed.outcome, completed.outcome.result.reply().is_some());
-            seen = completed.seq;
-            if *outcome.client != *fill::CLIENT {
+        let Some(metrics) = view.and_then(|view| view.lab_metrics()) else { continue };
+        let first_new = metrics.completed.partition_point(|completed| completed.seq <= last_seq);
+        for completed in &metrics.completed[first_new..] {
+            last_seq = completed.seq;
+            let outcome = &completed.outcome;
+            let has_succeeded = outcome.result.reply().is_some();
+            let is_call = *outcome.client != *fill::CLIENT;
+            if is_call {
                 remaining = remaining.saturating_sub(1);
-                latencies.extend((is_done || outcome.is_timed_out()).then_some(outcome.latency.0));
-            } else if !is_done || !latencies.is_empty() {
+                if has_succeeded || outcome.is_timed_out() {
+                    latencies.push(outcome.latency.0);
+                }
+            } else if !has_succeeded || !latencies.is_empty() {
+                // A statement of the setup has failed, or has ended after a call.
                 return Err("the tables were not loaded in time".into());
             }
         }

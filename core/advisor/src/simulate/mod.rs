@@ -1,8 +1,5 @@
 //! Runs designs on the simulated database.
 //!
-//! Invariant: a `Sample` does not depend on the design, so all finalists get the same rows and
-//! calls. A `Dataset` adds only the keys that its design needs.
-//!
 //! The cost model only estimates how statements are routed. The simulation checks that estimate by
 //! loading rows into a sharded cluster and running the user's statements on it:
 //!
@@ -14,6 +11,12 @@
 //! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
 //!
 //! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
+//!
+//! A *sample* is a small database and a workload that resemble the user's. A *dataset* is a sample
+//! adapted to one design. The crate's documentation defines the other terms.
+//!
+//! Invariant: a `Sample` does not depend on the design, so all finalists get the same rows and
+//! calls. A `Dataset` adds only the keys that its design needs.
 
 mod arguments;
 mod database;
@@ -28,9 +31,11 @@ mod sample;
 mod scenario;
 mod scope;
 mod skew;
+#[cfg(test)]
+mod tests;
 mod trace;
 
-pub use dataset::Dataset;
+pub use dataset::{Dataset, Statement};
 pub use failure::describe_failure;
 pub use scenario::scenario;
 
@@ -43,6 +48,8 @@ use sample::{Limits, Sample};
 use scope::Scope;
 use shardlab_sql::Cluster;
 
+/// The session on which `Cluster::run` executes its statements.
+const SESSION: u32 = 0;
 const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000, has_transactions: true };
 
 /// The rows and statements on which `measure` tests a design.
@@ -82,19 +89,24 @@ fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String
     let mut notes = sample.notes();
     notes.extend(database.notes(advisor.options.target, design));
     notes.extend(replay.failure_note(&advisor.input.workload.templates));
-    let latency = replay.is_conclusive().then(|| latency::measure(advisor, design));
-    notes.extend(latency.iter().map(|result| match result {
-        Ok(latency) => latency.conditions.clone(),
-        Err(reason) => format!("p99 was not measured: {reason}."),
-    }));
+    let mut p99_ms = None;
+    if replay.is_conclusive() {
+        match latency::measure(advisor, design) {
+            Ok(latency) => {
+                p99_ms = Some(latency.p99_ms);
+                notes.push(latency.conditions);
+            }
+            Err(reason) => notes.push(format!("p99 was not measured: {reason}.")),
+        }
+    }
     Ok(Measurement {
         metrics: Metrics {
             data_skew: skew.data,
             largest_tenant_share: skew.largest_tenant,
             ..replay.metrics(advisor.input.workload.is_traced)
         },
-        p99_ms: latency.and_then(Result::ok).map(|it| it.p99_ms),
-        rows: dataset.rows.iter().map(|it| it.len() as u64).sum(),
+        p99_ms,
+        rows: dataset.rows.iter().map(|rows| rows.len() as u64).sum(),
         calls: replay.succeeded + replay.failed,
         failed_calls: replay.failed,
         notes,

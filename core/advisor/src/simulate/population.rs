@@ -6,7 +6,7 @@ use crate::model::{Column, Kind, Table};
 use shardlab_sql_datagen::Population;
 use shardlab_sql_datagen::population::{ColumnSpec, Distribution, TableSpec};
 
-/// The size of the real table, if known.
+/// The size of the real table, if known: its reported size, or the number of rows in the user's files.
 pub(super) fn real_rows(table: &Table) -> Option<u64> {
     table.rows.max((!table.sample.is_empty()).then_some(table.sample.len() as u64))
 }
@@ -14,7 +14,8 @@ pub(super) fn real_rows(table: &Table) -> Option<u64> {
 /// An empty population that aims at `budget` rows in the tables of `scope`.
 pub(super) fn empty<'a>(scope: &Scope<'a>, budget: usize) -> Population<'a> {
     let design = unsharded(&scope.advisor.input.schema);
-    let scratch = Database::create(scope, &design, 1, &|_, _| 0).cluster;
+    let no_ids_used = |_table, _column| 0;
+    let scratch = Database::create(scope, &design, /* shards */ 1, &no_ids_used).cluster;
     let specs = (0..design.tables.len()).map(|table| table_spec(scope, table)).collect();
     Population::new(specs, &scope.tables, scratch, budget)
 }

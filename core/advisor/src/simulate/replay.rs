@@ -6,7 +6,7 @@
 //! transaction.
 
 use super::skew::peak_to_mean;
-use super::{Dataset, describe_failure};
+use super::{Dataset, SESSION, Statement, describe_failure};
 use crate::model::{Metrics, Template};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec, vec::Vec};
@@ -14,13 +14,15 @@ use shardlab_sql::{Cluster, Reply};
 
 /// With fewer transactions per shard, load skew is mostly sampling noise.
 const MIN_TRANSACTIONS_PER_SHARD: u64 = 20;
+/// The length at which a template is cut off in a note.
 const MAX_QUOTED_CHARS: usize = 120;
+/// The work of a whole replay, after which its remaining calls fail.
 const MAX_ROWS_PROCESSED: u64 = 50_000_000;
 
 /// Bounds the work of a replay. A template that has exceeded a resource limit is not run again.
 #[derive(Default)]
 pub(super) struct WorkGuard {
-    exhausted: BTreeSet<usize>,
+    exhausted_templates: BTreeSet<usize>,
 }
 
 impl WorkGuard {
@@ -30,16 +32,26 @@ impl WorkGuard {
         template: usize,
         sql: &str,
     ) -> Result<Vec<Reply>, String> {
-        if self.exhausted.contains(&template) || cluster.rows_processed > MAX_ROWS_PROCESSED {
+        if self.exhausted_templates.contains(&template)
+            || cluster.rows_processed > MAX_ROWS_PROCESSED
+        {
             return Err("the run reached its limit of processed rows".into());
         }
         cluster.run(sql).map_err(|error| {
             // SQLSTATE classes 53 and 54 are insufficient resources and exceeded program limits.
-            self.exhausted
-                .extend(matches!(&error.state.code()[..2], "53" | "54").then_some(template));
+            if matches!(&error.state.code()[..2], "53" | "54") {
+                self.exhausted_templates.insert(template);
+            }
             describe_failure(&error)
         })
     }
+}
+
+/// The failed calls of one template. The count comes first, because it decides the order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Failures {
+    count: u64,
+    first_error: String,
 }
 
 /// The counts from running a dataset's calls on one design.
@@ -48,16 +60,18 @@ pub(super) struct Replay {
     pub(super) succeeded: u64,
     pub(super) failed: u64,
     guard: WorkGuard,
+    /// Successful calls that touched at most one shard.
     single_shard: u64,
+    /// Successful calls that went to every shard for lack of the shard key.
     scatters: u64,
     /// Calls by shard.
     load: Vec<f64>,
     /// The number of transactions, except those that had a failed call and touched at most one
     /// shard, since the failed call might have touched another.
     transactions: u64,
+    /// Transactions that touched several shards.
     cross_shard: u64,
-    /// By template, the number of failures and the first error.
-    errors: BTreeMap<usize, (u64, String)>,
+    failures_by_template: BTreeMap<usize, Failures>,
 }
 
 impl Replay {
@@ -66,41 +80,49 @@ impl Replay {
     pub(super) fn run(cluster: &mut Cluster, dataset: &Dataset) -> Self {
         let mut replay = Self { load: vec![0.0; cluster.shards().len()], ..Self::default() };
         for transaction in &dataset.transactions {
-            let failed = replay.failed;
-            let shards: BTreeSet<_> = transaction
-                .iter()
-                .flat_map(|(template, sql)| replay.call(cluster, *template, sql))
-                .collect();
-            replay.transactions += u64::from(shards.len() > 1 || replay.failed == failed);
-            replay.cross_shard += u64::from(shards.len() > 1);
+            let earlier_failures = replay.failed;
+            let shards: BTreeSet<_> =
+                transaction.iter().flat_map(|statement| replay.call(cluster, statement)).collect();
+            let (is_cross_shard, has_failed) = (shards.len() > 1, replay.failed > earlier_failures);
+            replay.transactions += u64::from(is_cross_shard || !has_failed);
+            replay.cross_shard += u64::from(is_cross_shard);
         }
         replay
     }
 
-    fn call(&mut self, cluster: &mut Cluster, template: usize, sql: &str) -> Vec<usize> {
-        match self.guard.run(cluster, template, sql) {
+    /// Runs and counts one call. Returns the shards that it touched, which are none if it failed.
+    fn call(
+        &mut self,
+        cluster: &mut Cluster,
+        Statement { template, sql }: &Statement,
+    ) -> Vec<usize> {
+        match self.guard.run(cluster, *template, sql) {
             Ok(replies) => {
-                let shards = cluster.footprint(0).statement.clone();
-                self.record(&shards, replies.iter().any(|it| it.traffic.scatters));
+                let shards = cluster.footprint(SESSION).statement.clone();
+                self.record(&shards, &replies);
                 shards
             }
-            Err(error) => {
+            Err(first_error) => {
                 self.failed += 1;
-                self.errors.entry(template).or_insert((0, error)).0 += 1;
+                let failures = self.failures_by_template.entry(*template);
+                failures.or_insert(Failures { count: 0, first_error }).count += 1;
                 Vec::new()
             }
         }
     }
 
-    fn record(&mut self, shards: &[usize], scatters: bool) {
+    fn record(&mut self, shards: &[usize], replies: &[Reply]) {
+        let scatters = replies.iter().any(|reply| reply.traffic.scatters);
         self.succeeded += 1;
         self.single_shard += u64::from(shards.len() <= 1);
         self.scatters += u64::from(scatters && shards.len() > 1);
-        shards.iter().for_each(|it| self.load[*it] += 1.0);
+        for &shard in shards {
+            self.load[shard] += 1.0;
+        }
         if shards.is_empty() {
             // Any shard can serve a read of reference tables.
             let share = 1.0 / self.load.len() as f64;
-            self.load.iter_mut().for_each(|it| *it += share);
+            self.load.iter_mut().for_each(|load| *load += share);
         }
     }
 
@@ -109,6 +131,8 @@ impl Replay {
         self.succeeded > self.failed
     }
 
+    /// The metrics that the replay can show. Only a traced workload has real transactions and real key
+    /// frequencies, which the cross-shard share and the load skew need.
     pub(super) fn metrics(&self, is_traced: bool) -> Metrics {
         let per_call = |count: f64| self.is_conclusive().then(|| count / self.succeeded as f64);
         let has_transactions =
@@ -127,7 +151,9 @@ impl Replay {
 
     /// A note that counts the failures and quotes the template that failed most often.
     pub(super) fn failure_note(&self, templates: &[Template]) -> Option<String> {
-        let (template, (_, error)) = self.errors.iter().max_by_key(|(_, failures)| *failures)?;
+        let (template, failures) =
+            self.failures_by_template.iter().max_by_key(|(_, failures)| *failures)?;
+        let error = &failures.first_error;
         let sql = &templates[*template].sql;
         let ellipsis = if sql.chars().count() > MAX_QUOTED_CHARS { " …" } else { "" };
         let (failed, all) = (self.failed, self.failed + self.succeeded);

@@ -14,6 +14,7 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{find_identifier, lexemes};
 
+/// Whether an INSERT has an ON CONFLICT clause.
 pub(super) fn is_upsert(sql: &str) -> bool {
     !find_identifier(sql, "conflict").is_empty()
 }
@@ -23,9 +24,10 @@ pub(super) fn is_upsert(sql: &str) -> bool {
 fn stop_at_cycles(mut sql: String) -> String {
     if !find_identifier(&sql, "recursive").is_empty() {
         let unions = find_identifier(&sql, "union");
+        // Going backwards keeps the offsets of the remaining words valid.
         for all in find_identifier(&sql, "all").into_iter().rev() {
             let previous_end = sql[..all.start].trim_end().len();
-            if unions.iter().any(|it| it.end == previous_end) {
+            if unions.iter().any(|union| union.end == previous_end) {
                 sql.replace_range(all, "");
             }
         }
@@ -49,21 +51,19 @@ impl Rewrite<'_> {
     pub(super) fn apply(&mut self, template: usize, sql: String) -> String {
         let sql = stop_at_cycles(sql);
         let accesses = self.scope.templates[&template].accesses.iter();
-        let inserts = accesses.filter(|it| it.operation == Operation::Insert);
-        let tables: Vec<_> = inserts.map(|it| it.table).collect();
+        let inserts = accesses.filter(|access| access.operation == Operation::Insert);
+        let tables: Vec<_> = inserts.map(|access| access.table).collect();
         if tables.is_empty() {
             return sql;
         }
         let mut editor = Editor::new(&sql);
+        // With data-modifying CTEs, one statement can hold several INSERTs.
         for start in 0..editor.tokens.len() {
-            if editor.is(start, "insert") && editor.is(start + 1, "into") {
-                let name = start + if editor.is(start + 3, ".") { 4 } else { 2 };
-                let is_target = |it: &&usize| editor.names(name, &self.scope.table(**it).name);
-                if let Some(&table) = tables.iter().find(is_target) {
-                    let rest = name + if editor.is(name + 1, "as") { 3 } else { 1 };
-                    self.add_key(&mut editor, table, rest);
-                    self.adjust_conflict_clause(&mut editor, table, rest);
-                }
+            let Some(head) = editor.insert_target(start) else { continue };
+            let is_target = |table: &usize| editor.names(head.name, &self.scope.table(*table).name);
+            if let Some(table) = tables.iter().copied().find(is_target) {
+                self.add_key(&mut editor, table, head.rest);
+                self.adjust_conflict_clause(&mut editor, table, head.rest);
             }
         }
         editor.finish()
@@ -71,37 +71,41 @@ impl Rewrite<'_> {
 
     /// Adds the missing key columns to an INSERT's column list and to each of its rows. `start` is
     /// the token after the table and its alias.
-    fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) -> Option<()> {
+    fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) {
         let (columns, has_list) = (&self.scope.table(table).columns, editor.is(start, "("));
-        let is_given = |name: &str| match has_list {
-            true => editor.lists(start, name),
-            false => columns.iter().any(|it| it.name == name),
+        let needs_value = |name: &&String| {
+            let column = columns.iter().find(|column| column.name == **name);
+            let is_given = if has_list { editor.lists(start, name) } else { column.is_some() };
+            let is_generated = column.is_some_and(|column| column.generated.is_some());
+            !is_given && !is_generated
         };
-        let is_generated =
-            |name: &str| columns.iter().any(|it| it.name == name && it.generated.is_some());
-        let key = self.design.tables[table].key.iter();
-        let missing: Vec<_> = key.filter(|it| !is_given(it) && !is_generated(it)).collect();
-        missing.first()?;
+        let missing: Vec<_> = self.design.tables[table].key.iter().filter(needs_value).collect();
         let rows = editor.row_starts(start);
-        let first_row = *rows.first()?;
-        for (row, token) in rows.into_iter().enumerate() {
-            let values = comma_separated(missing.iter().map(|it| (self.key)(table, row, it)));
+        if missing.is_empty() || rows.is_empty() {
+            return;
+        }
+        for (row, &token) in rows.iter().enumerate() {
+            let values = comma_separated(missing.iter().map(|name| (self.key)(table, row, name)));
             editor.append(token, format!(" {values}, "));
         }
         if has_list {
             editor.append(start, identifiers(missing) + ", ");
         } else {
-            let commas = editor.level(first_row + 1).filter(|it| editor.is(*it, ",")).count();
-            let width = if editor.is(first_row, "(") { commas + 1 } else { columns.len() };
-            let names = missing.into_iter().chain(columns.iter().take(width).map(|it| &it.name));
-            editor.append(start - 1, format!(" ({})", identifiers(names)));
+            // The key now comes first, so the statement needs a list. A VALUES row may be shorter
+            // than the table, whereas a SELECT is assumed to give every column.
+            let commas = editor.level(rows[0] + 1).filter(|token| editor.is(*token, ",")).count();
+            let width = if editor.is(rows[0], "(") { commas + 1 } else { columns.len() };
+            let given = columns.iter().take(width).map(|column| &column.name);
+            let names = identifiers(missing.into_iter().chain(given));
+            editor.append(start - 1, format!(" ({names})"));
         }
-        Some(())
     }
 
+    /// Adds the shard key to a conflict target, or adds a conflict clause if one is wanted.
     fn adjust_conflict_clause(&self, editor: &mut Editor<'_>, table: usize, start: usize) {
-        let clause =
-            editor.level(start).find(|it| editor.is(*it, "on") && editor.is(it + 1, "conflict"));
+        let clause = editor
+            .level(start)
+            .find(|token| editor.is(*token, "on") && editor.is(token + 1, "conflict"));
         match clause {
             Some(on) if editor.is(on + 2, "(") => {
                 let target = self.scope.advisor.options.target;
@@ -112,7 +116,8 @@ impl Rewrite<'_> {
                 }
             }
             None if self.ignores_conflicts => {
-                let is_body = |it: &usize| !editor.is(*it, "returning") && !editor.is(*it, ";");
+                let is_body =
+                    |token: &usize| !editor.is(*token, "returning") && !editor.is(*token, ";");
                 if let Some(last) = editor.level(start).take_while(is_body).last() {
                     editor.append(last, " on conflict do nothing ".into());
                 }
@@ -122,12 +127,23 @@ impl Rewrite<'_> {
     }
 }
 
-/// Inserts text between the tokens of a statement.
+/// The positions of two tokens in `INSERT INTO [schema.]name [AS alias] rest`.
+struct InsertTarget {
+    name: usize,
+    rest: usize,
+}
+
+/// Text to insert at a byte offset of the original statement.
+struct Insertion {
+    offset: usize,
+    text: String,
+}
+
+/// Inserts text between the tokens of a statement. A token is identified by its position.
 struct Editor<'s> {
     sql: &'s str,
     tokens: Vec<&'s str>,
-    /// Byte offsets with their text.
-    insertions: Vec<(usize, String)>,
+    insertions: Vec<Insertion>,
 }
 
 impl<'s> Editor<'s> {
@@ -140,51 +156,80 @@ impl<'s> Editor<'s> {
     }
 
     fn is(&self, token: usize, text: &str) -> bool {
-        self.tokens.get(token).is_some_and(|it| it.eq_ignore_ascii_case(text))
+        self.tokens.get(token).is_some_and(|found| found.eq_ignore_ascii_case(text))
     }
 
+    /// Whether a token is the identifier `name`, with or without quotes.
     fn names(&self, token: usize, name: &str) -> bool {
-        self.tokens.get(token).is_some_and(|it| !find_identifier(it, name).is_empty())
+        self.tokens.get(token).is_some_and(|found| !find_identifier(found, name).is_empty())
     }
 
+    /// Whether the list that opens at `parenthesis` contains the identifier `name`.
     fn lists(&self, parenthesis: usize, name: &str) -> bool {
-        self.level(parenthesis + 1).any(|it| self.names(it, name))
+        self.level(parenthesis + 1).any(|token| self.names(token, name))
     }
 
-    /// The tokens from `start` to the end of the enclosing brackets, without those in nested ones.
+    /// The target of the INSERT that begins at `start`, if one does.
+    fn insert_target(&self, start: usize) -> Option<InsertTarget> {
+        if !self.is(start, "insert") || !self.is(start + 1, "into") {
+            return None;
+        }
+        let has_schema = self.is(start + 3, ".");
+        let name = if has_schema { start + 4 } else { start + 2 };
+        let has_alias = self.is(name + 1, "as");
+        Some(InsertTarget { name, rest: if has_alias { name + 3 } else { name + 1 } })
+    }
+
+    /// The tokens from `start` to the end of the enclosing brackets, without those inside nested ones.
+    /// From the `a` in `(a, f(b)) c`, these are `a`, `,`, `f`, `(` and `)`.
     fn level(&self, start: usize) -> impl Iterator<Item = usize> {
         let depths = (start..self.tokens.len()).scan(0_usize, |depth, token| {
-            let outer = depth.checked_sub(matches!(self.tokens[token], ")" | "]").into())?;
-            *depth = outer + usize::from(matches!(self.tokens[token], "(" | "["));
-            Some((token, outer))
+            let opens = matches!(self.tokens[token], "(" | "[");
+            let closes = matches!(self.tokens[token], ")" | "]");
+            // The subtraction fails at the enclosing bracket, which ends the scan.
+            let token_depth = depth.checked_sub(usize::from(closes))?;
+            *depth = token_depth + usize::from(opens);
+            Some((token, token_depth))
         });
-        depths.filter(|it| it.1 == 0).map(|it| it.0)
+        depths.filter_map(|(token, depth)| (depth == 0).then_some(token))
     }
 
     /// The token before the first value of each VALUES row or select list.
     fn row_starts(&self, start: usize) -> Vec<usize> {
-        let is_source = |it: &usize| !self.is(*it, "conflict") && !self.is(*it, "returning");
+        let is_source =
+            |token: &usize| !self.is(*token, "conflict") && !self.is(*token, "returning");
         let source = || self.level(start).take_while(is_source);
-        if let Some(values) = source().find(|it| self.is(*it, "values")) {
-            return source().filter(|it| *it > values && self.is(*it, "(")).collect();
+        if let Some(values) = source().find(|token| self.is(*token, "values")) {
+            return source().filter(|token| *token > values && self.is(*token, "(")).collect();
         }
-        let list_start = |select: usize| match self.is(select + 1, "distinct") {
-            true if self.is(select + 2, "on") => self.level(select + 3).nth(1),
-            is_distinct => Some(select + usize::from(is_distinct)),
-        };
-        source().filter(|it| self.is(*it, "select")).filter_map(list_start).collect()
+        let selects = source().filter(|token| self.is(*token, "select"));
+        selects.filter_map(|select| self.select_list_start(select)).collect()
     }
 
+    /// The last token of `SELECT [DISTINCT [ON (…)]]`.
+    fn select_list_start(&self, select: usize) -> Option<usize> {
+        if !self.is(select + 1, "distinct") {
+            Some(select)
+        } else if self.is(select + 2, "on") {
+            // At this level, the closing parenthesis directly follows the opening one.
+            self.level(select + 3).nth(1)
+        } else {
+            Some(select + 1)
+        }
+    }
+
+    /// Inserts `text` after a token.
     fn append(&mut self, token: usize, text: String) {
+        // Tokens are slices of `sql`, so their addresses give their offsets.
         let token = self.tokens[token];
-        self.insertions
-            .push((token.as_ptr().addr() - self.sql.as_ptr().addr() + token.len(), text));
+        let token_start = token.as_ptr().addr() - self.sql.as_ptr().addr();
+        self.insertions.push(Insertion { offset: token_start + token.len(), text });
     }
 
     fn finish(mut self) -> String {
-        self.insertions.sort_by_key(|it| it.0);
+        self.insertions.sort_by_key(|insertion| insertion.offset);
         let (mut output, mut copied) = (String::new(), 0);
-        for (offset, text) in &self.insertions {
+        for Insertion { offset, text } in &self.insertions {
             output.extend([&self.sql[copied..*offset], text]);
             copied = *offset;
         }

@@ -8,7 +8,7 @@ use super::scope::Scope;
 use super::{arguments, population, trace};
 use crate::Advisor;
 use crate::model::Call;
-use alloc::{format, rc::Rc, string::String, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_datagen::Population;
 
@@ -23,26 +23,33 @@ pub(super) struct Limits {
     pub(super) has_transactions: bool,
 }
 
+/// A row of the population, by the positions of its table and of the row in that table.
+#[derive(Clone, Copy)]
+pub(super) struct RowId {
+    pub(super) table: usize,
+    pub(super) row: usize,
+}
+
 /// A call with its arguments, and the rows of the population that it creates.
 #[derive(Default)]
 pub(super) struct SampledCall {
     pub(super) call: Call,
-    /// The table and position of each row that the call inserts.
-    pub(super) inserted: Vec<(usize, usize)>,
+    /// The rows that the call inserts, in the order in which it lists them.
+    pub(super) inserted: Vec<RowId>,
     /// Whether such a row may exist already, as when the sample lacks the DELETE before it.
     pub(super) may_conflict: bool,
 }
 
 /// A small database and a workload for it, independent of any design.
 pub(super) struct Sample<'a> {
-    pub(super) scope: Rc<Scope<'a>>,
+    pub(super) scope: Scope<'a>,
     pub(super) population: Population<'a>,
     pub(super) transactions: Vec<Vec<SampledCall>>,
 }
 
 impl<'a> Sample<'a> {
     pub(super) fn new(advisor: &'a Advisor, limits: Limits) -> Self {
-        let scope = Rc::new(Scope::new(advisor, limits.tables, usize::MAX));
+        let scope = Scope::new(advisor, limits.tables, usize::MAX);
         let mut population = population::empty(&scope, limits.rows);
         let mut transactions;
         if advisor.input.workload.is_traced {
@@ -59,9 +66,10 @@ impl<'a> Sample<'a> {
 
     /// Sentences for the report on where the rows and calls came from.
     pub(super) fn notes(&self) -> Vec<String> {
-        let mut columns = self.scope.tables.iter().flat_map(|it| &self.scope.table(*it).columns);
+        let mut columns =
+            self.scope.tables.iter().flat_map(|table| &self.scope.table(*table).columns);
         let rows = match self.population.user_rows {
-            0 if columns.any(|it| it.stats.is_some()) => {
+            0 if columns.any(|column| column.stats.is_some()) => {
                 "The rows were generated from the statistics and relations.".into()
             }
             0 => "The rows were generated from the schema, so they cannot show data skew.".into(),

@@ -15,26 +15,35 @@ use shardlab_sql_datagen::population::Link;
 
 /// The part of the schema and workload that is simulated. Tables and templates keep the numbers
 /// that they have in the input.
-#[derive(Clone)]
 pub(super) struct Scope<'a> {
     pub(super) advisor: &'a Advisor,
     /// The selected tables. Parents precede their children, except in cycles.
     pub(super) tables: Vec<usize>,
+    /// The selected templates, with their shapes.
     pub(super) templates: BTreeMap<usize, &'a Shape>,
     /// By table, the links to its parents. Declared links come first, and then wide links before
     /// narrow ones, which they often imply.
     pub(super) links: Vec<Vec<Link>>,
+    /// The number of each table, by name.
     positions: BTreeMap<&'a str, usize>,
 }
 
+/// A relation with positions in place of names.
+pub(super) struct ResolvedRelation {
+    /// The referencing table.
+    pub(super) table: usize,
+    pub(super) link: Link,
+}
+
+/// The positions of the named columns. Unknown names are skipped.
 pub(super) fn positions(table: &Table, names: &[String]) -> Vec<usize> {
     names.iter().filter_map(|name| table.position(name)).collect()
 }
 
 /// The columns of each unique index. Unlike `access::unique_keys`, this includes partial indexes.
 pub(super) fn unique_keys(table: &Table) -> Vec<Vec<usize>> {
-    let unique = table.indexes.iter().filter(|it| it.is_unique || it.is_primary);
-    unique.map(|it| positions(table, &it.columns)).filter(|it| !it.is_empty()).collect()
+    let unique = table.indexes.iter().filter(|index| index.is_unique || index.is_primary);
+    unique.map(|index| positions(table, &index.columns)).filter(|key| !key.is_empty()).collect()
 }
 
 impl<'a> Scope<'a> {
@@ -45,15 +54,15 @@ impl<'a> Scope<'a> {
         let mut selected = BTreeSet::new();
         let mut select = |tables| select(&mut selected, tables, &required, max_tables);
         let mut templates: Vec<_> = scope.understood().collect();
-        templates.sort_by_key(|it| Reverse(scope.calls(it.0)));
+        templates.sort_by_key(|(template, _)| Reverse(scope.calls(*template)));
         for (template, shape) in templates {
-            let tables = shape.accesses.iter().map(|it| it.table).collect();
+            let tables = shape.accesses.iter().map(|access| access.table).collect();
             if scope.templates.len() < max_templates && select(tables) {
                 scope.templates.insert(template, shape);
             }
         }
         let mut by_size: Vec<usize> = (0..scope.links.len()).collect();
-        by_size.sort_by_key(|it| Reverse((scope.table(*it).rows, required[*it].len())));
+        by_size.sort_by_key(|table| Reverse((scope.table(*table).rows, required[*table].len())));
         for table in by_size {
             select(vec![table]);
         }
@@ -63,6 +72,7 @@ impl<'a> Scope<'a> {
         scope
     }
 
+    /// A scope that selects nothing, but has the links of all tables.
     fn empty(advisor: &'a Advisor) -> Self {
         let tables = &advisor.input.schema.tables;
         let mut scope = Self {
@@ -70,28 +80,29 @@ impl<'a> Scope<'a> {
             tables: Vec::new(),
             templates: BTreeMap::new(),
             links: vec![Vec::new(); tables.len()],
-            positions: tables.iter().map(|it| it.name.as_str()).zip(0..).collect(),
+            positions: tables.iter().map(|table| table.name.as_str()).zip(0..).collect(),
         };
         for relation in &advisor.analysis.relations {
-            if let Some((table, link)) = scope.resolve(relation) {
+            if let Some(ResolvedRelation { table, link }) = scope.resolve(relation) {
                 scope.links[table].push(link);
             }
         }
         for links in &mut scope.links {
-            links.sort_by_key(|it| Reverse((it.is_declared, it.columns.len())));
+            links.sort_by_key(|link| Reverse((link.is_declared, link.columns.len())));
         }
         scope
     }
 
-    /// The referencing table and its link.
-    pub(super) fn resolve(&self, relation: &Relation) -> Option<(usize, Link)> {
+    /// Returns `None` if the schema lacks the relation's tables, or its columns do not pair up.
+    pub(super) fn resolve(&self, relation: &Relation) -> Option<ResolvedRelation> {
         let table = *self.positions.get(relation.table.as_str())?;
         let parent = *self.positions.get(relation.parent.as_str())?;
         let columns = positions(self.table(table), &relation.columns);
         let parent_columns = positions(self.table(parent), &relation.parent_columns);
         let is_declared = relation.evidence == Evidence::Declared;
-        (!columns.is_empty() && columns.len() == parent_columns.len())
-            .then_some((table, Link { columns, parent, parent_columns, is_declared }))
+        let is_paired = !columns.is_empty() && columns.len() == parent_columns.len();
+        let link = Link { columns, parent, parent_columns, is_declared };
+        is_paired.then_some(ResolvedRelation { table, link })
     }
 
     /// By table, the targets of NOT NULL foreign keys and the sources of any finalist's backfills.
@@ -99,17 +110,21 @@ impl<'a> Scope<'a> {
         let mut required = vec![BTreeSet::new(); self.links.len()];
         for (table, links) in self.links.iter().enumerate() {
             let is_not_null = |column: &usize| self.table(table).columns[*column].not_null;
-            let links =
-                links.iter().filter(|it| it.is_declared && it.columns.iter().all(is_not_null));
-            required[table].extend(links.map(|it| it.parent));
+            let is_required =
+                |link: &&Link| link.is_declared && link.columns.iter().all(is_not_null);
+            required[table].extend(links.iter().filter(is_required).map(|link| link.parent));
         }
-        let designs = self.advisor.ranking.candidates.iter().flat_map(|it| &it.design.tables);
-        for (table, link) in designs.filter_map(|it| self.resolve(it.backfill.as_ref()?)) {
-            required[table].insert(link.parent);
+        let finalists = self.advisor.ranking.candidates.iter();
+        let table_designs = finalists.flat_map(|finalist| &finalist.design.tables);
+        for backfill in table_designs.filter_map(|placed| placed.backfill.as_ref()) {
+            if let Some(ResolvedRelation { table, link }) = self.resolve(backfill) {
+                required[table].insert(link.parent);
+            }
         }
         required
     }
 
+    /// Appends `table` after its unvisited ancestors, in depth-first order.
     fn push_after_parents(&mut self, table: usize, unvisited: &mut BTreeSet<usize>) {
         if unvisited.remove(&table) {
             for link in 0..self.links[table].len() {
@@ -119,6 +134,7 @@ impl<'a> Scope<'a> {
         }
     }
 
+    /// The templates that were analyzed, were called and use a table, with their shapes.
     fn understood(&self) -> impl Iterator<Item = (usize, &'a Shape)> {
         let shapes = self.advisor.analysis.shapes.iter().enumerate();
         shapes
@@ -134,14 +150,15 @@ impl<'a> Scope<'a> {
         &self.advisor.input.workload.templates[template].sql
     }
 
+    /// How often a template ran in the real workload.
     pub(super) fn calls(&self, template: usize) -> u64 {
         self.advisor.input.workload.templates[template].calls
     }
 
     /// The templates' share of the understood calls.
     pub(super) fn share(&self, templates: impl Iterator<Item = usize>) -> f64 {
-        let total: f64 = self.understood().map(|it| self.calls(it.0) as f64).sum();
-        templates.fold(0.0, |sum, it| sum + self.calls(it) as f64) / total.max(1.0)
+        let total: f64 = self.understood().map(|(template, _)| self.calls(template) as f64).sum();
+        templates.fold(0.0, |sum, template| sum + self.calls(template) as f64) / total.max(1.0)
     }
 
     /// A sentence for the report on the size of the selection; `None` if no table is left out.
@@ -156,7 +173,8 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// Adds `pending` and their required ancestors, unless that would exceed `limit`.
+/// Adds `pending` and their required ancestors, unless that would exceed `limit`. Returns
+/// whether they were added.
 fn select(
     selected: &mut BTreeSet<usize>,
     mut pending: Vec<usize>,

@@ -1,5 +1,5 @@
-//! Data skew and the largest tenant, with each table scaled to its real size. As in the cost model,
-//! reference tables are left out.
+//! Measures data skew and the largest tenant, with each table scaled to its real size. As in the cost
+//! model, reference tables are left out. The crate's documentation defines the terms.
 //!
 //! The sample shrinks tables by different factors, so each row is weighted by the real rows that it
 //! stands for. If a table of a million rows has 1,000 in the sample, each adds 1,000 to its shard.
@@ -14,7 +14,7 @@ use super::sample::Sample;
 use super::scope::{Scope, positions};
 use crate::access::{Access, Binding};
 use crate::export::backfills;
-use crate::model::{Call, Design, Placement, Table};
+use crate::model::{Call, Cell, Design, Placement, Table};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{string::String, vec, vec::Vec};
 
@@ -31,106 +31,152 @@ pub(super) struct Skew {
     pub(super) largest_tenant: Option<f64>,
 }
 
-pub(super) fn peak_to_mean(loads: &[f64]) -> Option<f64> {
-    let total: f64 = loads.iter().sum();
-    (total > 0.0).then(|| loads.iter().copied().fold(0.0, f64::max) * loads.len() as f64 / total)
+/// One value of a shard key, with its co-location group. `V` is the value of one column.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Tenant<'t, V> {
+    group: &'t str,
+    key: Vec<V>,
 }
 
+/// The ratio of the largest load to the mean; `None` if there is no load.
+pub(super) fn peak_to_mean(loads: &[f64]) -> Option<f64> {
+    let total: f64 = loads.iter().sum();
+    let peak = loads.iter().copied().fold(0.0, f64::max);
+    (total > 0.0).then(|| peak * loads.len() as f64 / total)
+}
+
+/// Measures the rows of `dataset`, which `database` has loaded, and the calls of `sample`.
 pub(super) fn measure(
     sample: &Sample<'_>,
     design: &Design,
     dataset: &Dataset,
     database: &Database,
 ) -> Skew {
-    let (scope, shards) = (&*sample.scope, database.cluster.shards());
+    let (scope, shards) = (&sample.scope, database.cluster.shards());
     let distinct = distinct_keys(scope, design);
     let size = |table: usize| real_rows(scope.table(table)).unwrap_or(0) as f64;
-    let (mut loads, mut tenants, mut covered) = (vec![0.0; shards.len()], BTreeMap::new(), 0.0);
-    for (table, rows) in dataset.rows.iter().enumerate().filter(|it| !it.1.is_empty()) {
-        let (placed, weight) = (&design.tables[table], size(table) / rows.len() as f64);
-        if placed.placement == Placement::Reference {
+    let mut rows_by_shard = vec![0.0; shards.len()];
+    let mut rows_by_tenant = BTreeMap::new();
+    // The real size of the tables whose samples have enough keys to show skew.
+    let mut covered_rows = 0.0;
+    for (table, rows) in dataset.rows.iter().enumerate() {
+        let placed = &design.tables[table];
+        if rows.is_empty() || placed.placement == Placement::Reference {
             continue;
         }
-        for (load, shard) in loads.iter_mut().zip(shards) {
-            *load += shard.partition(&placed.table).map_or(0.0, |it| it.len() as f64 * weight);
+        let weight = size(table) / rows.len() as f64;
+        for (load, shard) in rows_by_shard.iter_mut().zip(shards) {
+            *load +=
+                shard.partition(&placed.table).map_or(0.0, |stored| stored.len() as f64 * weight);
         }
-        let Some(distinct) = distinct[table].filter(|_| placed.placement.has_key()) else {
+        let Some(real_keys) = distinct[table].filter(|_| placed.placement.has_key()) else {
             continue;
         };
-        let key = positions(&database.schema.tables[table], &placed.key);
-        let mut counts = BTreeMap::new();
-        for row in rows {
-            // A key's first row proves only that the key exists, so it is not scaled up. Otherwise
-            // every unique key would look like a large tenant.
-            let key = Vec::from_iter(key.iter().map(|it| &row[*it]));
-            counts.entry(key).and_modify(|it| *it += weight).or_insert(weight.min(1.0));
-        }
-        if counts.len() as f64
-            >= (distinct * MIN_COVERAGE).min(MIN_KEYS_PER_SHARD * shards.len() as f64)
-        {
-            covered += size(table);
+        let key_columns = positions(&database.schema.tables[table], &placed.key);
+        let counts = real_rows_by_key(rows, &key_columns, weight);
+        let enough_keys = (real_keys * MIN_COVERAGE).min(MIN_KEYS_PER_SHARD * shards.len() as f64);
+        if counts.len() as f64 >= enough_keys {
+            covered_rows += size(table);
         }
         for (key, count) in counts {
-            *tenants.entry((&placed.group, key)).or_insert(0.0) += count;
+            *rows_by_tenant.entry(Tenant { group: &placed.group, key }).or_insert(0.0) += count;
         }
     }
-    let sharded = (0..design.tables.len()).filter(|it| design.tables[*it].placement.has_key());
-    let total: f64 = sharded.map(size).sum();
-    let is_shown = total > 0.0 && covered >= total * MIN_COVERAGE;
-    let by_rows = tenants.into_values().reduce(f64::max).filter(|_| is_shown).map(|it| it / total);
+
+    let sharded =
+        (0..design.tables.len()).filter(|table| design.tables[*table].placement.has_key());
+    let sharded_rows: f64 = sharded.map(size).sum();
+    let is_representative = sharded_rows > 0.0 && covered_rows >= sharded_rows * MIN_COVERAGE;
+    let most_rows = rows_by_tenant.into_values().reduce(f64::max).filter(|_| is_representative);
+    let share_of_rows = most_rows.map(|rows| rows / sharded_rows);
+    let share_of_calls = busiest_tenant(sample, design);
     Skew {
-        data: peak_to_mean(&loads).filter(|_| is_shown),
-        largest_tenant: by_rows.into_iter().chain(busiest_tenant(sample, design)).reduce(f64::max),
+        data: peak_to_mean(&rows_by_shard).filter(|_| is_representative),
+        largest_tenant: share_of_rows.into_iter().chain(share_of_calls).reduce(f64::max),
     }
+}
+
+/// Estimates the real rows of each key value, if one sampled row stands for `weight` real ones.
+fn real_rows_by_key<'r>(
+    rows: &'r [Vec<Cell>],
+    key_columns: &[usize],
+    weight: f64,
+) -> BTreeMap<Vec<&'r Cell>, f64> {
+    let mut counts = BTreeMap::new();
+    for row in rows {
+        // A key's first row proves only that the key exists, so it is not scaled up. Otherwise
+        // every unique key would look like a large tenant.
+        let key: Vec<_> = key_columns.iter().map(|column| &row[*column]).collect();
+        counts.entry(key).and_modify(|count| *count += weight).or_insert(weight.min(1.0));
+    }
+    counts
 }
 
 /// By table, the real number of key values, if statistics describe their distribution.
 pub(super) fn distinct_keys(scope: &Scope<'_>, design: &Design) -> Vec<Option<f64>> {
-    let count = |table: &Table, columns: &[String]| {
-        let counts = columns.iter().map(|it| Some(table.column(it)?.stats.as_ref()?.distinct));
-        Some(counts.product::<Option<f64>>()?.min(real_rows(table).unwrap_or(u64::MAX) as f64))
-    };
-    let tables = design.tables.iter().enumerate();
-    let mut distinct: Vec<_> = tables.map(|(at, it)| count(scope.table(at), &it.key)).collect();
+    let mut distinct = Vec::new();
+    for (table, placed) in design.tables.iter().enumerate() {
+        distinct.push(distinct_values(scope.table(table), &placed.key));
+    }
+    // A backfilled key has no more values than in the parent, nor than there are referenced parents.
     for backfill in backfills(design) {
-        let parents = count(scope.table(backfill.table), &backfill.relation.columns);
-        distinct[backfill.table] = distinct[backfill.parent].zip(parents).map(|(a, b)| a.min(b));
+        let referenced = distinct_values(scope.table(backfill.table), &backfill.relation.columns);
+        distinct[backfill.table] =
+            distinct[backfill.parent].zip(referenced).map(|(keys, parents)| keys.min(parents));
     }
     distinct
 }
 
+/// The real number of combinations of values in `columns`, if they are independent.
+fn distinct_values(table: &Table, columns: &[String]) -> Option<f64> {
+    let mut combinations = 1.0;
+    for name in columns {
+        combinations *= table.column(name)?.stats.as_ref()?.distinct;
+    }
+    Some(f64::min(combinations, real_rows(table).unwrap_or(u64::MAX) as f64))
+}
+
 /// The largest share of the logged calls that name one key value.
 fn busiest_tenant(sample: &Sample<'_>, design: &Design) -> Option<f64> {
-    let scope = &*sample.scope;
-    let calls =
-        sample.transactions.iter().flatten().filter(|_| scope.advisor.input.workload.is_traced);
+    let scope = &sample.scope;
+    if !scope.advisor.input.workload.is_traced {
+        return None;
+    }
+    let calls = sample.transactions.iter().flatten().map(|sampled| &sampled.call);
     let mut counts = BTreeMap::new();
-    for call in calls.clone().map(|it| &it.call) {
+    for call in calls.clone() {
+        // A call counts once for a tenant, however many of its accesses name it.
         let accesses = scope.templates[&call.template].accesses.iter();
-        for tenant in BTreeSet::from_iter(accesses.filter_map(|it| tenant(scope, design, call, it)))
-        {
+        let tenants: BTreeSet<_> =
+            accesses.filter_map(|access| named_tenant(scope, design, call, access)).collect();
+        for tenant in tenants {
             *counts.entry(tenant).or_insert(0_u32) += 1;
         }
     }
     Some(f64::from(counts.into_values().max()?) / calls.count() as f64)
 }
 
-/// The co-location group and the key value that an access names.
-fn tenant<'t>(
+/// The tenant whose key an access gives, or the first one if it gives a list.
+fn named_tenant<'t>(
     scope: &Scope<'_>,
     design: &'t Design,
     call: &'t Call,
     access: &Access,
-) -> Option<(&'t str, Vec<&'t str>)> {
-    let placed = Some(&design.tables[access.table]).filter(|it| it.placement.has_key())?;
-    let argument = |at: &usize| Some(call.arguments.get(*at)?.trim_matches('\''));
-    let value = |name: &String| {
+) -> Option<Tenant<'t, &'t str>> {
+    let placed = &design.tables[access.table];
+    if !placed.placement.has_key() {
+        return None;
+    }
+    let mut key = Vec::new();
+    for name in &placed.key {
         let column = scope.table(access.table).position(name)?;
-        match scope.templates[&call.template].binding(access, column) {
-            Binding::Parameter(at) => argument(at),
-            Binding::List(list) => argument(list.first()?),
-            _ => None,
-        }
-    };
-    Some((&placed.group, placed.key.iter().map(value).collect::<Option<_>>()?))
+        let parameter = match scope.templates[&call.template].binding(access, column) {
+            Binding::Parameter(parameter) => parameter,
+            Binding::List(list) => list.first()?,
+            _ => return None,
+        };
+        // A log may give the same number with or without quotes.
+        key.push(call.arguments.get(*parameter)?.trim_matches('\''));
+    }
+    Some(Tenant { group: &placed.group, key })
 }

@@ -4,9 +4,11 @@
 //! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID. If the sample
 //! also inserts row 4711, the row is only reserved and not loaded, so that the INSERT does not fail
 //! on a duplicate key.
+//!
+//! The crate's documentation defines templates, shapes, accesses and classes.
 
 use super::rewrite::is_upsert;
-use super::sample::{Limits, SampledCall};
+use super::sample::{Limits, RowId, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::Call;
@@ -18,7 +20,9 @@ use shardlab_sql::Value;
 use shardlab_sql::value::{Array, Type};
 use shardlab_sql_datagen::population::{PartialRow, Population, State};
 
+/// A longer transaction, such as a batch job, is sampled in pieces of this many calls.
 const MAX_TRANSACTION_CALLS: usize = 500;
+/// The most rows that are added for one IN list or array.
 const MAX_ROWS_PER_READ: usize = 8;
 const MAX_ROWS_PER_INSERT: usize = 200;
 
@@ -28,14 +32,25 @@ pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
     let in_scope = |call: &&Call| scope.templates.contains_key(&call.template);
     let total = log.iter().flatten().filter(in_scope).count() as u64;
     let length = if limits.has_transactions { MAX_TRANSACTION_CALLS } else { 1 };
+    // The population's generator is stream 0 of the same fixed seed.
     let mut rng = Rng::derive(0, 1);
     let sampled = |call: &Call| SampledCall { call: call.clone(), ..SampledCall::default() };
     log.iter()
-        .flat_map(|it| it.chunks(length))
+        .flat_map(|transaction| transaction.chunks(length))
         .filter(|_| rng.below(total) < limits.calls as u64)
         .map(|calls| Vec::from_iter(calls.iter().filter(in_scope).map(sampled)))
         .filter(|calls| !calls.is_empty())
         .collect()
+}
+
+/// One access of a sampled call, whose rows have yet to be added.
+struct Step<'s> {
+    access: &'s Access,
+    /// Whether the access is an INSERT that fails if its row exists, unlike an upsert.
+    creates: bool,
+    transaction: usize,
+    /// The position of the call in its transaction.
+    position: usize,
 }
 
 /// Adds the rows that the calls ask for. Inserts come first and parents before children, so that
@@ -52,39 +67,41 @@ pub(super) fn add_rows(
             for access in &scope.templates[&call.template].accesses {
                 let creates =
                     access.operation == Operation::Insert && !is_upsert(scope.sql(call.template));
-                steps.push((creates, access, transaction, position));
+                steps.push(Step { access, creates, transaction, position });
             }
         }
     }
-    steps.sort_by_key(|(creates, access, ..)| (!creates, ranks[&access.table]));
+    steps.sort_by_key(|step| (!step.creates, ranks[&step.access.table]));
     // The steps interleave the transactions, so each keeps its own recently used rows.
     let mut recent = vec![BTreeMap::new(); transactions.len()];
-    for (creates, access, transaction, position) in steps {
-        let sampled = &mut transactions[transaction][position];
+    for step in steps {
+        let sampled = &mut transactions[step.transaction][step.position];
         let shape = scope.templates[&sampled.call.template];
-        swap(&mut population.recent, &mut recent[transaction]);
-        for known in named_rows(population, shape, access, &sampled.call.arguments) {
-            add_row(population, access, &known, creates, sampled);
+        swap(&mut population.recent, &mut recent[step.transaction]);
+        for known in named_rows(population, shape, step.access, &sampled.call.arguments) {
+            add_row(population, &step, &known, sampled);
         }
-        swap(&mut population.recent, &mut recent[transaction]);
+        swap(&mut population.recent, &mut recent[step.transaction]);
     }
 }
 
+/// Reserves or loads the row with the `known` values, as the step requires.
 fn add_row(
     population: &mut Population<'_>,
-    access: &Access,
+    step: &Step<'_>,
     known: &PartialRow,
-    creates: bool,
     sampled: &mut SampledCall,
 ) {
-    let table = access.table;
-    if creates {
+    let table = step.access.table;
+    let row_id = |row| RowId { table, row };
+    if step.creates {
         let existing = population.conflict(table, known);
         sampled.may_conflict |= existing.is_some();
         let row = existing.or_else(|| population.add(table, known, State::Inserted));
-        sampled.inserted.extend(row.map(|it| (table, it)));
-    } else if access.operation == Operation::Insert {
-        sampled.inserted.extend(population.find_or_add(table, known).map(|it| (table, it)));
+        sampled.inserted.extend(row.map(row_id));
+    } else if step.access.operation == Operation::Insert {
+        // An upsert succeeds whether or not its row is loaded.
+        sampled.inserted.extend(population.find_or_add(table, known).map(row_id));
     } else if !known.is_empty()
         && population.find(table, known).is_none()
         && !population.is_full(table)
@@ -93,33 +110,44 @@ fn add_row(
     }
 }
 
-/// The values that a call gives for each row of an access.
+/// The values that a call gives for each row of an access. Shorter lists repeat, so
+/// `tenant = 1 AND id IN (5, 6)` names the rows (1, 5) and (1, 6).
 fn named_rows(
     population: &mut Population<'_>,
     shape: &Shape,
     access: &Access,
     arguments: &[String],
 ) -> Vec<PartialRow> {
-    let mut columns = Vec::new();
+    let mut values_by_column = Vec::new();
     for &(column, class) in &access.equalities {
-        let mut argument = |at: &usize| population.values.parse(arguments.get(*at)?);
+        let mut argument = |parameter: &usize| population.values.parse(arguments.get(*parameter)?);
         let values = match &shape.classes[class] {
-            Binding::Parameter(at) => Vec::from_iter(argument(at)),
+            Binding::Parameter(parameter) => Vec::from_iter(argument(parameter)),
             Binding::List(list) => list.iter().filter_map(argument).collect(),
-            Binding::Array(at) => argument(at).and_then(|it| elements(&it)).unwrap_or_default(),
+            Binding::Array(parameter) => {
+                argument(parameter).and_then(|array| elements(&array)).unwrap_or_default()
+            }
             _ => Vec::new(),
         };
-        columns.extend((!values.is_empty()).then_some((column, values)));
+        if !values.is_empty() {
+            values_by_column.push((column, values));
+        }
     }
     let limit =
         if access.operation == Operation::Insert { MAX_ROWS_PER_INSERT } else { MAX_ROWS_PER_READ };
-    let count = columns.iter().map(|it| it.1.len()).max().unwrap_or(1).min(limit);
-    let cell = |row: usize, (column, values): &(usize, Vec<Value>)| {
-        Some((*column, population.cast(access.table, *column, &values[row % values.len()])?))
-    };
-    (0..count).map(|row| columns.iter().filter_map(|it| cell(row, it)).collect()).collect()
+    let longest = values_by_column.iter().map(|(_, values)| values.len()).max().unwrap_or(1);
+    let mut rows = vec![PartialRow::new(); longest.min(limit)];
+    for (column, values) in &values_by_column {
+        for (row, value) in rows.iter_mut().zip(values.iter().cycle()) {
+            if let Some(value) = population.cast(access.table, *column, value) {
+                row.insert(*column, value);
+            }
+        }
+    }
+    rows
 }
 
+/// The elements of an array, which a log usually gives as text such as `{1,2}`.
 fn elements(value: &Value) -> Option<Vec<Value>> {
     match value {
         Value::Text(text) => Some(Array::parse(text, Type::Text).ok()?.elements),

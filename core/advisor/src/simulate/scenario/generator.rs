@@ -1,4 +1,4 @@
-//! The rows and queries of a scenario. Each is tried on an in-process cluster first.
+//! Makes the rows and queries of a scenario. Each is tried on an in-process cluster first.
 //!
 //! A scenario cannot look rows up, so related values must agree by construction. Row `i` of every
 //! table holds value number `i` in each column, which makes it refer to row `i` of its parents. A
@@ -6,6 +6,8 @@
 //!
 //! A query computes its arguments in the same way from the workload parameter `:row_no`. With 100
 //! tenants, row 205 belongs to tenant 6, and a query for that row filters on tenant 6 and ID 205.
+//!
+//! `shardlab_sql_datagen` numbers the values. The crate's documentation defines tenants and groups.
 
 use crate::access::{Binding, Operation, Shape};
 use crate::input::instantiate;
@@ -18,10 +20,11 @@ use crate::simulate::scope::{Scope, positions, unique_keys};
 use crate::simulate::skew::distinct_keys;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
-use alloc::{format, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 use shardlab_sql::quote_identifier;
 use shardlab_sql_datagen::{Values, with_conflict_fallback};
 
+/// The number of rows in each table.
 pub(super) const ROWS: u64 = 300;
 /// Workload parameters: the number of an existing row, and that of a new one.
 pub(super) const ROW: &str = ":row_no";
@@ -30,7 +33,10 @@ const MAX_TENANTS: u64 = 100;
 /// Separates the rows of one INSERT. Exceeds the number of requests in a scenario.
 const NEW_ROW_STRIDE: usize = 2_000;
 const MAX_QUERY_BYTES: usize = 6_000;
+/// A tenant is hot if it has more than this share of the traffic, and more than `MIN_HOT_FACTOR` times
+/// the share that uniform traffic would give it.
 const MIN_HOT_SHARE: f64 = 0.1;
+const MIN_HOT_FACTOR: f64 = 2.0;
 
 /// One statement of the scenario's workload, with its relative frequency.
 pub(super) struct Query {
@@ -45,23 +51,28 @@ pub(super) struct Generator<'g> {
     design: &'g Design,
     pub(super) database: Database,
     values: Values,
-    /// The number of distinct values, by table and column, for the columns that hold a tenant.
-    /// Other columns follow the row number.
-    tenants: BTreeMap<(usize, usize), u64>,
+    /// By table, the columns that hold a tenant, each with its number of distinct values. Other columns
+    /// follow the row number.
+    tenants: Vec<BTreeMap<usize, u64>>,
 }
 
 impl<'g> Generator<'g> {
     pub(super) fn new(scope: &'g Scope<'g>, design: &'g Design) -> Self {
-        let database =
-            Database::create(scope, design, scope.advisor.options.shards, &|_, _| ROWS as i64);
+        let last_id = |_table, _column| ROWS as i64;
+        let database = Database::create(scope, design, scope.advisor.options.shards, &last_id);
         let values = Values::new(database.cluster.clone());
-        let mut generator = Self { scope, design, database, values, tenants: BTreeMap::new() };
+        let tenants = vec![BTreeMap::new(); design.tables.len()];
+        let mut generator = Self { scope, design, database, values, tenants };
         generator.find_tenants();
-        scope.tables.iter().for_each(|table| generator.fill(*table));
+        for &table in &scope.tables {
+            generator.fill(table);
+        }
+        // Queries are tried on the filled tables.
         generator.values.cluster = generator.database.cluster.clone();
         generator
     }
 
+    /// The columns of a table's shard key.
     fn key(&self, table: usize) -> Vec<usize> {
         positions(&self.database.schema.tables[table], &self.design.tables[table].key)
     }
@@ -70,36 +81,44 @@ impl<'g> Generator<'g> {
     /// key, and columns that refer to a tenant column inherit its number of values.
     fn find_tenants(&mut self) {
         let distinct = distinct_keys(self.scope, self.design);
-        let mut groups = BTreeMap::new();
+        // The groups that have tenants, with their numbers if statistics give them.
+        let mut groups: BTreeMap<&String, Option<u64>> = BTreeMap::new();
         for &table in &self.scope.tables {
-            if !unique_keys(self.scope.table(table)).contains(&self.key(table)) {
-                let count = groups.entry(&self.design.tables[table].group).or_insert(None);
-                *count = distinct[table].map(|it| (it as u64).clamp(1, MAX_TENANTS)).max(*count);
+            let is_key_unique = unique_keys(self.scope.table(table)).contains(&self.key(table));
+            if !is_key_unique {
+                let table_count = distinct[table].map(|keys| (keys as u64).clamp(1, MAX_TENANTS));
+                let group_count = groups.entry(&self.design.tables[table].group).or_default();
+                *group_count = table_count.max(*group_count);
             }
         }
         for &table in &self.scope.tables {
             for link in &self.scope.links[table] {
-                for (column, target) in link.columns.iter().zip(&link.parent_columns) {
-                    let count = self.tenants.get(&(link.parent, *target)).copied();
-                    self.tenants.extend(count.map(|it| ((table, *column), it)));
+                for (&column, target) in link.columns.iter().zip(&link.parent_columns) {
+                    if let Some(&count) = self.tenants[link.parent].get(target) {
+                        self.tenants[table].insert(column, count);
+                    }
                 }
             }
             if let Some(count) = groups.get(&self.design.tables[table].group) {
-                let key = self.key(table).into_iter();
-                self.tenants.extend(key.map(|it| ((table, it), count.unwrap_or(MAX_TENANTS))));
+                for column in self.key(table) {
+                    self.tenants[table].insert(column, count.unwrap_or(MAX_TENANTS));
+                }
             }
             self.limit_to_tenants(table);
         }
     }
 
-    /// In a table with one row per tenant, every column has only that many values.
+    /// A table has one row per tenant if a unique key holds only tenants. Every column then has only
+    /// that many values.
     fn limit_to_tenants(&mut self, table: usize) {
-        let definition = self.scope.table(table);
-        let count = |key: &Vec<usize>| {
-            key.iter().map(|it| self.tenants.get(&(table, *it)).copied()).min()?
+        let (definition, tenants) = (self.scope.table(table), &mut self.tenants[table]);
+        let tenant_count = |key: &Vec<usize>| {
+            let counts: Option<Vec<u64>> =
+                key.iter().map(|column| tenants.get(column).copied()).collect();
+            counts?.into_iter().min()
         };
-        if let Some(count) = unique_keys(definition).iter().find_map(count) {
-            self.tenants.extend((0..definition.columns.len()).map(|it| ((table, it), count)));
+        if let Some(count) = unique_keys(definition).iter().find_map(tenant_count) {
+            tenants.extend((0..definition.columns.len()).map(|column| (column, count)));
         }
     }
 
@@ -107,34 +126,41 @@ impl<'g> Generator<'g> {
     /// estimated share. Returns `None` if uniform traffic comes close enough.
     pub(super) fn hot_share(&self) -> Option<f64> {
         let mut candidates = self.scope.advisor.ranking.candidates.iter();
-        let share =
-            candidates.find(|it| it.design == *self.design)?.estimated.largest_tenant_share?;
-        let uniform = 1.0 / *self.tenants.values().min().unwrap_or(&ROWS) as f64;
-        (share > MIN_HOT_SHARE.max(2.0 * uniform)).then(|| (share - uniform) / (1.0 - uniform))
+        let candidate = candidates.find(|candidate| candidate.design == *self.design)?;
+        let share = candidate.estimated.largest_tenant_share?;
+        let fewest_tenants = self.tenants.iter().flat_map(BTreeMap::values).min().unwrap_or(&ROWS);
+        let uniform = 1.0 / *fewest_tenants as f64;
+        let is_hot = share > MIN_HOT_SHARE.max(MIN_HOT_FACTOR * uniform);
+        // The tenant also gets its part of the rest: share = hot + (1 - hot) * uniform.
+        is_hot.then(|| (share - uniform) / (1.0 - uniform))
     }
 
     /// SQL for a column's value in the row whose number is the SQL operand `row`.
     fn value(&mut self, table: usize, column: usize, row: &str) -> String {
-        let tenant =
-            self.tenants.get(&(table, column)).map(|count| format!("({row} % {count} + 1)"));
+        let tenant = self.tenants[table].get(&column).map(|count| format!("({row} % {count} + 1)"));
         let sql_type = &self.database.schema.tables[table].columns[column].sql_type;
         self.values.expression(sql_type, tenant.as_deref().unwrap_or(row))
     }
 
     /// The value for the row at `offset` in an INSERT. One column of each unique key is new.
     fn inserted_value(&mut self, table: usize, column: usize, offset: usize) -> String {
-        let is_reference =
-            |at: &usize| self.scope.links[table].iter().any(|it| it.columns.contains(at));
-        let freedom = |at: &&usize| (!self.tenants.contains_key(&(table, **at)), !is_reference(at));
+        let links = &self.scope.links[table];
+        // The new column should hold no tenant, and next best, should refer to no parent.
+        let preference = |column: &usize| {
+            let is_tenant = self.tenants[table].contains_key(column);
+            let is_reference = links.iter().any(|link| link.columns.contains(column));
+            (!is_tenant, !is_reference)
+        };
         let definition = self.scope.table(table);
-        if !unique_keys(definition).iter().any(|it| it.iter().max_by_key(freedom) == Some(&column))
-        {
-            return self.value(table, column, ROW);
+        let is_new = unique_keys(definition)
+            .iter()
+            .any(|key| key.iter().copied().max_by_key(preference) == Some(column));
+        if is_new {
+            let number = plus(NEW_ROW, offset * NEW_ROW_STRIDE);
+            self.values.expression(&definition.columns[column].sql_type, &number)
+        } else {
+            self.value(table, column, ROW)
         }
-        self.values.expression(
-            &definition.columns[column].sql_type,
-            &plus(NEW_ROW, offset * NEW_ROW_STRIDE),
-        )
     }
 
     /// Inserts the rows of a table. A table whose rows are refused stays empty.
@@ -151,17 +177,20 @@ impl<'g> Generator<'g> {
     /// The user's templates that run, most frequent first, weighted by their shares of all calls.
     pub(super) fn logged_queries(&mut self) -> Vec<Query> {
         let templates = self.scope.templates.iter();
-        let mut queries: Vec<_> = templates.map(|(at, shape)| self.query(*at, shape)).collect();
-        queries.retain(|it| self.runs(&it.sql));
-        queries.sort_by(|a, b| b.weight.total_cmp(&a.weight));
+        let mut queries: Vec<_> =
+            templates.map(|(template, shape)| self.query(*template, shape)).collect();
+        queries.retain(|query| self.runs(&query.sql));
+        queries.sort_by(|left, right| right.weight.total_cmp(&left.weight));
         queries
     }
 
     fn query(&mut self, template: usize, shape: &Shape) -> Query {
         let (scope, design) = (self.scope, self.design);
         let parameters = parameters(scope.sql(template), &mut self.values);
-        let arguments =
-            parameters.into_iter().enumerate().map(|(at, it)| self.argument(shape, at, it));
+        let arguments = parameters
+            .into_iter()
+            .enumerate()
+            .map(|(position, parameter)| self.argument(shape, position, parameter));
         let sql = instantiate(scope.sql(template), &Vec::from_iter(arguments));
         let key = &mut |table: usize, offset: usize, name: &str| {
             let column = self.database.schema.tables[table].position(name).unwrap_or(0);
@@ -174,23 +203,29 @@ impl<'g> Generator<'g> {
         }
     }
 
-    fn argument(&mut self, shape: &Shape, at: usize, parameter: Parameter) -> String {
-        let Some(&Some((table, column))) = shape.parameters.get(at) else {
+    /// SQL for the parameter at `position`. The members of a list or an array name successive rows.
+    fn argument(&mut self, shape: &Shape, position: usize, parameter: Parameter) -> String {
+        let Some(&Some((table, column))) = shape.parameters.get(position) else {
             return parameter.fallback;
         };
-        let is_insert =
-            shape.accesses.iter().any(|it| it.table == table && it.operation == Operation::Insert);
+        let is_insert = shape
+            .accesses
+            .iter()
+            .any(|access| access.table == table && access.operation == Operation::Insert);
         let is_list =
             parameter.is_array && self.scope.table(table).columns[column].kind != Kind::Array;
-        let mut value = |offset| match is_insert {
-            true => self.inserted_value(table, column, offset),
-            false => self.value(table, column, &plus(ROW, offset)),
+        let mut value = |offset| {
+            if is_insert {
+                self.inserted_value(table, column, offset)
+            } else {
+                self.value(table, column, &plus(ROW, offset))
+            }
         };
         if is_list {
             return format!("(array[{}])", comma_separated((0..ARRAY_LENGTH).map(value)));
         }
         let offset = shape.classes.iter().find_map(|class| match class {
-            Binding::List(list) => list.iter().position(|it| *it == at),
+            Binding::List(list) => list.iter().position(|member| *member == position),
             _ => None,
         });
         value(offset.unwrap_or(0))
@@ -202,20 +237,17 @@ impl<'g> Generator<'g> {
         for &table in &self.scope.tables {
             let definition = self.database.schema.tables[table].clone();
             let keys = [self.key(table), positions(&definition, definition.primary_key())];
-            let Some(key) = keys.into_iter().find(|it| !it.is_empty()) else { continue };
-            let term = |at: usize| {
-                format!(
-                    "{} = {}",
-                    quote_identifier(&definition.columns[at].name),
-                    self.value(table, at, ROW)
-                )
+            let Some(key) = keys.into_iter().find(|key| !key.is_empty()) else { continue };
+            let term = |column: usize| {
+                let name = quote_identifier(&definition.columns[column].name);
+                format!("{name} = {}", self.value(table, column, ROW))
             };
             let filter = Vec::from_iter(key.into_iter().map(term)).join(" and ");
             let sql =
                 format!("select * from {} where {filter}", quote_identifier(&definition.name));
             queries.push(Query { name: definition.name, sql, weight: 1.0 });
         }
-        queries.retain(|it| self.runs(&it.sql));
+        queries.retain(|query| self.runs(&query.sql));
         queries
     }
 
@@ -225,11 +257,13 @@ impl<'g> Generator<'g> {
             && super::fits_scenario(sql)
             && [1, ROWS / 2, ROWS].into_iter().zip(ROWS + 1..).all(|(row, new_row)| {
                 let sql = sql.replace(ROW, &row.to_string()).replace(NEW_ROW, &new_row.to_string());
+                // A copy keeps one query from changing the rows of the next.
                 self.values.cluster.clone().run(&sql).is_ok()
             })
     }
 }
 
+/// SQL for `operand + offset`.
 fn plus(operand: &str, offset: usize) -> String {
     if offset == 0 { operand.into() } else { format!("({operand} + {offset})") }
 }

@@ -1,11 +1,11 @@
-//! A playground scenario of a design.
+//! Writes a playground scenario of a design.
 //!
-//! Every value is a function of a row number, so rows take one `generate_series` per table, and
-//! the workload's integer parameters select existing rows.
+//! The scenario lets the user watch the design under traffic, and contains none of the user's rows or
+//! arguments. It must also fit in a link. Every value is therefore a function of a row number, so
+//! rows take one `generate_series` per table, and the workload's integer parameters select existing
+//! rows.
 //!
-//! The scenario lets the user watch the design under traffic, and contains none of the user's rows
-//! or arguments. `generator` makes the rows and queries, and this module writes the scenario's
-//! text.
+//! `generator` makes the rows and queries, and this module writes the scenario's text.
 
 mod generator;
 
@@ -28,22 +28,28 @@ pub(super) static LABS: Registry = Registry::new(&[&shardlab_lab_sql::LAB]);
 const MAX_TABLES: usize = 16;
 const MAX_TEMPLATES: usize = 24;
 const SETUP_START_MS: usize = 100;
+/// The time allowed for each statement of the setup, plus 1 ms for every `SHARDS_PER_SETUP_MS` shards.
 const SETUP_MS_PER_STATEMENT: usize = 20;
+const SHARDS_PER_SETUP_MS: usize = 4;
 const TRAFFIC_MS: usize = 5_000;
+/// The time after the traffic in which its last statements can end.
 const DRAIN_MS: usize = 1_000;
+/// The shares of a workload are written in tenths of a percent.
+const TOTAL_SHARES: u32 = 1_000;
+/// Starts a line that continues the previous command.
 const INDENT: &str = "\n         ";
 
 /// A playground scenario of the design under its traffic, without the user's rows or literals.
 pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     let scope = Scope::new(advisor, MAX_TABLES, MAX_TEMPLATES);
     let mut generator = Generator::new(&scope, design);
-    let (setup, start) = setup(&generator.database)?;
+    let Setup { text: setup, end_ms: start } = setup(&generator.database)?;
     let mut queries = generator.logged_queries();
     let traffic = if queries.is_empty() {
         queries = generator.key_lookups();
         "No logged statement could be used, so the traffic is an assumed lookup by key on each table.".into()
     } else {
-        let percent = queries.iter().map(|it| it.weight).sum::<f64>() * 100.0;
+        let percent = queries.iter().map(|query| query.weight).sum::<f64>() * 100.0;
         format!("The statements make up {percent:.0} % of your calls, and each commits on its own.")
     };
     if queries.is_empty() {
@@ -62,21 +68,34 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     );
     // Removing the double quotes of a string also expands its escapes.
     let text = text.replace(|symbol| symbol != '\n' && quote::is_unprintable(symbol), " ");
-    let error = Session::open(LABS, &text).diagnostics().into_iter().find(|it| !it.is_warning);
-    error.map_or(Ok(text), |it| Err(it.message))
+    let diagnostics = Session::open(LABS, &text).diagnostics();
+    match diagnostics.into_iter().find(|diagnostic| !diagnostic.is_warning) {
+        Some(error) => Err(error.message),
+        None => Ok(text),
+    }
 }
 
-/// Declares the cluster and runs the database's script. Also returns a time in milliseconds by
-/// which that is done.
-pub(super) fn setup(database: &Database) -> Result<(String, usize), String> {
+/// The lines of a scenario that declare a cluster and create its tables and rows.
+pub(super) struct Setup {
+    pub(super) text: String,
+    /// A time by which the tables are loaded.
+    pub(super) end_ms: usize,
+}
+
+/// The setup that reproduces `database`.
+pub(super) fn setup(database: &Database) -> Result<Setup, String> {
     if !database.script.iter().all(|sql| fits_scenario(sql)) {
         return Err("a scenario cannot hold a name that has a double quote".into());
     }
     let shards = database.cluster.shards().len();
     let run = to_scenario_line(fill::CLIENT, &database.script.join(";\n"));
+    // Each statement is a string of its own, and gets a line of its own.
     let run = run.replace(";\" \"", &format!(";\"{INDENT}\""));
-    let end = 2 * SETUP_START_MS + database.script.len() * (SETUP_MS_PER_STATEMENT + shards / 4);
-    Ok((format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"), end))
+    let statement_ms = SETUP_MS_PER_STATEMENT + shards / SHARDS_PER_SETUP_MS;
+    Ok(Setup {
+        text: format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"),
+        end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms,
+    })
 }
 
 /// Whether SQL can be put in a scenario. A double quote would end the scenario's string, and the
@@ -85,23 +104,26 @@ pub(super) fn fits_scenario(sql: &str) -> bool {
     !without_double_quotes(sql).contains('"')
 }
 
+/// The options of the `workload` command: its parameters, and each query with its share.
 fn workload(queries: &[Query], hot_share: Option<f64>) -> String {
     let mut text = String::new();
-    let uses = |parameter| queries.iter().any(|it| it.sql.contains(parameter));
+    let uses = |parameter| queries.iter().any(|query| query.sql.contains(parameter));
     if uses(generator::ROW) {
-        let shape = hot_share.map_or("uniform".into(), |it| format!("hot {:.0}%", it * 100.0));
+        let shape =
+            hot_share.map_or("uniform".into(), |share| format!("hot {:.0}%", share * 100.0));
         text += &format!(", row_no {shape} of {ROWS}");
     }
     if uses(generator::NEW_ROW) {
         text += &format!(", new_no unique from {}", ROWS + 1);
     }
-    // Shares are in tenths of a percent, and the first query takes the rounding error.
-    let total: f64 = queries.iter().map(|it| it.weight).sum();
-    let mut shares: Vec<_> =
-        queries.iter().map(|it| ((it.weight / total * 1e3) as u32).max(1)).collect();
-    shares[0] = 1_000 - shares[1..].iter().sum::<u32>();
+    // Every query gets at least one share, and the first takes the rounding error.
+    let total: f64 = queries.iter().map(|query| query.weight).sum();
+    let share = |query: &Query| ((query.weight / total * f64::from(TOTAL_SHARES)) as u32).max(1);
+    let mut shares: Vec<_> = queries.iter().map(share).collect();
+    shares[0] = TOTAL_SHARES - shares[1..].iter().sum::<u32>();
     for (number, (Query { name, sql, .. }, share)) in (1..).zip(queries.iter().zip(shares)) {
-        let name = name.to_ascii_lowercase().replace(|it: char| !it.is_ascii_alphanumeric(), "-");
+        let name =
+            name.to_ascii_lowercase().replace(|symbol: char| !symbol.is_ascii_alphanumeric(), "-");
         let sql = single_line(&without_double_quotes(sql));
         text += &format!(
             ",{INDENT}{}% q{number}-{} \"{sql}\"",
@@ -114,10 +136,14 @@ fn workload(queries: &[Query], hot_share: Option<f64>) -> String {
 
 /// Drops comments and collapses white space.
 fn single_line(sql: &str) -> String {
-    let (mut line, mut end) = (String::new(), None);
+    let (mut line, mut previous_end) = (String::new(), None);
     for token in lexemes(sql, Dialect::Postgres).unwrap_or_default() {
+        // Tokens are slices of `sql`, so their addresses show whether anything lay between them.
         let range = token.as_bytes().as_ptr_range();
-        line.extend(end.replace(range.end).filter(|it| *it != range.start).map(|_| ' '));
+        if previous_end.is_some_and(|end| end != range.start) {
+            line.push(' ');
+        }
+        previous_end = Some(range.end);
         line += &quote::single_line(token);
     }
     line

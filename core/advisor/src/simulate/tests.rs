@@ -1,0 +1,119 @@
+//! Tests of the steps that prepare a simulation. `cli/advisor/tests` runs whole simulations.
+
+use super::rewrite::Rewrite;
+use super::sample::{Limits, Sample};
+use super::scope::Scope;
+use super::skew::peak_to_mean;
+use crate::Advisor;
+use crate::input::read_all;
+use crate::model::{Call, Input, Options, Pin, Template};
+use alloc::string::{String, ToString};
+use alloc::{vec, vec::Vec};
+use shardlab_sql::Value;
+use shardlab_sql_datagen::population::State;
+
+const SCHEMA: &str = "
+    create table shops (id int primary key);
+    create table orders (id int primary key, shop_id int not null references shops);
+    create table lines (order_id int not null references orders, line_no int,
+        primary key (order_id, line_no));
+    create table jobs (id int primary key);";
+const READ_ORDER: &str = "select * from orders where id = $1";
+const READ_LINES: &str = "select * from lines where order_id = $1";
+const ADD_JOB: &str = "insert into jobs (id) values ($1)";
+const ADD_LINE: &str = "insert into lines (order_id, line_no) values ($1, $2)";
+const LIMITS: Limits = Limits { tables: 4, rows: 40, calls: 100, has_transactions: true };
+
+fn template(sql: &str, calls: u64) -> Template {
+    Template { sql: sql.into(), calls, ..Template::default() }
+}
+
+fn input(templates: Vec<Template>) -> Input {
+    let mut input = read_all(&[("schema.sql", SCHEMA.as_bytes())]).unwrap();
+    input.workload.templates = templates;
+    input
+}
+
+/// An advisor whose designs shard by shop, so that `lines` needs a backfill.
+fn advisor(input: Input) -> Advisor {
+    let pin = |table: &str, key: &str| Pin {
+        table: table.into(),
+        placement: None,
+        key: Some(vec![key.into()]),
+        global_indexes: Some(Vec::new()),
+    };
+    let pins = vec![pin("shops", "id"), pin("orders", "shop_id"), pin("lines", "shop_id")];
+    Advisor::new(input, Options { pins, ..Options::default() }).unwrap()
+}
+
+/// The state of the sample's row with the given ID, if there is one.
+fn row_state(sample: &Sample<'_>, table: &str, id: i64) -> Option<State> {
+    let tables = &sample.scope.advisor.input.schema.tables;
+    let position = tables.iter().position(|other| other.name == table)?;
+    let rows = &sample.population.tables[position].rows;
+    let row = rows.values.iter().position(|row| row[0] == Value::Integer(id))?;
+    Some(rows.states[row])
+}
+
+/// Rewrites an INSERT into `lines` whose rows belong to the shops 7, 8 and so on.
+fn rewritten(sql: &str) -> String {
+    let advisor = advisor(input(vec![template(ADD_LINE, 1)]));
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    let design = &advisor.ranking.candidates[0].design;
+    let key = &mut |_table: usize, row: usize, _column: &str| (7 + row).to_string();
+    Rewrite { scope: &scope, design, ignores_conflicts: false, key }.apply(0, sql.into())
+}
+
+#[test]
+fn scope_takes_required_parents_before_their_children() {
+    let advisor = advisor(input(vec![template(READ_LINES, 3), template(ADD_JOB, 1)]));
+    let scope = Scope::new(&advisor, /* max_tables */ 3, usize::MAX);
+    let names: Vec<_> = scope.tables.iter().map(|table| &*scope.table(*table).name).collect();
+    assert_eq!(names, ["shops", "orders", "lines"]);
+    let note = "The run is limited to 3 of 4 tables, which get 75 % of the calls.";
+    assert_eq!(scope.note().as_deref(), Some(note));
+}
+
+#[test]
+fn drawn_calls_follow_their_counts_and_name_loaded_rows() {
+    let advisor = advisor(input(vec![template(READ_ORDER, 3), template(ADD_JOB, 1)]));
+    let sample = Sample::new(&advisor, LIMITS);
+    let calls = sample.transactions.iter().flatten().map(|sampled| &sampled.call);
+    let (reads, inserts): (Vec<&Call>, Vec<&Call>) = calls.partition(|call| call.template == 0);
+    assert_eq!([reads.len(), inserts.len()], [75, 25]);
+    for read in reads {
+        let id = read.arguments[0].parse().unwrap();
+        assert_eq!(row_state(&sample, "orders", id), Some(State::Loaded));
+    }
+}
+
+#[test]
+fn logged_reads_find_their_rows_and_logged_inserts_do_not() {
+    let mut input = input(vec![template(READ_ORDER, 1), template(ADD_JOB, 1)]);
+    let call = |template: usize| Call { template, arguments: vec!["4711".into()] };
+    input.workload.sample = vec![vec![call(0), call(1)]];
+    input.workload.is_traced = true;
+    let advisor = advisor(input);
+    let sample = Sample::new(&advisor, LIMITS);
+    assert_eq!(row_state(&sample, "orders", 4711), Some(State::Loaded));
+    assert_eq!(row_state(&sample, "jobs", 4711), Some(State::Inserted));
+}
+
+#[test]
+fn inserted_rows_and_conflict_targets_gain_the_shard_key() {
+    assert_eq!(
+        rewritten("insert into lines (order_id, line_no) values (5, 1), (6, 1)"),
+        "insert into lines (shop_id, order_id, line_no) values ( 7, 5, 1), ( 8, 6, 1)"
+    );
+    assert_eq!(
+        rewritten("insert into lines values (5, 1) on conflict (order_id, line_no) do nothing"),
+        "insert into lines (shop_id, order_id, line_no) values ( 7, 5, 1) \
+         on conflict (shop_id, order_id, line_no) do nothing"
+    );
+}
+
+#[test]
+fn skew_compares_the_fullest_shard_with_the_mean() {
+    assert_eq!(peak_to_mean(&[6.0, 1.0, 1.0, 0.0]), Some(3.0));
+    assert_eq!(peak_to_mean(&[0.0, 0.0]), None);
+}
