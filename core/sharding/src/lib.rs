@@ -24,6 +24,7 @@ pub mod chunk;
 pub mod configuration;
 pub mod controller;
 pub mod display;
+pub mod heat;
 pub mod keywords;
 pub mod message;
 pub mod migration_control;

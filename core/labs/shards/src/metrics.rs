@@ -19,7 +19,7 @@ mod regions;
 use super::app::{ApplyResult, KvOutput};
 use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
-use super::heat::HeatSeries;
+use super::heat::LoadSeries;
 use super::message::{ShardEvent, ShardingEvent};
 use super::migration_control::MigrationControl;
 use super::monitor::{self, GAUGES, GaugeSample, HealthMonitor};
@@ -112,9 +112,9 @@ pub struct ShardMetrics {
     /// Keys blocked by a migration: start of the wait, shard and epoch.
     blocked_keys: BTreeMap<Key, (Time, (ShardId, u32))>,
     /// Load over time, per shard.
-    pub heat: HeatSeries,
+    pub heat: LoadSeries,
     /// Load over time, per key. Used only under range sharding.
-    pub key_heat: HeatSeries<Rc<str>>,
+    pub key_heat: LoadSeries<Rc<str>>,
     /// The operator's pauses, cancellations and rate limit.
     pub migration_control: MigrationControl,
     /// Why the planner, which balances load automatically, is currently taking no action.

@@ -1,7 +1,7 @@
 //! Owned, serializable data for the UI of the sharded key-value store.
 
 use crate::Process;
-use crate::heat::{self, HeatArea, HeatMap};
+use crate::heat::{self, GridSize, HeatArea, HeatMap};
 use crate::inspect::{self, ShardedStoreView};
 use crate::monitor::GaugeSample;
 use alloc::string::String;
@@ -57,7 +57,7 @@ pub fn gauge_samples(session: &Session, cluster: usize) -> Vec<GaugeSample> {
 pub fn heat_map(
     session: &Session,
     cluster: usize,
-    max_size: (usize, usize),
+    max_size: GridSize,
     zoom: Option<&HeatArea>,
 ) -> Option<HeatMap> {
     HeatMap::build(session.lab_view(cluster)?, max_size, zoom)
@@ -72,9 +72,9 @@ pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usi
     // `explain` lends the trace to the closure, which picks trace events and describes each. It
     // returns those events with the descriptions as their text.
     let slowest = session.explain(|trace| {
-        let (total, described_events) = heat::operations(trace, view, area, limit);
-        count = total;
-        described_events
+        let operations = heat::operations(trace, view, area, limit);
+        count = operations.count;
+        operations.slowest
     });
     Operations { count, slowest }
 }

@@ -51,7 +51,7 @@ pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     pub workload: TrafficMetrics,
-    pub(crate) heat: crate::heat::HeatSeries,
+    pub(crate) heat: crate::heat::StatementSeries,
     pub parts: Observers,
     statements: statements::StatementMetrics,
     /// Scripted statements that succeeded while a workload was running.

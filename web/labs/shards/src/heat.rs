@@ -1,27 +1,26 @@
 //! Heat maps of load per shard or key range over time, with migrations and region boundaries.
 //!
-//! A region is a shard that holds a key range. Rows are shards or key ranges; columns are intervals
-//! of time, `bucket_width` microseconds each. A row's `cells` are its cells, one per column.
-//!
-//! `Player::watch` memoizes a query of the running simulation, and `watch_text` one that depends
-//! only on the scenario text. The type `HeatMap` is the data; `<HeatMap>` is the generic chart
-//! component.
+//! Each store has two. The results panel shows a chart with a time axis (`Charts`), and the side
+//! panel a grid whose cells can be selected and zoomed (`HeatPanel`). Both draw the view model of
+//! `shardlab_lab_shards::heat`, which defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};
+use shardlab_lab_shards::heat::{
+    GridSize, HeatArea, HeatCell, HeatGrid, HeatMap, MigrationMark, RegionBoundary,
+};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Time;
-use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
-use shardlab_ui::views::heat::{CELL_HEIGHT, CELL_WIDTH, grid};
+use shardlab_ui::views::chart::{HeatMap as HeatChart, HeatMapData, HeatScale};
+use shardlab_ui::views::heat::{CELL_HEIGHT, CELL_WIDTH, SelectableGrid};
 use shardlab_ui::widgets::button::Button;
 
-use super::selection::{HeatSelection, SelectionDetails, SelectionFrame};
+use super::selection::{HeatSelection, SelectionDetails};
 
-const MAX_COLUMNS: usize = 48;
-const MAX_ROWS: usize = 32;
+const MAX_SIZE: GridSize = GridSize { columns: 48, rows: 32 };
 
+/// The quantity that decides the shade of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HeatMetric {
     Operations,
@@ -100,14 +99,14 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
 fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let map = player.watch(move |session| {
-        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), /* zoom */ None)
+        view_model::heat_map(session, cluster, MAX_SIZE, /* zoom */ None)
     });
     let heat = Memo::new(move |_| {
         map.read().as_ref().map(|map| to_chart(map, metric.get())).unwrap_or_default()
     });
     view! {
         <Show when=move || map.read().is_some()>
-            <div><b>{move || name.get()}</b><MetricButtons metric /><HeatMap player heat /></div>
+            <div><b>{move || name.get()}</b><MetricButtons metric /><HeatChart player heat /></div>
         </Show>
     }
 }
@@ -115,20 +114,18 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
 fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
     // The total waiting time divided by the length of the interval is the mean queue length.
     let (unit, divisor) = if metric == HeatMetric::Queue {
-        ("waiting", map.bucket_width.0)
+        ("waiting", map.grid.column_width.0)
     } else {
         (metric.unit(), 1)
     };
-    let row = |row: &HeatRow| {
-        row.cells.iter().map(|cell| metric.value(*cell).div_ceil(divisor)).collect()
-    };
-    let interval = map.bucket_width.0 as f64;
+    let grid = map.grid.to_values(|cell| metric.value(*cell).div_ceil(divisor));
+    let interval = grid.column_width.0 as f64;
     HeatMapData {
         title: "Load per shard, up to the current time",
-        row_names: map.rows.iter().map(|row| row.name.clone()).collect(),
-        rows: map.rows.iter().map(row).collect(),
         bucket_micros: interval,
-        end_micros: interval * map.rows.first().map_or(0, |row| row.cells.len()) as f64,
+        end_micros: interval * grid.size().columns as f64,
+        row_names: grid.row_names,
+        rows: grid.rows,
         scale: HeatScale { unit, per_second: false, log: true },
     }
 }
@@ -151,20 +148,17 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let zoom = RwSignal::new(None::<HeatArea>);
     let map = player.watch(move |session| {
-        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), zoom.read().as_ref())
-            .filter(|map| map.column_count() > 0)
+        view_model::heat_map(session, cluster, MAX_SIZE, zoom.read().as_ref())
+            .filter(|map| map.grid.size().columns > 0)
     });
     let selection = HeatSelection::new(player, cluster, map, zoom);
-    let label = |row: &HeatRow| view! { <li>{row.name.clone()}</li> };
+
     let fallback = || view! { <p class="muted">"No reads or writes yet."</p> };
     view! {
         <Show when=move || map.read().is_some() fallback>
             <figure class="heat" data-role="heat">
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
-                <div>
-                    <ol aria-hidden="true">{move || map.read().iter().flat_map(|map| &map.rows).map(label).collect_view()}</ol>
-                    <SelectionFrame selection>{move || map.read().as_ref().map(|map| heat_svg(map, metric.get()))}</SelectionFrame>
-                </div>
+                {selectable_grid(map, metric, selection)}
                 <figcaption>{move || map.read().as_ref().map(|map| caption(map, metric.get()))}</figcaption>
             </figure>
         </Show>
@@ -172,98 +166,74 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
     }
 }
 
-fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
-    let values = |row: &HeatRow| row.cells.iter().map(|cell| metric.value(*cell)).collect();
-    let rows: Vec<Vec<u64>> = map.rows.iter().map(values).collect();
+fn selectable_grid(
+    map: Memo<Option<HeatMap>>,
+    metric: RwSignal<HeatMetric>,
+    selection: HeatSelection,
+) -> AnyView {
+    let grid = Memo::new(move |_| {
+        let metric = metric.get();
+        match map.read().as_ref() {
+            Some(map) => map.grid.to_values(|cell| metric.value(*cell)),
+            None => HeatGrid::default(),
+        }
+    });
     let lines = view! {
-        <path class="heat-moves" d=migrations_path(map)></path>
-        <path class="heat-edges" d=boundaries_path(map, map.column_count() * CELL_WIDTH)></path>
+        <path class="heat-moves" d=move || map.read().as_ref().map(migrations_path)></path>
+        <path class="heat-edges" d=move || map.read().as_ref().map(boundaries_path)></path>
     };
-    grid(&rows, Some(lines.into_any()))
+    SelectableGrid {
+grid,
+selected: Signal::derive(move || selection.cells()),
+overlay: Some(lines.into_any()),
+on_gesture: Callback::new(move |gesture| selection.on_gesture(gesture)),
+frame: NodeRef::new(),
+data_role: "heat-frame",
+label: "Heat map. Arrow keys select a cell, Shift extends the selection, Enter zooms in and \
+                Escape zooms out.",
+}.render()
 }
 
 fn time_to_x(map: &HeatMap, at: Time) -> f64 {
-    (at.0 as f64 - map.from.0 as f64) * CELL_WIDTH as f64 / map.bucket_width.0 as f64
+    (at.0 as f64 - map.grid.from.0 as f64) * CELL_WIDTH as f64 / map.grid.column_width.0 as f64
 }
 
 /// A vertical line for each migration, at the time when the new owner began to serve.
 fn migrations_path(map: &HeatMap) -> String {
     let mut path = String::new();
-    for (y, row) in map.rows.iter().enumerate() {
-        for at in &row.move_times {
-            let x = time_to_x(map, *at);
-            path += &format!("M{x:.1} {}v{}", y * CELL_HEIGHT, CELL_HEIGHT - 1);
-        }
+    for &MigrationMark { row, at } in &map.migrations {
+        path += &format!("M{:.1} {}v{}", time_to_x(map, at), row * CELL_HEIGHT, CELL_HEIGHT - 1);
     }
     path
 }
 
 /// A line at each region's start key, for the lifetime of that boundary.
-fn boundaries_path(map: &HeatMap, width: usize) -> String {
+fn boundaries_path(map: &HeatMap) -> String {
+    let width = map.grid.size().columns * CELL_WIDTH;
     let mut path = String::new();
     for boundary in &map.boundaries {
-        // `position` is in thousandths of a row.
-        let y = f64::from(boundary.position) * CELL_HEIGHT as f64 / 1_000.0;
+        let y = f64::from(boundary.position) * CELL_HEIGHT as f64
+            / RegionBoundary::UNITS_PER_ROW as f64;
         let end = boundary.until.map_or(width as f64, |until| time_to_x(map, until));
         path += &format!("M{:.1} {y:.1}H{end:.1}", time_to_x(map, boundary.from));
     }
     path
 }
 
+/// Names the busiest row, and explains the shades and lines.
 fn caption(map: &HeatMap, metric: HeatMetric) -> String {
-    let row_value = |row: &HeatRow| {
-        metric.value(row.cells.iter().copied().fold(HeatCell::default(), HeatCell::combine))
-    };
-    let total: u64 = map.rows.iter().map(row_value).sum();
-    let max = map.rows.iter().flat_map(|row| &row.cells).map(|cell| metric.value(*cell)).max();
-    let (max, column_duration) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
-    let Some(busiest) = map.rows.iter().max_by_key(|row| row_value(row)) else {
-        return String::new();
-    };
+    let column_duration = unit::time(map.grid.column_width.0 as f64);
+    let max = map.grid.rows.iter().flatten().map(|cell| metric.value(*cell)).max().unwrap_or(0);
     // `cpu_overhead` is the CPU time that belongs to no key, and so to no cell.
-    if max == 0.0 && metric == HeatMetric::Cpu && map.cpu_overhead.0 == 0 {
+    if max == 0 && metric == HeatMetric::Cpu && map.cpu_overhead.0 == 0 {
         return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
          one."
             .to_owned();
     }
-    if max == 0.0 {
+    if max == 0 {
         return format!("No activity. Each column spans {column_duration}.");
     }
-    let (name, busiest_value) = (&busiest.name, row_value(busiest));
-    // Only range-sharded stores have boundaries. Their rows are named after their start keys.
-    let subject = match (map.boundaries.is_empty(), metric) {
-        (true, HeatMetric::Latency) => format!("{name} has the highest latency:"),
-        (false, HeatMetric::Latency) => {
-            format!("The range starting at {name} has the highest latency:")
-        }
-        (true, _) => format!("{name} has"),
-        (false, _) => format!("The range starting at {name} has"),
-    };
-    let format_queue = |wait_micros: f64| {
-        format!("{:.2} operations waiting", wait_micros / map.bucket_width.0 as f64)
-    };
-    let amount = match metric {
-        HeatMetric::Queue => format!(
-            "the longest queue: {} on average",
-            format_queue(busiest_value as f64 / busiest.cells.len() as f64)
-        ),
-        HeatMetric::Latency => {
-            format!("{} on average", unit::format_value(busiest_value as f64, metric.unit()))
-        }
-        _ => {
-            let share = unit::percent(busiest_value as f64 / total.max(1) as f64);
-            format!("{share} of {}", unit::format_value(total as f64, metric.unit()))
-        }
-    };
-    let line_legend = match map.boundaries.len() {
-        0 => "vertical lines mark migrations",
-        _ => "horizontal lines mark region boundaries",
-    };
-    let max_label = if metric == HeatMetric::Queue {
-        format_queue(max)
-    } else {
-        unit::format_value(max, metric.unit())
-    };
+    let busiest = describe_busiest_row(map, metric).unwrap_or_default();
     let overhead_note = match metric {
         HeatMetric::Cpu => format!(
             " Work not tied to a key, such as heartbeats and acknowledgements, has taken {}.",
@@ -271,8 +241,54 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
         ),
         _ => String::new(),
     };
+    let max_label = format_cell(map, metric, max as f64);
+    let line_legend = if map.boundaries.is_empty() {
+        "vertical lines mark migrations"
+    } else {
+        "horizontal lines mark region boundaries"
+    };
     format!(
-        "{subject} {amount}.{overhead_note} The strongest shade represents {max_label}, and each fainter \
+        "{busiest}.{overhead_note} The strongest shade represents {max_label}, and each fainter \
          shade half as much. Each column spans {column_duration}; {line_legend}."
     )
+}
+
+/// A clause such as "s2 has 40 % of 500 reads"; `None` if the map has no rows.
+fn describe_busiest_row(map: &HeatMap, metric: HeatMetric) -> Option<String> {
+    let row_value = |cells: &Vec<HeatCell>| {
+        metric.value(cells.iter().copied().fold(HeatCell::default(), HeatCell::combine))
+    };
+    let values: Vec<u64> = map.grid.rows.iter().map(row_value).collect();
+    let row = (0..values.len()).max_by_key(|row| values[*row])?;
+    let (name, value) = (&map.grid.row_names[row], values[row] as f64);
+    // Only range-sharded stores have boundaries. Their rows are named after their start keys.
+    let subject = if map.boundaries.is_empty() {
+        name.clone()
+    } else {
+        format!("The range starting at {name}")
+    };
+    Some(match metric {
+        HeatMetric::Queue => {
+            let mean = format_cell(map, metric, value / map.grid.size().columns as f64);
+            format!("{subject} has the longest queue: {mean} on average")
+        }
+        HeatMetric::Latency => {
+            let mean = format_cell(map, metric, value);
+            format!("{subject} has the highest latency: {mean} on average")
+        }
+        _ => {
+            let total: u64 = values.iter().sum();
+            let share = unit::percent(value / total.max(1) as f64);
+            format!("{subject} has {share} of {}", unit::format_value(total as f64, metric.unit()))
+        }
+    })
+}
+
+/// Formats the value of one cell. A total waiting time is shown as a mean queue length.
+fn format_cell(map: &HeatMap, metric: HeatMetric, value: f64) -> String {
+    if metric == HeatMetric::Queue {
+        format!("{:.2} operations waiting", value / map.grid.column_width.0 as f64)
+    } else {
+        unit::format_value(value, metric.unit())
+    }
 }

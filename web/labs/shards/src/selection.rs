@@ -1,23 +1,26 @@
 //! Selection of heat map cells, to zoom in or list their operations.
 //!
-//! The map's columns are time intervals, and its rows are ranges of shards or keys.
-//!
-//! The `Player` controls playback of the simulation and gives access to its event trace.
+//! A selection is the rectangle between a fixed corner, the *anchor*, and a moving one, the *cursor*.
+//! Dragging or holding Shift moves only the cursor.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::heat::{HeatArea, HeatMap, RowRange};
+use shardlab_lab_shards::heat::{CellPosition, CellRange, HeatArea, HeatMap, RowRange};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
-use shardlab_ui::views::heat;
+use shardlab_ui::views::heat::Gesture;
 use shardlab_ui::widgets::button::Button;
-use web_sys::{KeyboardEvent, PointerEvent};
 
 const MAX_LISTED_OPERATIONS: usize = 8;
-/// The value of `PointerEvent::buttons` while only the primary button is held.
-const PRIMARY_BUTTON: u16 = 1;
 
+#[derive(Clone, Copy, Default)]
+struct Corners {
+    anchor: CellPosition,
+    cursor: CellPosition,
+}
+
+/// The reactive state of the selection and zoom of one store's heat map.
 #[derive(Clone, Copy)]
 pub struct HeatSelection {
     player: Player,
@@ -27,8 +30,7 @@ pub struct HeatSelection {
     zoom: RwSignal<Option<HeatArea>>,
     /// The selected area.
     area: RwSignal<Option<HeatArea>>,
-    /// The selection's fixed corner (anchor) and moving corner (cursor), each as [column, row].
-    corners: StoredValue<[[usize; 2]; 2]>,
+    corners: StoredValue<Corners>,
 }
 
 impl HeatSelection {
@@ -44,81 +46,55 @@ impl HeatSelection {
             map,
             zoom,
             area: RwSignal::new(None),
-            corners: StoredValue::new([[0; 2]; 2]),
+            corners: StoredValue::new(Corners::default()),
         }
     }
 
-    /// Moves the cursor, keeping the anchor if `extend`. `new_coordinate` maps (axis, cursor, axis
-    /// length) to the new coordinate; axis 0 is the column and axis 1 the row.
-    fn select(self, extend: bool, new_coordinate: &dyn Fn(usize, usize, usize) -> usize) {
+    /// The selected cells of the map as it is now.
+    pub(super) fn cells(self) -> Option<CellRange> {
+        let area = self.area.get()?;
+        self.map.read().as_ref().map(|map| map.cells(&area))
+    }
+
+    /// Moves the cursor, and also the anchor unless the move `extends` the selection.
+    fn move_cursor(self, cell: CellPosition, extends: bool) {
         // Pause, or the map would change during selection.
         self.player.pause();
         let Some(map) = self.map.get_untracked() else { return };
-        let ([anchor, cursor], size) =
-            (self.corners.get_value(), [map.column_count(), map.rows.len()]);
-        let next =
-            [0, 1].map(|axis| new_coordinate(axis, cursor[axis], size[axis]).min(size[axis] - 1));
-        let anchor =
-            if extend { [0, 1].map(|axis| anchor[axis].min(size[axis] - 1)) } else { next };
-        self.corners.set_value([anchor, next]);
-        let area = map.area(anchor, next);
+        let size = map.grid.size();
+        let cursor = size.clamp(cell);
+        let anchor = if extends { size.clamp(self.corners.get_value().anchor) } else { cursor };
+        self.corners.set_value(Corners { anchor, cursor });
+        let area = map.area(&CellRange::between(anchor, cursor));
         if self.area.get_untracked() != area {
             self.area.set(area);
         }
     }
 
-    fn on_pointer(self, event: &PointerEvent, extend: bool) {
-        let Some(fractions) = heat::pointer_fractions(event) else { return };
-        self.select(extend, &|axis, _, size| (fractions[axis] * size as f64) as usize);
-    }
-
-    fn on_key(self, event: &KeyboardEvent) {
+    /// Returns whether the gesture was used.
+    pub(super) fn on_gesture(self, gesture: Gesture) -> bool {
         let has_selection = self.area.with_untracked(Option::is_some);
-        let move_by = |delta: [isize; 2]| {
-            // Without a selection, the first key press selects the cursor's cell without moving.
-            let step = |axis: usize, coordinate: usize, _| {
-                coordinate.saturating_add_signed(delta[axis] * isize::from(has_selection))
-            };
-            self.select(event.shift_key() && has_selection, &step);
-        };
-        match &*event.key() {
-            key if let Some(step) = heat::arrow_step(key) => move_by(step),
-            "Enter" if has_selection => self.zoom_to(self.area.get_untracked()),
-            "Escape" if has_selection || self.zoom.with_untracked(Option::is_some) => {
-                self.zoom_to(None);
+        let is_zoomed = self.zoom.with_untracked(Option::is_some);
+        let cursor = self.corners.get_value().cursor;
+        match gesture {
+            Gesture::Press { cell, extends } => self.move_cursor(cell, extends),
+            Gesture::Arrow { step, extends } if has_selection => {
+                self.move_cursor(step.apply(cursor), extends)
             }
-            _ => return,
+            // Without a selection, the first key press selects the cursor's cell without moving.
+            Gesture::Arrow { .. } => self.move_cursor(cursor, /* extends */ false),
+            Gesture::Enter if has_selection => self.zoom_to(self.area.get_untracked()),
+            Gesture::Escape if has_selection || is_zoomed => self.zoom_to(None),
+            _ => return false,
         }
-        event.prevent_default();
-        event.stop_propagation();
+        true
     }
 
     /// `None` zooms out.
     fn zoom_to(self, area: Option<HeatArea>) {
         self.zoom.set(area);
         self.area.set(None);
-        self.corners.set_value([[0; 2]; 2]);
-    }
-}
-
-/// Wraps a heat map so that its cells can be selected with the pointer or keyboard.
-#[component]
-pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> impl IntoView {
-    let outline = move || {
-        let area = selection.area.get()?;
-        let map = selection.map.read();
-        let map = map.as_ref()?;
-        Some(heat::outline(map.cells(&area), [map.column_count(), map.rows.len()]))
-    };
-    view! {
-        <div class="heat-frame" data-role="heat-frame" tabindex="0" role="application"
-            aria-label="Heat map. Arrow keys select a cell, Shift extends the selection, Enter \
-             zooms in and Escape zooms out."
-            on:keydown=move |event| selection.on_key(&event)
-            on:pointerdown=move |event| selection.on_pointer(&event, event.shift_key())
-            on:pointermove=move |event| if event.buttons() == PRIMARY_BUTTON { selection.on_pointer(&event, /* extend */ true) }>
-            {children()}{outline}
-        </div>
+        self.corners.set_value(Corners::default());
     }
 }
 
@@ -159,7 +135,7 @@ fn area_label(area: &HeatArea) -> String {
             let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
             format!(
                 "Keys{first}{}",
-                exclusive_end.as_ref().map(|it| format!(" before {it}")).unwrap_or_default()
+                exclusive_end.as_ref().map(|end| format!(" before {end}")).unwrap_or_default()
             )
         }
     };

@@ -2,77 +2,79 @@
 
 use leptos::prelude::*;
 use shardlab_builder::parts::with_requirement;
-use shardlab_lab_sql::heat::{CellDetails, Cure, HeatMap, KeyLoad, cell_details, heat_map};
+use shardlab_lab_sql::heat::{
+    CellDetails, CellPosition, CellRange, Cure, HeatMap, KeyLoad, StatementCount, cell_details,
+    first_hot_cell, heat_map,
+};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::Time;
-use shardlab_ui::views::heat;
+use shardlab_ui::views::heat::{Gesture, SelectableGrid};
 use shardlab_ui::widgets::button::Button;
-use web_sys::{KeyboardEvent, MouseEvent};
 
 use crate::cluster::Cluster;
 
+const MICROS_PER_SECOND: u64 = 1_000_000;
+
+/// A selected cell. It has a time in place of a column, since columns merge as the run grows.
+#[derive(Clone, Copy)]
+struct Selection {
+    time: Time,
+    row: usize,
+}
+
+/// The reactive state of one cluster's heat map.
 #[derive(Clone, Copy)]
 struct Heat {
     cluster: Cluster,
     map: Memo<HeatMap>,
-    /// A time and a row, since columns merge as the run grows.
-    selected: RwSignal<Option<(Time, usize)>>,
+    selected: RwSignal<Option<Selection>>,
     /// Confirms the last cure.
     notice: RwSignal<String>,
     frame: NodeRef<leptos::html::Div>,
 }
 
 impl Heat {
-    fn cursor(self) -> Option<[usize; 2]> {
-        let ((at, row), map) = (self.selected.get()?, self.map.read());
-        let (column, [columns, rows]) =
-            (at.0.checked_div(map.column_width.0)? as usize, map.size());
-        (column < columns && row < rows).then_some([column, row])
+    /// The selected cell, if the map still has it.
+    fn cursor(self) -> Option<CellPosition> {
+        let (Selection { time, row }, map) = (self.selected.get()?, self.map.read());
+        let column = map.column_at(time)?;
+        (row < map.size().rows).then_some(CellPosition { column, row })
     }
 
-    fn select(self, cell: Option<[usize; 2]>) {
+    fn select(self, cell: Option<CellPosition>) {
         let map = self.map.get_untracked();
-        let clamp = |cell: [usize; 2]| {
-            [0, 1].map(|axis| cell[axis].min(map.size()[axis].saturating_sub(1)))
-        };
+        let selection = cell.map(|cell| {
+            let CellPosition { column, row } = map.size().clamp(cell);
+            Selection { time: map.column_start(column), row }
+        });
+        // Pause, or the map would change under the selection.
         self.cluster.player.pause();
         self.notice.set(String::new());
-        self.selected.set(
-            cell.map(clamp).map(|[column, row]| (Time(column as u64 * map.column_width.0), row)),
-        );
+        self.selected.set(selection);
     }
 
     fn select_hot_cell(self) {
-        self.select(self.map.with_untracked(HeatMap::first_hot_cell));
+        self.select(self.map.with_untracked(first_hot_cell));
     }
 
-    fn on_click(self, event: &MouseEvent) {
-        let size = self.map.with_untracked(HeatMap::size);
-        self.select(
-            heat::pointer_fractions(event)
-                .map(|it| [0, 1].map(|axis| (it[axis] * size[axis] as f64) as usize)),
-        );
-    }
-
-    fn on_key(self, event: &KeyboardEvent) {
-        match (heat::arrow_step(&event.key()), untrack(|| self.cursor())) {
-            (Some(step), Some(cell)) => {
-                self.select(Some([0, 1].map(|axis| cell[axis].saturating_add_signed(step[axis]))));
-            }
-            (Some(_), None) => self.select_hot_cell(),
-            (None, Some(_)) if event.key() == "Escape" => self.select(None),
-            _ => return,
+    /// Returns whether the gesture was used.
+    fn on_gesture(self, gesture: Gesture) -> bool {
+        match (gesture, untrack(|| self.cursor())) {
+            (Gesture::Click(cell), _) => self.select(Some(cell)),
+            (Gesture::Arrow { step, .. }, Some(cursor)) => self.select(Some(step.apply(cursor))),
+            (Gesture::Arrow { .. }, None) => self.select_hot_cell(),
+            (Gesture::Escape, Some(_)) => self.select(None),
+            _ => return false,
         }
-        event.prevent_default();
-        event.stop_propagation();
+        true
     }
 
     /// Starts the cure after the selected cell, so that the map shows the load before and after.
     fn apply(self, cure: &Cure, at: Time) {
         let player = self.cluster.player;
-        let name = self.cluster.view.with_untracked(|it| it.name.clone());
-        // The button is about to be removed.
-        let _ = self.frame.get_untracked().map(|it| it.focus());
+        let name = self.cluster.view.with_untracked(|view| view.name.clone());
+        // The button is about to be removed, so the map takes over its focus.
+        let _ = self.frame.get_untracked().map(|frame| frame.focus());
         self.selected.set(None);
         self.notice.set(format!(
             "Added at {}: {}",
@@ -91,6 +93,7 @@ impl Heat {
     }
 }
 
+/// The map with the details of its selected cell. It is hidden until a workload has started.
 pub(crate) fn panel(cluster: Cluster) -> AnyView {
     let Cluster { player, index, .. } = cluster;
     let map = Memo::new(move |_| {
@@ -106,12 +109,13 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
         frame: NodeRef::new(),
     };
     let details = Memo::new(move |_| {
-        let (at, row) = state.selected.get()?;
+        let Selection { time, row } = state.selected.get()?;
         map.track();
-        player.read(|session| cell_details(session, index, at, row))
+        player.read(|session| cell_details(session, index, time, row))
     });
-    let status =
-        move || details.with(|it| it.as_ref().map(summary)).unwrap_or_else(|| state.notice.get());
+    let status = move || {
+        details.with(|details| details.as_ref().map(summary)).unwrap_or_else(|| state.notice.get())
+    };
     let is_hidden = move || map.read().rows.is_empty() && state.notice.read().is_empty();
     view! {
         <div class="sql-heat" data-role="sql-heat" hidden=is_hidden>
@@ -121,45 +125,43 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
             </div>
             {figure(state)}
             <p role="status" data-role="sql-heat-status">{status}</p>
-            {move || details.get().map(|it| cell(state, &it))}
+            {move || details.get().map(|details| cures_and_keys(state, &details))}
         </div>
     }.into_any()
 }
 
 fn figure(state: Heat) -> AnyView {
     let Heat { map, frame, .. } = state;
-    let labels = move || {
-        map.get().row_names.into_iter().map(|name| view! { <li>{name}</li> }).collect_view()
-    };
-    let outline = move || {
-        state.cursor().map(|cell| heat::outline(cell.map(|it| it..it + 1), map.with(HeatMap::size)))
+    let grid = SelectableGrid {
+        grid: map,
+        selected: Signal::derive(move || state.cursor().map(|cell| CellRange::between(cell, cell))),
+        overlay: None,
+        on_gesture: Callback::new(move |gesture| state.on_gesture(gesture)),
+        frame,
+        data_role: "sql-heat-frame",
+        label: "Heat map of shards over time. Arrow keys select a cell, and Escape clears the \
+                selection.",
     };
     view! {
         <figure class="heat">
-            <div>
-                <ol aria-hidden="true">{labels}</ol>
-                <div class="heat-frame" data-role="sql-heat-frame" tabindex="0" role="application" node_ref=frame
-                    aria-label="Heat map of shards over time. Arrow keys select a cell, and Escape clears the selection."
-                    on:keydown=move |event| state.on_key(&event) on:click=move |event| state.on_click(&event)>
-                    {move || map.with(|it| heat::grid(&it.rows, None))}{outline}
-                </div>
-            </div>
+            {grid.render()}
             <figcaption>{move || map.with(caption)}</figcaption>
         </figure>
-    }.into_any()
+    }
+    .into_any()
 }
 
 fn caption(map: &HeatMap) -> String {
     let (max, width) = (map.rows.iter().flatten().max().unwrap_or(&0), map.column_width.0.max(1));
     format!(
         "From 0 to {}. The strongest shade is up to {}/s, and each fainter one half as much.",
-        unit::time(width as f64 * map.size()[0] as f64),
-        unit::with_commas(max * 1_000_000 / width)
+        unit::time(width as f64 * map.size().columns as f64),
+        unit::with_commas(max * MICROS_PER_SECOND / width)
     )
 }
 
 fn summary(cell: &CellDetails) -> String {
-    let [from, until] = [cell.from, cell.until].map(|it| unit::time(it.0 as f64));
+    let [from, until] = [cell.from, cell.until].map(|time| unit::time(time.0 as f64));
     let [count, total] = [cell.statements, cell.column_total].map(unit::with_commas);
     let sample = if cell.sampled < cell.statements {
         format!(" ({} sampled)", cell.sampled)
@@ -172,7 +174,7 @@ fn summary(cell: &CellDetails) -> String {
     )
 }
 
-fn cell(state: Heat, details: &CellDetails) -> AnyView {
+fn cures_and_keys(state: Heat, details: &CellDetails) -> AnyView {
     let at = details.until;
     let cures = details.cures.iter().cloned().map(|cure| {
         let (label, trade_off) = (cure.label, cure.trade_off);
@@ -180,7 +182,7 @@ fn cell(state: Heat, details: &CellDetails) -> AnyView {
         view! { <li><Button label=label class="small" data_role=role on_press=move |()| state.apply(&cure, at) />{trade_off}</li> }
     });
     let cures = cures.collect_view();
-    let keys = details.keys.iter().map(|it| key(it, details.sampled)).collect_view();
+    let keys = details.keys.iter().map(|load| key_entry(load, details.sampled)).collect_view();
     view! {
         <ul class="sql-cures" aria-label="Cures">{cures}</ul>
         <dl data-role="sql-heat-keys">{keys}</dl>
@@ -188,8 +190,9 @@ fn cell(state: Heat, details: &CellDetails) -> AnyView {
     .into_any()
 }
 
-fn key(load: &KeyLoad, total: u64) -> AnyView {
-    let statement = |(sql, count): &(String, u64)| {
+/// A key with its share of the `total` sampled statements, and its most frequent ones.
+fn key_entry(load: &KeyLoad, total: u64) -> AnyView {
+    let statement = |StatementCount { sql, count }: &StatementCount| {
         let (title, text, count) = (sql.clone(), sql.clone(), format!("{count}×"));
         view! { <dd><code title=title>{text}</code><span>{count}</span></dd> }.into_any()
     };

@@ -1,91 +1,172 @@
-//! Drawing and input for heat maps with selectable cells. Pairs are `[column, row]`.
+//! A heat map whose cells can be selected, for the labs with shards.
+//!
+//! This module draws a grid and translates pointer and keyboard events into gestures. The lab owns
+//! the selection, and decides what each gesture does to it.
 
-use std::ops::Range;
-
+use leptos::html::Div;
 use leptos::prelude::*;
+use shardlab_layout::chart::{SHADES, heat_map_paths};
+use shardlab_sharding::heat::{CellPosition, CellRange, GridSize, HeatGrid};
 use wasm_bindgen::JsCast;
-use web_sys::{Element, MouseEvent};
+use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
 
-/// In SVG units.
+/// The size of a cell in the SVG's coordinates, which an overlay shares.
 pub const CELL_WIDTH: usize = 10;
 pub const CELL_HEIGHT: usize = 12;
-/// The number of color shades, including shade 0 for empty cells.
-const SHADES: u32 = 6;
+/// The value of `PointerEvent::buttons` while only the primary button is held.
+const PRIMARY_BUTTON: u16 = 1;
 
-/// Draws the values of each row, and `overlay` on top.
-pub fn grid(rows: &[Vec<u64>], overlay: Option<AnyView>) -> impl IntoView + use<> {
-    let max = rows.iter().flatten().copied().max().unwrap_or(0);
-    let (width, height) = (rows.first().map_or(0, Vec::len) * CELL_WIDTH, rows.len() * CELL_HEIGHT);
-    let shades = (1..SHADES).map(|shade| {
-        view! { <path class=format!("heat-{shade}") d=cells_path(rows, max, shade)></path> }
-    });
-    view! {
-        <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" aria-hidden="true">
-            {shades.collect_view()}{overlay}
-        </svg>
-    }
+/// The move that an arrow key asks for, in cells.
+#[derive(Clone, Copy)]
+pub struct Step {
+    right: isize,
+    down: isize,
 }
 
-/// A logarithmic scale: `max` gets the strongest shade, and each halving one shade less. Only zero
-/// gets shade 0.
-fn shade(value: u64, max: u64) -> u32 {
-    match value {
-        0 => 0,
-        _ => (SHADES - 1).saturating_sub((max / value).ilog2()).max(1),
-    }
-}
-
-/// The SVG path of all cells with one shade.
-fn cells_path(rows: &[Vec<u64>], max: u64, target_shade: u32) -> String {
-    let mut path = String::new();
-    for (y, row) in rows.iter().enumerate() {
-        for (x, _) in row.iter().enumerate().filter(|(_, it)| shade(**it, max) == target_shade) {
-            let (left, top) = (x * CELL_WIDTH, y * CELL_HEIGHT);
-            path += &format!("M{left} {top}h{CELL_WIDTH}v{}h-{CELL_WIDTH}z", CELL_HEIGHT - 1);
+impl Step {
+    /// The neighbor of `cell`. It may lie beyond the last row or column.
+    #[must_use]
+    pub fn apply(self, cell: CellPosition) -> CellPosition {
+        CellPosition {
+            column: cell.column.saturating_add_signed(self.right),
+            row: cell.row.saturating_add_signed(self.down),
         }
     }
-    path
 }
 
-/// Marks the selected cells of a map of the given size.
-pub fn outline([columns, rows]: [Range<usize>; 2], size: [usize; 2]) -> impl IntoView {
+/// An input from the user. With `extends`, it should extend the selection instead of replacing it.
+#[derive(Clone, Copy)]
+pub enum Gesture {
+    /// The pointer went down on a cell, or was dragged to it.
+    Press {
+        cell: CellPosition,
+        extends: bool,
+    },
+    /// A completed click. Unlike a press, it does not occur when a touch only scrolls the page.
+    Click(CellPosition),
+    Arrow {
+        step: Step,
+        extends: bool,
+    },
+    Enter,
+    Escape,
+}
+
+/// The labeled rows of a heat map, to be placed in a `<figure class="heat">`.
+pub struct SelectableGrid {
+    pub grid: Memo<HeatGrid<u64>>,
+    /// The cells to outline.
+    pub selected: Signal<Option<CellRange>>,
+    /// SVG elements to draw over the cells.
+    pub overlay: Option<AnyView>,
+    /// Returns whether it used the gesture. A key that it did not use keeps its usual effect.
+    pub on_gesture: Callback<Gesture, bool>,
+    /// Receives the element that has the keyboard focus while the map is in use.
+    pub frame: NodeRef<Div>,
+    pub data_role: &'static str,
+    /// Names the map and its keys for a screen reader.
+    pub label: &'static str,
+}
+
+impl SelectableGrid {
+    pub fn render(self) -> AnyView {
+        let Self { grid, selected, overlay, on_gesture, frame, data_role, label } = self;
+        let names = move || {
+            let names = grid.read().row_names.clone();
+            names.into_iter().map(|name| view! { <li>{name}</li> }).collect_view()
+        };
+        let view_box = move || {
+            let size = grid.read().size();
+            format!("0 0 {} {}", size.columns * CELL_WIDTH, size.rows * CELL_HEIGHT)
+        };
+        let paths = Memo::new(move |_| grid.with(shade_paths));
+        let shades = (0..SHADES).map(|shade| {
+            view! { <path class=format!("heat-{}", shade + 1) d=move || paths.read()[shade].clone()></path> }
+        });
+        let selection =
+            move || selected.get().and_then(|cells| outline(&cells, grid.read().size()));
+
+        let cell_under =
+            move |event: &MouseEvent| cell_at_pointer(event, grid.with_untracked(HeatGrid::size));
+        let press = move |event: &PointerEvent, extends: bool| {
+            if let Some(cell) = cell_under(event) {
+                on_gesture.run(Gesture::Press { cell, extends });
+            }
+        };
+        let on_pointer_move = move |event: PointerEvent| {
+            let is_dragging = event.buttons() == PRIMARY_BUTTON;
+            if is_dragging {
+                press(&event, /* extends */ true);
+            }
+        };
+        let on_click = move |event: MouseEvent| {
+            if let Some(cell) = cell_under(&event) {
+                on_gesture.run(Gesture::Click(cell));
+            }
+        };
+        let on_key = move |event: KeyboardEvent| {
+            if key_gesture(&event).is_some_and(|gesture| on_gesture.run(gesture)) {
+                event.prevent_default();
+                event.stop_propagation();
+            }
+        };
+        view! {
+            <div>
+                <ol aria-hidden="true">{names}</ol>
+                <div class="heat-frame" data-role=data_role tabindex="0" role="application" node_ref=frame
+                    aria-label=label on:keydown=on_key on:click=on_click on:pointermove=on_pointer_move
+                    on:pointerdown=move |event| press(&event, event.shift_key())>
+                    <svg viewBox=view_box preserveAspectRatio="none" aria-hidden="true">
+                        {shades.collect_view()}{overlay}
+                    </svg>
+                    {selection}
+                </div>
+            </div>
+        }
+        .into_any()
+    }
+}
+
+/// One SVG path for each shade. The largest value gets the strongest shade, and each halving one
+/// shade less.
+fn shade_paths(grid: &HeatGrid<u64>) -> [String; SHADES] {
+    let rows: Vec<&[u64]> = grid.rows.iter().map(Vec::as_slice).collect();
+    let size = grid.size();
+    let (width, height) = ((size.columns * CELL_WIDTH) as f64, (size.rows * CELL_HEIGHT) as f64);
+    heat_map_paths(&rows, size.columns, (width, height), /* log */ true)
+}
+
+/// A frame around `cells`, unless there are none.
+fn outline(cells: &CellRange, size: GridSize) -> Option<AnyView> {
+    let CellRange { columns, rows } = cells;
     let percent = |part: usize, total: usize| format!("{:.1}%", part as f64 * 100.0 / total as f64);
-    let [left, width] = [columns.start, columns.len()].map(|it| percent(it, size[0]));
-    let [top, height] = [rows.start, rows.len()].map(|it| percent(it, size[1]));
+    let [left, width] = [columns.start, columns.len()].map(|count| percent(count, size.columns));
+    let [top, height] = [rows.start, rows.len()].map(|count| percent(count, size.rows));
     let is_visible = !columns.is_empty() && !rows.is_empty();
-    is_visible.then(
-        || view! { <i style:left=left style:width=width style:top=top style:height=height></i> },
-    )
+    is_visible.then(|| {
+        view! { <i style:left=left style:width=width style:top=top style:height=height></i> }
+            .into_any()
+    })
 }
 
-/// The pointer's position, as fractions of the element that handles the event.
-#[must_use]
-pub fn pointer_fractions(event: &MouseEvent) -> Option<[f64; 2]> {
+/// The cell nearest to the pointer, in a grid that fills the element that handles the event.
+fn cell_at_pointer(event: &MouseEvent, size: GridSize) -> Option<CellPosition> {
     let frame = event.current_target()?.unchecked_into::<Element>().get_bounding_client_rect();
-    Some([
-        (f64::from(event.client_x()) - frame.left()) / frame.width(),
-        (f64::from(event.client_y()) - frame.top()) / frame.height(),
-    ])
+    let across = (f64::from(event.client_x()) - frame.left()) / frame.width();
+    let down = (f64::from(event.client_y()) - frame.top()) / frame.height();
+    let (column, row) = (across * size.columns as f64, down * size.rows as f64);
+    Some(size.clamp(CellPosition { column: column as usize, row: row as usize }))
 }
 
-#[must_use]
-pub fn arrow_step(key: &str) -> Option<[isize; 2]> {
-    match key {
-        "ArrowLeft" => Some([-1, 0]),
-        "ArrowRight" => Some([1, 0]),
-        "ArrowUp" => Some([0, -1]),
-        "ArrowDown" => Some([0, 1]),
-        _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shades_are_logarithmic() {
-        let shades = [0, 1, 5, 10, 20, 40, 80].map(|count| shade(count, 80));
-        assert_eq!(shades, [0, 1, 1, 2, 3, 4, 5]);
-    }
+fn key_gesture(event: &KeyboardEvent) -> Option<Gesture> {
+    let step = match &*event.key() {
+        "ArrowLeft" => Step { right: -1, down: 0 },
+        "ArrowRight" => Step { right: 1, down: 0 },
+        "ArrowUp" => Step { right: 0, down: -1 },
+        "ArrowDown" => Step { right: 0, down: 1 },
+        "Enter" => return Some(Gesture::Enter),
+        "Escape" => return Some(Gesture::Escape),
+        _ => return None,
+    };
+    Some(Gesture::Arrow { step, extends: event.shift_key() })
 }

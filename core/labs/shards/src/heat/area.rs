@@ -1,15 +1,20 @@
-//! Heat map selections and the operations within them.
+//! Selections in a heat map, and the operations within them.
 //!
-//! The map's rows are ranges of shards or keys, its columns are time buckets, and its cells count
-//! client operations.
+//! The map's rows and columns change as a run grows and as the user zooms, so a selection is kept as
+//! an *area* of keys and times, and is converted to and from cells.
+//!
+//! The map holds only totals. To list the operations of an area, `operations` scans the trace and
+//! pairs each invocation with its completion. For example, a read that was invoked at 1.9 s and
+//! timed out at 2.9 s belongs to the area from 2 s to 2.25 s, because it was waiting then.
 
-use super::HeatMap;
+use super::{CellRange, HeatMap};
 use crate::Process;
 use crate::configuration::Configuration;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::{Duration, Time};
@@ -17,11 +22,12 @@ use shardlab_runtime::client::ClientEvent;
 use shardlab_runtime::client::display::{describe_event, format_outcome};
 use shardlab_runtime::lab::{ExplanationStep, LabView, TraceEvent as AnyTraceEvent, TraceView};
 use shardlab_sim::SimEventKind;
-use shardlab_storage::Key;
+use shardlab_storage::{Key, Outcome};
 
 /// How far before an area's start to search for operations that were still running in it.
 const LOOKBACK: Duration = Duration::seconds(30);
 
+/// The shards or keys that one or more neighboring rows cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum RowRange {
     Shards(Range<usize>),
@@ -63,18 +69,11 @@ pub struct HeatArea {
 }
 
 impl HeatMap {
+    /// The area that `cells` cover; `None` if the map lacks one of their rows.
     #[must_use]
-    pub fn column_count(&self) -> usize {
-        self.rows.first().map_or(0, |row| row.cells.len())
-    }
-
-    /// The area between two corners, each given as column and row.
-    #[must_use]
-    pub fn area(&self, corner: [usize; 2], opposite: [usize; 2]) -> Option<HeatArea> {
-        let ([column, row], [opposite_column, opposite_row]) = (corner, opposite);
-        let first = self.rows.get(row.min(opposite_row))?;
-        let last = self.rows.get(row.max(opposite_row))?;
-        let range = match (&first.range, &last.range) {
+    pub fn area(&self, cells: &CellRange) -> Option<HeatArea> {
+        let ranges = self.row_ranges.get(cells.rows.clone())?;
+        let range = match (ranges.first()?, ranges.last()?) {
             (RowRange::Shards(first), RowRange::Shards(last)) => {
                 RowRange::Shards(first.start..last.end)
             }
@@ -83,28 +82,75 @@ impl HeatMap {
             }
             _ => return None,
         };
-        let column_start = |column: usize| Time(self.from.0 + column as u64 * self.bucket_width.0);
-        Some(HeatArea {
-            range,
-            from: column_start(column.min(opposite_column)),
-            until: column_start(column.max(opposite_column) + 1),
-        })
+        let from = self.grid.column_start(cells.columns.start);
+        Some(HeatArea { range, from, until: self.grid.column_start(cells.columns.end) })
     }
 
-    /// Column and row ranges that overlap `area`.
+    /// The cells that overlap `area`.
     #[must_use]
-    pub fn cells(&self, area: &HeatArea) -> [Range<usize>; 2] {
-        let (from, until) = (area.from.since(self.from).0, area.until.since(self.from).0);
-        let columns = (from / self.bucket_width.0) as usize
-            ..(until.div_ceil(self.bucket_width.0) as usize).min(self.column_count());
-        let first = self.rows.partition_point(|row| row.range.is_before(&area.range));
-        [columns, first..self.rows.partition_point(|row| !area.range.is_before(&row.range))]
+    pub fn cells(&self, area: &HeatArea) -> CellRange {
+        let (grid, width) = (&self.grid, self.grid.column_width.0);
+        let first_column = (area.from.since(grid.from).0 / width) as usize;
+        let end_column = area.until.since(grid.from).0.div_ceil(width) as usize;
+        let first_row = self.row_ranges.partition_point(|row| row.is_before(&area.range));
+        let end_row = self.row_ranges.partition_point(|row| !area.range.is_before(row));
+        CellRange {
+            columns: first_column..end_column.min(grid.size().columns),
+            rows: first_row..end_row,
+        }
     }
 }
 
-/// Counts the operations that overlap `area`, up to the current simulated time, and lists the
-/// `limit` slowest, each as a line of text linked to a trace event. An operation that the client
-/// rejected without starting it counts with zero latency.
+/// The client operations that overlap an area.
+#[derive(Default)]
+pub struct AreaOperations {
+    pub count: usize,
+    /// The slowest first, each as a line of text linked to a trace event.
+    pub slowest: Vec<ExplanationStep>,
+}
+
+/// An operation that has been invoked, and whose completion the scan has not reached.
+struct Pending<'t> {
+    invocation: &'t ClientEvent,
+    seq: u32,
+    invoked_at: Time,
+    /// The time that the operation had waited in its client before it was invoked.
+    queue_time: Duration,
+}
+
+impl<'t> Pending<'t> {
+    /// The operation as it stands at `time`, without an outcome.
+    fn until(&self, time: Time) -> Operation<'t> {
+        let elapsed = time.since(self.invoked_at) + self.queue_time;
+        Operation { request: self.invocation, outcome: None, elapsed, seq: self.seq }
+    }
+}
+
+/// An operation that overlaps the area.
+struct Operation<'t> {
+    /// The event in which the client invoked or rejected the operation.
+    request: &'t ClientEvent,
+    /// `None` if the operation was rejected or is still pending.
+    outcome: Option<&'t Outcome>,
+    elapsed: Duration,
+    /// The sequence number of the operation's latest trace event.
+    seq: u32,
+}
+
+impl Operation<'_> {
+    fn describe(&self) -> ExplanationStep {
+        let (request, elapsed) = (describe_event(self.request).text, self.elapsed);
+        let text = match self.outcome {
+            Some(outcome) => format!("{request}: {} after {elapsed}", format_outcome(outcome)),
+            None if matches!(self.request, ClientEvent::Rejected { .. }) => request,
+            None => format!("{request}: pending for {elapsed}"),
+        };
+        ExplanationStep { seq: self.seq, text }
+    }
+}
+
+/// Counts the operations that overlap `area`, up to the current simulated time, and lists the `limit`
+/// slowest. An operation that the client rejected without starting it counts with zero latency.
 /// Operations invoked more than `LOOKBACK` before the area's start are missed.
 #[must_use]
 pub fn operations(
@@ -112,61 +158,56 @@ pub fn operations(
     view: LabView<'_, Process>,
     area: &HeatArea,
     limit: usize,
-) -> (usize, Vec<ExplanationStep>) {
-    let Some(config) = view.lab_metrics().and_then(|it| it.latest_config()) else {
-        return (0, Vec::new());
+) -> AreaOperations {
+    let Some(config) = view.lab_metrics().and_then(|metrics| metrics.latest_config()) else {
+        return AreaOperations::default();
     };
     let now = view.cluster.now();
-    // `pending` holds unanswered invocations by client and operation ID. `overlapping` collects
-    // (elapsed time, trace sequence number, client event, outcome if completed).
-    let (mut pending, mut overlapping) = (BTreeMap::new(), Vec::new());
-    for event in history
-        .trace
-        .since(history.trace.count_before(Time(area.from.0.saturating_sub(LOOKBACK.0))))
-    {
-        if event.at > now || event.at >= area.until && pending.is_empty() {
+    let scan_start = Time(area.from.0.saturating_sub(LOOKBACK.0));
+    // By client and operation ID.
+    let mut pending = BTreeMap::new();
+    let mut overlapping = Vec::new();
+    for event in history.trace.since(history.trace.count_before(scan_start)) {
+        // Past the area, the scan continues only to find the outcomes of pending operations.
+        let is_past_area = event.at >= area.until;
+        if event.at > now || (is_past_area && pending.is_empty()) {
             break;
         }
-        let SimEventKind::Traced(AnyTraceEvent::Client(client_event)) = &event.kind else {
-            continue;
+        let SimEventKind::Traced(AnyTraceEvent::Client(request)) = &event.kind else { continue };
+        let (seq, is_before_area) = (event.seq, event.at < area.from);
+        let may_overlap = |key| {
+            !is_past_area && view.cluster.contains(event.node) && area.range.contains(key, config)
         };
-        let in_area = |key| {
-            event.at < area.until
-                && view.cluster.contains(event.node)
-                && area.range.contains(key, config)
-        };
-        match client_event {
-            ClientEvent::Invoked(invocation) if in_area(&invocation.key) => {
-                pending.insert(
-                    (event.node, invocation.op),
-                    (event, client_event, invocation.queue_time),
-                );
+        match request {
+            ClientEvent::Invoked(invocation) if may_overlap(&invocation.key) => {
+                let (invoked_at, queue_time) = (event.at, invocation.queue_time);
+                let operation = Pending { invocation: request, seq, invoked_at, queue_time };
+                pending.insert((event.node, invocation.op), operation);
             }
-            ClientEvent::Rejected { key, .. } if event.at >= area.from && in_area(key) => {
-                overlapping.push((Duration::ZERO, event.seq, client_event, None));
+            ClientEvent::Rejected { key, .. } if !is_before_area && may_overlap(key) => {
+                overlapping.push(Operation {
+                    request,
+                    outcome: None,
+                    elapsed: Duration::ZERO,
+                    seq,
+                });
             }
             ClientEvent::Completed { op, outcome } => {
-                let invocation =
-                    pending.remove(&(event.node, *op)).filter(|_| event.at >= area.from);
-                overlapping.extend(invocation.map(|(start, client_event, queue_time)| {
-                    (event.at.since(start.at) + queue_time, event.seq, client_event, Some(outcome))
-                }));
+                if let Some(operation) = pending.remove(&(event.node, *op))
+                    && !is_before_area
+                {
+                    overlapping.push(Operation {
+                        outcome: Some(outcome),
+                        seq,
+                        ..operation.until(event.at)
+                    });
+                }
             }
             _ => {}
         }
     }
-    overlapping.extend(pending.values().map(|(start, client_event, queue_time)| {
-        (now.since(start.at) + *queue_time, start.seq, *client_event, None)
-    }));
-    overlapping.sort_by_key(|(elapsed, seq, ..)| (core::cmp::Reverse(elapsed.0), *seq));
-    let steps = overlapping.iter().take(limit).map(|(elapsed, seq, client_event, outcome)| {
-        let description = describe_event(client_event).text;
-        let text = match outcome {
-            Some(outcome) => format!("{description}: {} after {elapsed}", format_outcome(outcome)),
-            None if matches!(client_event, ClientEvent::Rejected { .. }) => description,
-            None => format!("{description}: pending for {elapsed}"),
-        };
-        ExplanationStep { seq: *seq, text }
-    });
-    (overlapping.len(), steps.collect())
+    overlapping.extend(pending.values().map(|operation| operation.until(now)));
+    overlapping.sort_by_key(|operation| (Reverse(operation.elapsed), operation.seq));
+    let slowest = overlapping.iter().take(limit).map(Operation::describe).collect();
+    AreaOperations { count: overlapping.len(), slowest }
 }

@@ -1,8 +1,13 @@
-//! Heat maps under range sharding. A *region* is a shard that covers a key range. Regions change
-//! over time, so rows are fixed key ranges and region boundaries are drawn over them. Columns are
-//! time buckets.
+//! Heat maps under range sharding.
+//!
+//! A *region* is a shard that covers a key range. Regions split and merge over time, so they cannot
+//! serve as rows. Instead, the keys that were ever accessed are sorted and divided evenly among the
+//! rows, and the boundaries of the regions are drawn over them as lines.
+//!
+//! For example, 60 keys in 4 rows give each row 15 keys. A split at the 21st key has 20 keys before
+//! it, so its line lies a third of the way down the second row.
 
-use super::{HeatMap, HeatSeries, RowRange};
+use super::{HeatGrid, HeatMap, LoadSeries, MigrationMark, RowRange, Viewport};
 use crate::metrics::ShardMetrics;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -11,32 +16,140 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::Time;
+use shardlab_sharding::heat::RowLayout;
 
+/// The line between two regions, for as long as it existed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionBoundary {
-    /// Vertical position in thousandths of a row.
+    /// The distance from the top of the map, in `UNITS_PER_ROW`.
     pub position: u32,
     pub from: Time,
     /// `None` while the boundary exists.
     pub until: Option<Time>,
 }
 
-/// Sorted keys with a recorded read or write in any time bucket. A read of an absent key is
-/// recorded under its region's start key.
-fn accessed_keys(heat: &HeatSeries<Rc<str>>) -> Vec<&Rc<str>> {
-    let mut keys: Vec<&Rc<str>> = heat
-        .within(&(0..usize::MAX))
-        .filter(|(_, _, cell)| cell.reads + cell.writes > 0)
-        .map(|(_, key, _)| key)
-        .collect();
-    keys.sort();
-    keys.dedup();
-    keys
+impl RegionBoundary {
+    /// A boundary can lie inside a row, so its position has a finer unit.
+    pub const UNITS_PER_ROW: usize = 1_000;
 }
 
-/// Each region start key, with the times at which it appeared and (if so) disappeared.
-fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
-    let mut live_since: BTreeMap<Rc<str>, Time> = BTreeMap::new();
+/// Rows that each have the same number of accessed keys, except for the last.
+struct KeyRows<'a> {
+    /// The smallest key that the map may show.
+    start: &'a str,
+    /// The exclusive end of the shown keys, if there is one.
+    end: Option<&'a str>,
+    /// The accessed keys between `start` and `end`, in order.
+    keys: Vec<&'a str>,
+    keys_per_row: usize,
+}
+
+impl<'a> KeyRows<'a> {
+    /// The keys come from the whole run, so that zooming in on a period keeps the rows. A read of
+    /// an absent key counts as an access to its region's start key.
+    fn new(load: &'a LoadSeries<Rc<str>>, range: Option<&'a RowRange>, max_rows: usize) -> Self {
+        let (start, end) = match range {
+            Some(RowRange::Keys { start, end }) => (start.as_str(), end.as_deref()),
+            _ => ("", None),
+        };
+        let mut rows = Self { start, end, keys: Vec::new(), keys_per_row: 1 };
+        for (key, cell) in load.since(Time::ZERO) {
+            if cell.reads + cell.writes > 0 && rows.shows(key) {
+                rows.keys.push(key);
+            }
+        }
+        rows.keys.sort_unstable();
+        rows.keys.dedup();
+        rows.keys_per_row = rows.keys.len().div_ceil(max_rows.max(1)).max(1);
+        rows
+    }
+
+    fn shows(&self, key: &str) -> bool {
+        key >= self.start && self.end.is_none_or(|end| key < end)
+    }
+
+    /// The number of accessed keys before `key`.
+    fn rank(&self, key: &str) -> usize {
+        self.keys.partition_point(|other| *other < key)
+    }
+
+    /// The key range of each row. Together, they cover all keys from `start` to `end`.
+    fn ranges(&self) -> Vec<RowRange> {
+        let range = |first: usize| {
+            let start = if first == 0 { self.start } else { self.keys[first] };
+            let end = self.keys.get(first + self.keys_per_row).copied().or(self.end);
+            RowRange::Keys { start: start.into(), end: end.map(String::from) }
+        };
+        (0..self.keys.len()).step_by(self.keys_per_row).map(range).collect()
+    }
+
+    /// The rows that have an accessed key from `start` to the exclusive `end`.
+    fn rows_between(&self, start: &str, end: Option<&str>) -> Range<usize> {
+        let ranks = self.rank(start)..end.map_or(self.keys.len(), |end| self.rank(end));
+        if ranks.is_empty() {
+            return 0..0;
+        }
+        ranks.start / self.keys_per_row..ranks.end.div_ceil(self.keys_per_row)
+    }
+}
+
+impl RowLayout<Rc<str>> for KeyRows<'_> {
+    fn names(&self) -> Vec<String> {
+        self.keys.iter().step_by(self.keys_per_row).copied().map(String::from).collect()
+    }
+
+    fn row_of(&self, key: &Rc<str>) -> Option<usize> {
+        // A key that has only failures or CPU time is not in `keys`. It counts towards the row of
+        // the nearest smaller key.
+        let nearest = self.keys.partition_point(|other| *other <= &**key).saturating_sub(1);
+        (self.shows(key) && !self.keys.is_empty()).then_some(nearest / self.keys_per_row)
+    }
+}
+
+impl HeatMap {
+    /// The map of a range-sharded store, from its `load` per key.
+    pub(super) fn by_keys(
+        metrics: &ShardMetrics,
+        load: &LoadSeries<Rc<str>>,
+        viewport: Viewport<'_>,
+    ) -> Self {
+        let Viewport { buckets, range, max_size } = viewport;
+        let rows = KeyRows::new(load, range, max_size.rows);
+        Self {
+            grid: HeatGrid::new(&load.series, buckets, max_size.columns, &rows, |cell| *cell),
+            row_ranges: rows.ranges(),
+            migrations: migration_marks(metrics, &rows),
+            boundaries: boundaries(metrics, &rows),
+            cpu_overhead: metrics.unattributed_cpu_time,
+        }
+    }
+}
+
+/// Marks every row of each migrated region, by the bounds that the region had when it moved.
+fn migration_marks(metrics: &ShardMetrics, rows: &KeyRows<'_>) -> Vec<MigrationMark> {
+    let mut marks = Vec::new();
+    for migration in metrics.completed_migrations() {
+        let mut configs = metrics.configurations.iter().map(|(_, config)| config);
+        if let Some(at) = migration.target_started_at
+            && let Some(config) = configs.find(|config| config.epoch == migration.epoch)
+            && let Some(regions) = &config.regions
+            && let Some((start, end)) = regions.bounds(migration.shard)
+        {
+            let migrated_rows = rows.rows_between(start, end.map(|end| &**end));
+            marks.extend(migrated_rows.map(|row| MigrationMark { row, at }));
+        }
+    }
+    marks
+}
+
+/// Follows the configurations in order. A boundary appears when its key first starts a region, and
+/// ends when a merge removes that region.
+fn boundaries(metrics: &ShardMetrics, rows: &KeyRows<'_>) -> Vec<RegionBoundary> {
+    let boundary = |key: &str, from, until| {
+        let position = rows.rank(key) * RegionBoundary::UNITS_PER_ROW / rows.keys_per_row;
+        RegionBoundary { position: position as u32, from, until }
+    };
+    let mut live_since: BTreeMap<&str, Time> = BTreeMap::new();
     let mut boundaries = Vec::new();
     let mut previous_table = None;
     for (at, config) in &metrics.configurations {
@@ -44,80 +157,20 @@ fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
         if previous_table.replace(table) == Some(table) {
             continue;
         }
-        let start_keys: Vec<&Rc<str>> = table.start_keys().skip(1).collect();
+        // The first region starts at the top of the key space, and needs no line.
+        let start_keys = table.start_keys().skip(1).map(|key| &**key);
+        let start_keys: Vec<&str> = start_keys.filter(|key| rows.shows(key)).collect();
         live_since.retain(|key, since| {
-            let still_exists = start_keys.contains(&key);
+            let still_exists = start_keys.contains(key);
             if !still_exists {
-                boundaries.push((key.clone(), *since, Some(*at)));
+                boundaries.push(boundary(key, *since, Some(*at)));
             }
             still_exists
         });
         for key in start_keys {
-            live_since.entry(key.clone()).or_insert(*at);
+            live_since.entry(key).or_insert(*at);
         }
     }
-    boundaries.extend(live_since.iter().map(|(key, since)| (key.clone(), *since, None)));
+    boundaries.extend(live_since.into_iter().map(|(key, since)| boundary(key, since, None)));
     boundaries
-}
-
-impl HeatMap {
-    /// Adds up to `max_rows` rows, each with an equal share of the accessed keys in `selection`,
-    /// and fills them with the per-key activity `heat` during the time `buckets`.
-    pub(super) fn fill_key_range_rows(
-        &mut self,
-        metrics: &ShardMetrics,
-        (heat, buckets): (&HeatSeries<Rc<str>>, &Range<usize>),
-        max_rows: usize,
-        selection: Option<&RowRange>,
-    ) {
-        let (start_key, end_key) = match selection {
-            Some(RowRange::Keys { start: start_key, end: next }) => {
-                (start_key.as_str(), next.as_deref())
-            }
-            _ => ("", None),
-        };
-        let in_range = |key: &str| key >= start_key && end_key.is_none_or(|end_key| key < end_key);
-        let mut keys = accessed_keys(heat);
-        keys.retain(|key| in_range(key));
-        let keys_per_row = keys.len().div_ceil(max_rows.max(1)).max(1);
-        for index in (0..keys.len()).step_by(keys_per_row) {
-            let from = if index == 0 { start_key } else { keys[index] };
-            let next = keys.get(index + keys_per_row).map(|key| &***key).or(end_key);
-            self.push_row(
-                String::from(&**keys[index]),
-                RowRange::Keys { start: from.into(), end: next.map(String::from) },
-                buckets.len(),
-            );
-        }
-        let key_rank = |key: &str| keys.partition_point(|other| ***other < *key);
-        for (bucket, key, cell) in heat.within(buckets).filter(|(_, key, _)| in_range(key)) {
-            // A key that is not in `keys` counts towards the row of the nearest smaller key.
-            let key_index = keys.partition_point(|other| **other <= *key).saturating_sub(1);
-            self.add(key_index / keys_per_row, bucket, cell);
-        }
-        // Mark the rows of each migrated region with the time at which its new owner began serving.
-        for migration in metrics.completed_migrations() {
-            let config = metrics.configurations.iter().find(|(_, it)| it.epoch == migration.epoch);
-            let range = config.and_then(|(_, it)| it.regions.as_ref()?.bounds(migration.shard));
-            let (Some((start_key, next)), Some(at)) = (range, migration.target_started_at) else {
-                continue;
-            };
-            let (start_index, end_index) =
-                (key_rank(start_key), next.map_or(keys.len(), |next| key_rank(next)));
-            let rows = self
-                .rows
-                .iter_mut()
-                .take(end_index.div_ceil(keys_per_row))
-                .skip(start_index / keys_per_row);
-            rows.filter(|_| start_index < end_index).for_each(|row| row.move_times.push(at));
-        }
-        let to_boundary = |(key, from, until): (Rc<str>, Time, Option<Time>)| {
-            in_range(&key).then(|| RegionBoundary {
-                position: (key_rank(&key) * 1_000 / keys_per_row) as u32,
-                from,
-                until,
-            })
-        };
-        self.boundaries = boundaries(metrics).into_iter().filter_map(to_boundary).collect();
-    }
 }

@@ -35,7 +35,7 @@
 
 use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
-use shardlab_lab_shards::heat::{HeatCell, HeatMap};
+use shardlab_lab_shards::heat::{GridSize, HeatCell, HeatMap};
 use shardlab_lab_shards::{Process, inspect};
 use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_testkit::{events, metric_millionths, run, violations};
@@ -380,13 +380,13 @@ fn heat_map_accounts_for_all_cpu_time() {
         ));
         let view =
             session.lab_views::<Process>().next().expect("scenario should have a sharded store");
-        let (max_columns, max_rows) = (8, 4);
-        let map = HeatMap::build(view, (max_columns, max_rows), /* area */ None)
+        let map = HeatMap::build(view, GridSize { columns: 8, rows: 4 }, /* area */ None)
             .expect("heat map should exist");
         let rows = map
+            .grid
             .rows
             .iter()
-            .map(|row| row.cells.iter().copied().fold(HeatCell::default(), HeatCell::combine));
+            .map(|row| row.iter().copied().fold(HeatCell::default(), HeatCell::combine));
         let rows: Vec<HeatCell> = rows.collect();
         let argmax = |value_of: fn(&HeatCell) -> u64| {
             (0..rows.len()).max_by_key(|row| value_of(&rows[*row]))

@@ -10,7 +10,7 @@ use std::fmt::Write;
 
 use shardlab_base::Rng;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::heat::{HeatCell, HeatMap, operations};
+use shardlab_lab_shards::heat::{CellRange, GridSize, HeatCell, HeatMap, operations};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
 
@@ -205,7 +205,7 @@ fn verification_repairs_lossy_migration() {
 /// row, and listing each row's operations, must both add up to the totals of the whole map.
 #[test]
 fn heat_map_counts_match_listed_operations() {
-    let (max_columns, max_rows, max_listed) = (8, 4, 3);
+    let (max_size, max_listed) = (GridSize { columns: 8, rows: 4 }, 3);
     for sharding in ["6 shards", "3 regions"] {
         let mut session = Session::open(
             LABS,
@@ -219,30 +219,28 @@ fn heat_map_counts_match_listed_operations() {
         let view =
             session.lab_views::<Process>().next().expect("scenario should have a sharded store");
         let sum = |map: &HeatMap| {
-            map.rows
-                .iter()
-                .flat_map(|row| &row.cells)
-                .fold(HeatCell::default(), |total, it| total.combine(*it))
+            map.grid.rows.iter().flatten().copied().fold(HeatCell::default(), HeatCell::combine)
         };
-        let full_map = HeatMap::build(view, (max_columns, max_rows), /* area */ None)
-            .expect("heat map should exist");
+        let full_map =
+            HeatMap::build(view, max_size, /* area */ None).expect("heat map should exist");
         let total = sum(&full_map);
         assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
-        let last_column = full_map.column_count() - 1;
+        let size = full_map.grid.size();
         let (mut zoomed, mut listed) = (HeatCell::default(), 0);
-        for row in 0..full_map.rows.len() {
-            let area =
-                full_map.area([0, row], [last_column, row]).expect("area should be within the map");
-            assert_eq!(full_map.cells(&area), [0..last_column + 1, row..row + 1]);
+        for row in 0..size.rows {
+            let cells = CellRange { columns: 0..size.columns, rows: row..row + 1 };
+            let area = full_map.area(&cells).expect("area should be within the map");
+            assert_eq!(full_map.cells(&area), cells);
             zoomed =
-                zoomed.combine(sum(&HeatMap::build(view, (max_columns, max_rows), Some(&area))
-                    .expect("heat map should exist")));
+                zoomed
+                    .combine(sum(&HeatMap::build(view, max_size, Some(&area))
+                        .expect("heat map should exist")));
             // `explain` lends the event trace. `operations` counts the area's operations and
             // describes the slowest ones as "<operation>: <outcome> after <latency>".
             let slowest = session.explain(|trace| {
-                let (count, slowest) = operations(trace, view, &area, max_listed);
-                listed += count;
-                slowest
+                let found = operations(trace, view, &area, max_listed);
+                listed += found.count;
+                found.slowest
             });
             assert!(
                 slowest.len() == max_listed && slowest[0].text.contains(" after "),

@@ -1,10 +1,15 @@
 //! Chooses the cures that suit a hot key's mix of reads and writes.
+//!
+//! Each cure helps one kind of statement, and is offered if that kind makes up enough of the key's
+//! sample. For example, a post that gets 99 reads for each like can be cached or copied to every
+//! shard, whereas one that gets mostly likes needs a write buffer or a salted counter. Moving the key
+//! to a shard of its own suits any mix. `docs/design/parts/hot-keys.md` describes the cures.
 
 use super::keys::{Key, KeyLoad};
 use crate::command::to_scenario_line;
 use crate::inspect::SqlClusterView;
 use crate::parts::hot::Mode;
-use crate::parts::shape::identifier;
+use crate::parts::shape::{identifier, literal};
 use crate::parts::{KINDS, Observers};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,6 +22,15 @@ use shardlab_sql::shard::{ShardingRule, Split};
 const MIN_STATEMENTS: u64 = 8;
 const MIN_PERCENT: u64 = 25;
 
+// The percentage of a key's statements that a cure must be able to serve.
+const MIN_READS_TO_CACHE: u64 = 50;
+const MIN_READS_TO_COPY: u64 = 95;
+const MIN_INCREMENTS_TO_BUFFER: u64 = 20;
+const MIN_INCREMENTS_TO_SALT: u64 = 60;
+/// Statements in transaction blocks bypass caches and buffers, so they must be below this percentage.
+const MAX_IN_BLOCKS: u64 = 50;
+
+/// A change to the scenario that relieves a hot key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Cure {
     pub label: &'static str,
@@ -27,10 +41,19 @@ pub struct Cure {
     pub requires: &'static str,
 }
 
+/// The conclusion about one cell.
+pub(super) struct Advice {
+    pub diagnosis: String,
+    pub cures: Vec<Cure>,
+}
+
+/// The state of a cluster that decides which cures are possible.
 pub(super) struct Advisor<'a> {
     pub catalog: &'a Catalog,
+    /// The parts that the cluster has already.
     pub parts: &'a Observers,
     pub cluster: &'a SqlClusterView,
+    /// An unused name for a machine that joins the cluster.
     pub new_machine: String,
 }
 
@@ -41,29 +64,34 @@ fn spreads_keys(table: &Table) -> bool {
 }
 
 impl Advisor<'_> {
-    /// A diagnosis, and the cures for the busiest key.
-    pub(super) fn advise(&self, keys: &[KeyLoad], total: u64) -> (String, Vec<Cure>) {
-        let mut hot = keys
-            .iter()
-            .filter(|it| it.count >= MIN_STATEMENTS && it.count * 100 >= total * MIN_PERCENT);
-        let Some((load, key)) = hot.find_map(|it| Some((it, it.key.as_ref()?))) else {
-            return ("No key stands out in this cell.".into(), Vec::new());
+    /// Advises on the busiest of `keys`, which come from a sample of `total` statements.
+    pub(super) fn advise(&self, keys: &[KeyLoad], total: u64) -> Advice {
+        let without_cures = |diagnosis| Advice { diagnosis, cures: Vec::new() };
+        let is_hot = |load: &&KeyLoad| {
+            load.count >= MIN_STATEMENTS && load.count * 100 >= total * MIN_PERCENT
         };
-        let Some(table) = self.catalog.tables.get(&key.table).filter(|it| !spreads_keys(it)) else {
-            return (format!("{} is already spread over the shards.", load.label()), Vec::new());
+        let mut hot = keys.iter().filter(is_hot);
+        let Some((load, key)) = hot.find_map(|load| Some((load, load.key.as_ref()?))) else {
+            return without_cures("No key stands out in this cell.".into());
+        };
+        let label = load.label();
+        let Some(table) = self.catalog.tables.get(&key.table).filter(|table| !spreads_keys(table))
+        else {
+            return without_cures(format!("{label} is already spread over the shards."));
         };
         let writes = load.writes * 100 / load.count;
-        let diagnosis = format!(
-            "{} is hot, with {} % reads and {writes} % writes.",
-            load.label(),
-            100 - writes
-        );
-        (diagnosis, self.cures(load, key, table))
+        let reads = 100 - writes;
+        Advice {
+            diagnosis: format!("{label} is hot, with {reads} % reads and {writes} % writes."),
+            cures: self.cures(load, key, table),
+        }
     }
 
     fn cures(&self, load: &KeyLoad, key: &Key, table: &Table) -> Vec<Cure> {
-        let [reads, increments, in_blocks] =
-            [load.point_reads, load.increments, load.in_blocks].map(|it| it * 100 / load.count);
+        let percent = |count: u64| count * 100 / load.count;
+        let (reads, increments) = (percent(load.point_reads), percent(load.increments));
+        let is_mostly_autocommit = percent(load.in_blocks) < MAX_IN_BLOCKS;
+        // A scenario's string cannot hold a key with a double quote or a line break.
         let allows = |mode: Mode| {
             mode.obstacle(table, load.counter.as_deref()).is_none()
                 && !key.text.contains(['"', '\n'])
@@ -72,39 +100,32 @@ impl Advisor<'_> {
         let key_option = format!(", key {quote}{}{quote}", key.text);
         let salt_options =
             format!("{key_option}, counter \"{}\"", load.counter.as_deref().unwrap_or_default());
-        let candidates = [
-            (
-                reads >= 50 && in_blocks < 50,
-                "Cache",
-                "",
-                "Answers reads from memory. They can be stale.",
-            ),
-            (
-                increments >= 20 && in_blocks < 50,
-                "Buffer",
-                "",
-                "Combines increments. A crash loses the unflushed ones.",
-            ),
-            (
-                increments >= 60 && allows(Mode::Salt),
+        let mut cures = Vec::new();
+        let mut offer = |label, options: &str, trade_off| {
+            cures.extend(self.deploy(label, &key.table, options, trade_off))
+        };
+        if reads >= MIN_READS_TO_CACHE && is_mostly_autocommit {
+            offer("Cache", "", "Answers reads from memory. They can be stale.");
+        }
+        if increments >= MIN_INCREMENTS_TO_BUFFER && is_mostly_autocommit {
+            offer("Buffer", "", "Combines increments. A crash loses the unflushed ones.");
+        }
+        if increments >= MIN_INCREMENTS_TO_SALT && allows(Mode::Salt) {
+            offer(
                 "Salt",
-                &*salt_options,
+                &salt_options,
                 "Spreads increments over sub-keys. Reads must add them up.",
-            ),
-            (
-                reads >= 95 && allows(Mode::Copy),
-                "Copy",
-                &*key_option,
-                "Every shard serves reads. Writes must update them all.",
-            ),
-        ];
-        let suitable = candidates.into_iter().filter(|it| it.0);
-        let parts = suitable.filter_map(|(_, label, options, trade_off)| {
-            self.deploy(label, &key.table, options, trade_off)
-        });
-        parts.chain(self.isolate(key)).collect()
+            );
+        }
+        if reads >= MIN_READS_TO_COPY && allows(Mode::Copy) {
+            offer("Copy", &key_option, "Every shard serves reads. Writes must update them all.");
+        }
+        cures.extend(self.isolate(key));
+        cures
     }
 
+    /// A cure that adds a part to `table`, by the command that `label` names. Returns `None` if the table
+    /// has such a part already, or if its name would need quotes.
     fn deploy(
         &self,
         label: &'static str,
@@ -116,7 +137,7 @@ impl Advisor<'_> {
         let is_new = self
             .parts
             .iter()
-            .all(|(it, _)| it.kind().command != kind.command || *it.name != *table);
+            .all(|(part, _)| part.kind().command != kind.command || *part.name != *table);
         let command =
             self.cluster.scoped_command(&format!("{} {table}{options}", kind.command.keyword));
         (is_new && identifier(table) == table).then(|| Cure {
@@ -127,13 +148,22 @@ impl Advisor<'_> {
         })
     }
 
+    /// A cure that moves the key to a shard of its own on a new machine, unless it has one.
     fn isolate(&self, key: &Key) -> Option<Cure> {
-        let is_isolated = |split: &Split| matches!(split, Split::Tenant { value, .. } if crate::parts::shape::literal(value) == key.literal);
+        let isolates_key = |split: &Split| match split {
+            Split::Tenant { value, .. } => literal(value) == key.literal,
+            _ => false,
+        };
+        if self.catalog.layout.splits.iter().any(isolates_key) {
+            return None;
+        }
         let sql = format!("alter table {} isolate tenant {}", identifier(&key.table), key.literal);
-        (!self.catalog.layout.splits.iter().any(is_isolated)).then(|| Cure {
+        let admin = self.cluster.scoped_client("admin");
+        Some(Cure {
             label: "Isolate",
-            trade_off: "Protects the other keys, at the cost of a machine. Slow on an overloaded shard.",
-            commands: vec![format!("join {}", self.new_machine), to_scenario_line(&self.cluster.scoped_client("admin"), &sql)],
+            trade_off: "Protects the other keys, at the cost of a machine. \
+                        Slow on an overloaded shard.",
+            commands: vec![format!("join {}", self.new_machine), to_scenario_line(&admin, &sql)],
             requires: "",
         })
     }

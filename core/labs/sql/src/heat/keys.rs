@@ -1,4 +1,6 @@
 //! Groups a cell's statements by the shard key that they name.
+//!
+//! For each key, it also counts the kinds of statements from which `cures` decides what would help.
 
 use super::series::Sample;
 use crate::parts::hot::shard_key;
@@ -12,35 +14,52 @@ use serde::Serialize;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 
+/// A cell lists this many keys, each with up to `MAX_STATEMENTS` statements.
 const MAX_KEYS: usize = 3;
 const MAX_STATEMENTS: usize = 3;
 
+/// A value of the first column of a table's shard key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct Key {
     pub table: String,
     pub column: String,
+    /// The value without quotes, for scenario commands.
     pub text: String,
+    /// The value as SQL.
     pub literal: String,
 }
 
+/// The text of a statement, and how often a sample contains it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct StatementCount {
+    pub sql: String,
+    pub count: u64,
+}
+
+/// The sampled statements of a cell that name one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct KeyLoad {
     pub count: u64,
-    /// The most frequent statements, with their counts.
-    pub statements: Vec<(String, u64)>,
+    /// The most frequent statements.
+    pub statements: Vec<StatementCount>,
+    /// `None` for the statements that name no single key.
     pub(super) key: Option<Key>,
     pub(super) writes: u64,
+    /// SELECTs whose only condition is the key.
     pub(super) point_reads: u64,
+    /// UPDATEs whose only condition is the key, and which only add to one column.
     pub(super) increments: u64,
+    /// Statements inside transaction blocks.
     pub(super) in_blocks: u64,
+    /// The column that the last increment changed.
     pub(super) counter: Option<String>,
 }
 
 impl KeyLoad {
     #[must_use]
     pub fn label(&self) -> String {
-        self.key.as_ref().map_or("No single key".into(), |it| {
-            format!("{}.{} = {}", it.table, it.column, it.literal)
+        self.key.as_ref().map_or("No single key".into(), |key| {
+            format!("{}.{} = {}", key.table, key.column, key.literal)
         })
     }
 
@@ -48,11 +67,14 @@ impl KeyLoad {
         self.count += 1;
         self.in_blocks += u64::from(sample.in_block);
         self.writes += u64::from(shape.as_ref().is_some_and(Shape::is_write));
-        match self.statements.iter_mut().find(|(sql, _)| **sql == *sample.sql) {
-            Some((_, count)) => *count += 1,
-            None => self.statements.push((String::from(&*sample.sql), 1)),
+        match self.statements.iter_mut().find(|statement| *statement.sql == *sample.sql) {
+            Some(statement) => statement.count += 1,
+            None => {
+                self.statements.push(StatementCount { sql: String::from(&*sample.sql), count: 1 })
+            }
         }
-        match shape.filter(|it| it.is_point && it.equalities.len() == 1).map(|it| it.operation) {
+        let by_key_alone = shape.filter(|shape| shape.is_point && shape.equalities.len() == 1);
+        match by_key_alone.map(|shape| shape.operation) {
             Some(Operation::Select(_)) => self.point_reads += 1,
             Some(Operation::Increment(mut amounts)) if amounts.len() == 1 => {
                 self.increments += 1;
@@ -74,20 +96,19 @@ fn key_of(shape: &Shape, catalog: &Catalog) -> Option<Key> {
     })
 }
 
+/// The keys with the most statements, busiest first.
 pub(super) fn busiest_keys(samples: &[Sample], catalog: &Catalog) -> Vec<KeyLoad> {
     let mut loads = BTreeMap::<Option<Key>, KeyLoad>::new();
     for sample in samples {
         let shape = Shape::of(&sample.sql);
-        loads
-            .entry(shape.as_ref().and_then(|it| key_of(it, catalog)))
-            .or_default()
-            .add(sample, shape);
+        let key = shape.as_ref().and_then(|shape| key_of(shape, catalog));
+        loads.entry(key).or_default().add(sample, shape);
     }
     let mut loads = Vec::from_iter(loads.into_iter().map(|(key, load)| KeyLoad { key, ..load }));
-    loads.sort_by_key(|it| Reverse(it.count));
+    loads.sort_by_key(|load| Reverse(load.count));
     loads.truncate(MAX_KEYS);
     for load in &mut loads {
-        load.statements.sort_by_key(|(_, count)| Reverse(*count));
+        load.statements.sort_by_key(|statement| Reverse(statement.count));
         load.statements.truncate(MAX_STATEMENTS);
     }
     loads

@@ -1,35 +1,40 @@
 //! The heat map of shards over time, which leads from a cell to its keys, statements and cures.
+//!
+//! `series` counts each shard's statements and keeps a sample of them. When the user selects a cell,
+//! `keys` groups its sample by shard key, and `cures` proposes *cures* for a key that stands out:
+//! commands that add a cache, for example. `shardlab_sharding::heat` defines cells, buckets, rows and
+//! columns. Here, every bucket is a column.
 
 mod cures;
 mod keys;
 mod series;
 
 pub use cures::Cure;
-pub use keys::KeyLoad;
-pub(crate) use series::HeatSeries;
+pub use keys::{KeyLoad, StatementCount};
+pub(crate) use series::StatementSeries;
+pub use shardlab_sharding::heat::{CellPosition, CellRange};
 
 use crate::Process;
 use crate::inspect::ClusterState;
 use alloc::string::String;
 use alloc::vec::Vec;
-use alloc::{format, vec};
 use serde::Serialize;
 use series::Cell;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Time;
 use shardlab_runtime::session::Session;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sharding::heat::{HeatGrid, HeatSeries, Merge, RowLayout, ShardRows};
 
 const MAX_ROWS: usize = 16;
-const MAX_PADDED_COLUMNS: u64 = 128;
+/// Bounds the empty columns that follow the last statement. The series itself has fewer buckets.
+const MAX_COLUMNS: usize = 128;
+/// A cell is hot if its count is at least this percentage of the highest.
+const HOT_CELL_PERCENT: u64 = 75;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct HeatMap {
-    pub column_width: Duration,
-    pub row_names: Vec<String>,
-    /// Statement counts by row and column.
-    pub rows: Vec<Vec<u64>>,
-    shards_per_row: usize,
-}
+/// The number of statements by shard and time.
+pub type HeatMap = HeatGrid<u64>;
 
+/// The description of a selected cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CellDetails {
     pub row_name: String,
@@ -42,6 +47,7 @@ pub struct CellDetails {
     pub sampled: u64,
     /// Busiest first.
     pub keys: Vec<KeyLoad>,
+    /// A sentence that names the hot key, or says that there is none.
     pub diagnosis: String,
     pub cures: Vec<Cure>,
 }
@@ -50,41 +56,30 @@ pub struct CellDetails {
 #[must_use]
 pub fn heat_map(session: &Session, cluster: usize) -> Option<HeatMap> {
     let view = session.lab_view::<Process>(cluster)?;
-    let series = &view.lab_metrics().filter(|it| it.workload.has_started())?.heat;
-    let shards = series.columns.iter().filter_map(|it| it.keys().next_back()).max()? + 1;
-    let shards_per_row = shards.div_ceil(MAX_ROWS);
+    let metrics = view.lab_metrics().filter(|metrics| metrics.workload.has_started())?;
+    let series = &metrics.heat.series;
     // Empty columns show that the load has ended, for example because a cache absorbs it.
-    let elapsed = (session.now().0 / series.column_width().0).min(MAX_PADDED_COLUMNS) as usize;
-    let mut rows =
-        vec![vec![0; series.columns.len().max(elapsed)]; shards.div_ceil(shards_per_row)];
-    for (column, cells) in series.columns.iter().enumerate() {
-        cells.iter().for_each(|(shard, cell)| rows[shard / shards_per_row][column] += cell.count);
-    }
-    let name = |first: usize| match (first + shards_per_row).min(shards) - 1 {
-        last if last == first => format!("s{first}"),
-        last => format!("s{first}–{last}"),
-    };
-    let row_names = (0..shards).step_by(shards_per_row).map(name).collect();
-    Some(HeatMap { column_width: series.column_width(), row_names, rows, shards_per_row })
+    let columns = series.bucket_at(session.now()).min(MAX_COLUMNS).max(series.len());
+    Some(HeatGrid::new(series, 0..columns, MAX_COLUMNS, &shard_rows(series)?, |cell| cell.count))
 }
 
-impl HeatMap {
-    /// The number of columns and rows.
-    #[must_use]
-    pub fn size(&self) -> [usize; 2] {
-        [self.rows.first().map_or(0, Vec::len), self.rows.len()]
-    }
+/// Rows for all shards up to the last one that got a statement; `None` if none did.
+fn shard_rows(series: &HeatSeries<ShardId, Cell>) -> Option<ShardRows> {
+    let buckets = series.buckets(0..series.len());
+    let last_shard = buckets.filter_map(|cells| cells.keys().next_back()).max()?;
+    Some(ShardRows::new(0..last_shard.index() + 1, MAX_ROWS))
+}
 
-    /// The column and row of the earliest cell with at least three quarters of the highest count.
-    #[must_use]
-    pub fn first_hot_cell(&self) -> Option<[usize; 2]> {
-        let (max, [columns, rows]) = (self.rows.iter().flatten().max()?, self.size());
-        let busiest =
-            |column: usize| Some([column, (0..rows).max_by_key(|row| self.rows[*row][column])?]);
-        (0..columns)
-            .filter_map(busiest)
-            .find(|[column, row]| self.rows[*row][*column] * 4 >= max * 3)
-    }
+/// The busiest cell of the earliest column that has a hot one. A cure that starts there leaves the
+/// most time to show its effect.
+#[must_use]
+pub fn first_hot_cell(map: &HeatMap) -> Option<CellPosition> {
+    let (highest, size) = (map.rows.iter().flatten().max()?, map.size());
+    (0..size.columns).find_map(|column| {
+        let row = (0..size.rows).max_by_key(|row| map.rows[*row][column])?;
+        let is_hot = map.rows[row][column] * 100 >= highest * HOT_CELL_PERCENT;
+        is_hot.then_some(CellPosition { column, row })
+    })
 }
 
 /// Describes the cell of `row` that contains the time `at`.
@@ -96,28 +91,33 @@ pub fn cell_details(
     row: usize,
 ) -> Option<CellDetails> {
     let (map, view) = (heat_map(session, cluster)?, session.lab_view::<Process>(cluster)?);
-    let (column, metrics) = (at.0 / map.column_width.0, view.lab_metrics()?);
-    let (cells, mut cell) = (metrics.heat.columns.get(column as usize)?, Cell::default());
-    cells
-        .iter()
-        .filter(|(shard, _)| *shard / map.shards_per_row == row)
-        .for_each(|(_, it)| cell.merge(it.clone()));
+    let (column, metrics) = (map.column_at(at)?, view.lab_metrics()?);
+
+    // The map has only counts, so the samples of the row's shards come from the series.
+    let series = &metrics.heat.series;
+    let (rows, bucket) = (shard_rows(series)?, series.buckets(column..column + 1).next()?);
+    let mut cell = Cell::default();
+    for (shard, shard_cell) in bucket {
+        if rows.row_of(shard) == Some(row) {
+            cell.merge(shard_cell);
+        }
+    }
+
     let catalog = ClusterState::new(view)?.catalog()?;
     let (keys, sampled) = (keys::busiest_keys(&cell.samples, catalog), cell.samples.len() as u64);
-    let from = Time(column * map.column_width.0);
     let advisor = cures::Advisor {
         catalog,
         parts: &metrics.parts,
         cluster: &crate::inspect::cluster_view(view)?,
         new_machine: session.next_node_name(Some(cluster)),
     };
-    let (diagnosis, cures) = advisor.advise(&keys, sampled);
+    let cures::Advice { diagnosis, cures } = advisor.advise(&keys, sampled);
     Some(CellDetails {
         row_name: map.row_names.get(row)?.clone(),
-        until: from + map.column_width,
+        from: map.column_start(column),
+        until: map.column_start(column + 1),
         statements: cell.count,
-        column_total: cells.values().map(|it| it.count).sum(),
-        from,
+        column_total: bucket.values().map(|cell| cell.count).sum(),
         sampled,
         keys,
         diagnosis,

@@ -1,22 +1,30 @@
-//! Statements per shard over time, in bounded memory.
+//! Records the statements of each shard over time, in bounded memory.
+//!
+//! A cell must later name its hot keys, but cannot keep every statement. It therefore keeps a
+//! systematic sample: at first every statement, and whenever the sample grows too large, every
+//! second one of those. For example, a cell that has counted 1,000 statements keeps every fourth.
 
 use crate::event::StatementOutcome;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Time;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sharding::heat::{HeatSeries, Merge};
 
-const MIN_COLUMN: Duration = Duration::millis(250);
-/// Beyond this number, neighboring columns merge.
-const MAX_COLUMNS: u64 = 48;
+/// Beyond this number, neighboring buckets merge.
+const MAX_BUCKETS: usize = 48;
 const MAX_SAMPLES: usize = 256;
 
+/// A statement that a cell has kept.
 #[derive(Clone, Debug)]
 pub(super) struct Sample {
     pub sql: Rc<str>,
+    /// Whether the statement ran inside a transaction block.
     pub in_block: bool,
 }
 
+/// The statements of one shard in one bucket of time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cell {
     pub count: u64,
@@ -27,43 +35,47 @@ pub(super) struct Cell {
 
 impl Cell {
     fn add(&mut self, sample: &Sample) {
-        if self.count.trailing_zeros() >= self.halvings {
+        if self.count.is_multiple_of(1 << self.halvings) {
             self.samples.push(sample.clone());
         }
         self.count += 1;
-        self.thin(0);
+        self.limit_samples();
     }
 
-    fn thin(&mut self, min_halvings: u32) {
-        while self.samples.len() > MAX_SAMPLES || self.halvings < min_halvings {
-            self.samples = self.samples.iter().step_by(2).cloned().collect();
-            self.halvings += 1;
+    fn limit_samples(&mut self) {
+        while self.samples.len() > MAX_SAMPLES {
+            self.halve_samples();
         }
     }
 
-    pub(super) fn merge(&mut self, mut other: Self) {
-        self.thin(other.halvings);
-        other.thin(self.halvings);
-        self.count += other.count;
-        self.samples.append(&mut other.samples);
-        self.thin(0);
+    fn halve_samples(&mut self) {
+        self.samples = self.samples.iter().step_by(2).cloned().collect();
+        self.halvings += 1;
     }
 }
 
+impl Merge for Cell {
+    fn merge(&mut self, other: &Self) {
+        // Both samples must have the same rate, or the denser one would weigh too much.
+        while self.halvings < other.halvings {
+            self.halve_samples();
+        }
+        let stride = 1 << (self.halvings - other.halvings);
+        self.samples.extend(other.samples.iter().step_by(stride).cloned());
+        self.count += other.count;
+        self.limit_samples();
+    }
+}
+
+/// The statements of a cluster, by shard and time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct HeatSeries {
-    /// Cells by shard. Checkpoints share the finished columns.
-    pub(super) columns: Vec<Rc<BTreeMap<usize, Cell>>>,
-    doublings: u32,
-    /// The last statement of each connection, whose result may be retransmitted.
+pub(crate) struct StatementSeries {
+    pub(super) series: HeatSeries<ShardId, Cell>,
+    /// The sequence number of each connection's last result, which may be retransmitted.
     answered: BTreeMap<u32, u64>,
 }
 
-impl HeatSeries {
-    pub(super) fn column_width(&self) -> Duration {
-        Duration(MIN_COLUMN.0 << self.doublings)
-    }
-
+impl StatementSeries {
     /// Counts a statement at the time of its arrival, on every shard that it contacted.
     pub(crate) fn record(
         &mut self,
@@ -72,32 +84,17 @@ impl HeatSeries {
         outcome: &StatementOutcome,
         now: Time,
     ) {
-        if self.answered.insert(connection, seq) == Some(seq) {
+        let is_retransmission = self.answered.insert(connection, seq) == Some(seq);
+        if is_retransmission {
             return;
         }
-        while now.0 / self.column_width().0 >= MAX_COLUMNS {
-            self.double_width();
-        }
-        let column = (now.0.saturating_sub(outcome.latency.0) / self.column_width().0) as usize;
-        self.columns.resize_with(self.columns.len().max(column + 1), Rc::default);
+        let arrival = Time(now.0.saturating_sub(outcome.latency.0));
+        self.series.coarsen(now, MAX_BUCKETS);
+        // The map grows even if the statement contacted no shard.
+        self.series.extend_to(arrival);
         let sample = Sample { sql: Rc::clone(&outcome.text), in_block: outcome.in_block };
         for shard in &outcome.cost.totals.shards {
-            Rc::make_mut(&mut self.columns[column])
-                .entry(usize::from(*shard))
-                .or_default()
-                .add(&sample);
+            self.series.cell_mut(arrival, ShardId(*shard)).add(&sample);
         }
-    }
-
-    fn double_width(&mut self) {
-        let merge = |pair: &[Rc<BTreeMap<usize, Cell>>]| {
-            let mut merged = BTreeMap::<usize, Cell>::new();
-            for (shard, cell) in pair.iter().flat_map(|it| it.iter()) {
-                merged.entry(*shard).or_default().merge(cell.clone());
-            }
-            Rc::new(merged)
-        };
-        self.columns = self.columns.chunks(2).map(merge).collect();
-        self.doublings += 1;
     }
 }

@@ -2,8 +2,7 @@
 
 use crate::LABS;
 use crate::cases::check;
-use shardlab_base::Time;
-use shardlab_lab_sql::heat::{CellDetails, cell_details, heat_map};
+use shardlab_lab_sql::heat::{CellDetails, cell_details, first_hot_cell, heat_map};
 use shardlab_testkit::{counters, open, run_headless, run_to_end, scale, sweep, violations};
 
 const SETUP: &str = "setup \"create table posts (id int primary key, author int, likes int); \
@@ -95,8 +94,8 @@ fn impossible_settings_are_explained() {
 fn hot_cell(text: &str) -> CellDetails {
     let session = run_to_end(LABS, text);
     let map = heat_map(&session, 0).expect("a workload ran");
-    let [column, row] = map.first_hot_cell().expect("the map has cells");
-    cell_details(&session, 0, Time(column as u64 * map.column_width.0), row).expect("a cell")
+    let cell = first_hot_cell(&map).expect("the map has cells");
+    cell_details(&session, 0, map.column_start(cell.column), cell.row).expect("a cell")
 }
 
 #[test]
