@@ -52,8 +52,8 @@ pub struct Servers {
     #[arg(long, value_name = "DIR")]
     pub bin_dir: Option<PathBuf>,
     /// Use your own cluster, inside new databases that are dropped afterwards. For MongoDB, give
-    /// the URL of mongos. For PostgreSQL, repeat the option for the coordinator and then each shard,
-    /// or give one server for all of them; PGPASSWORD is read, and TLS is not supported.
+    /// the URL of mongos. For PostgreSQL, repeat the option for the coordinator and then each
+    /// shard, or give one server for all of them; PGPASSWORD is read, and TLS is not supported.
     #[arg(long, value_name = "URL", conflicts_with = "bin_dir")]
     pub connect: Vec<String>,
 }

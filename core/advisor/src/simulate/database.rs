@@ -17,7 +17,8 @@ use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
 use shardlab_sql_datagen::InsertHead;
 
-/// The most rows that a statement may process on one node. Generated values can make a join explode.
+/// The most rows that a statement may process on one node. Generated values can make a join
+/// explode.
 const WORK_LIMIT: u64 = 50_000;
 const ROWS_PER_INSERT: usize = 500;
 
@@ -152,7 +153,8 @@ impl Database {
         format!("{} {sql_type}{default}", quote_identifier(&column.name))
     }
 
-    /// Creates a table with the target's hash, or else with Shardlab's. Returns whether either worked.
+    /// Creates a table with the target's hash, or else with Shardlab's. Returns whether either
+    /// worked.
     fn create_table(&mut self, body: &str, design: &TableDesign, target: Target) -> bool {
         let rule = match design.placement {
             Placement::Unsharded => "none".into(),

@@ -6,7 +6,8 @@ use crate::model::{Column, Kind, Table};
 use shardlab_sql_datagen::Population;
 use shardlab_sql_datagen::population::{ColumnSpec, Distribution, TableSpec};
 
-/// The size of the real table, if known: its reported size, or the number of rows in the user's files.
+/// The size of the real table, if known: its reported size, or the number of rows in the user's
+/// files.
 pub(super) fn real_rows(table: &Table) -> Option<u64> {
     table.rows.max((!table.sample.is_empty()).then_some(table.sample.len() as u64))
 }

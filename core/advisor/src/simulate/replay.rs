@@ -131,8 +131,8 @@ impl Replay {
         self.succeeded > self.failed
     }
 
-    /// The metrics that the replay can show. Only a traced workload has real transactions and real key
-    /// frequencies, which the cross-shard share and the load skew need.
+    /// The metrics that the replay can show. Only a traced workload has real transactions and real
+    /// key frequencies, which the cross-shard share and the load skew need.
     pub(super) fn metrics(&self, is_traced: bool) -> Metrics {
         let per_call = |count: f64| self.is_conclusive().then(|| count / self.succeeded as f64);
         let has_transactions =

@@ -180,8 +180,8 @@ impl<'s> Editor<'s> {
         Some(InsertTarget { name, rest: if has_alias { name + 3 } else { name + 1 } })
     }
 
-    /// The tokens from `start` to the end of the enclosing brackets, without those inside nested ones.
-    /// From the `a` in `(a, f(b)) c`, these are `a`, `,`, `f`, `(` and `)`.
+    /// The tokens from `start` to the end of the enclosing brackets, without those inside nested
+    /// ones. From the `a` in `(a, f(b)) c`, these are `a`, `,`, `f`, `(` and `)`.
     fn level(&self, start: usize) -> impl Iterator<Item = usize> {
         let depths = (start..self.tokens.len()).scan(0_usize, |depth, token| {
             let opens = matches!(self.tokens[token], "(" | "[");

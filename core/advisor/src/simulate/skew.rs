@@ -1,5 +1,5 @@
-//! Measures data skew and the largest tenant, with each table scaled to its real size. As in the cost
-//! model, reference tables are left out. The crate's documentation defines the terms.
+//! Measures data skew and the largest tenant, with each table scaled to its real size. As in the
+//! cost model, reference tables are left out. The crate's documentation defines the terms.
 //!
 //! The sample shrinks tables by different factors, so each row is weighted by the real rows that it
 //! stands for. If a table of a million rows has 1,000 in the sample, each adds 1,000 to its shard.
@@ -118,7 +118,8 @@ pub(super) fn distinct_keys(scope: &Scope<'_>, design: &Design) -> Vec<Option<f6
     for (table, placed) in design.tables.iter().enumerate() {
         distinct.push(distinct_values(scope.table(table), &placed.key));
     }
-    // A backfilled key has no more values than in the parent, nor than there are referenced parents.
+    // A backfilled key has no more values than in the parent, nor than there are referenced
+    // parents.
     for backfill in backfills(design) {
         let referenced = distinct_values(scope.table(backfill.table), &backfill.relation.columns);
         distinct[backfill.table] =

@@ -204,8 +204,8 @@ impl ShardMetrics {
         Rc::make_mut(&mut self.groups).entry(group).or_default()
     }
 
-    /// The migration that the groups perform on adopting `epoch`. It may date from an earlier epoch,
-    /// if they skipped configurations under the planted bug `skip-configuration`.
+    /// The migration that the groups perform on adopting `epoch`. It may date from an earlier
+    /// epoch, if they skipped configurations under the planted bug `skip-configuration`.
     fn migration_mut(&mut self, shard: ShardId, epoch: u32) -> Option<&mut MigrationRecord> {
         let mut newest_first = self.migrations.iter_mut().rev();
         newest_first.find(|record| record.shard == shard && record.epoch <= epoch)

@@ -1,4 +1,5 @@
-//! The load that a lab records for a heat map, by key and time. The parent module defines the terms.
+//! The load that a lab records for a heat map, by key and time. The parent module defines the
+//! terms.
 
 use super::Merge;
 use alloc::collections::BTreeMap;

@@ -19,12 +19,12 @@ const SCRATCH_SESSION: u32 = 0;
 const BLOCK_SIZE: u64 = 128;
 /// A pattern fits a type if it works for these numbers, which span those that the generator uses.
 const TEST_NUMBERS: [&str; 2] = ["0", "1999999999"];
-/// Stands for the number in a finished pattern. The lists below write `#` instead, but a type's name
-/// may contain that character, whereas no SQL text contains this one.
+/// Stands for the number in a finished pattern. The lists below write `#` instead, but a type's
+/// name may contain that character, whereas no SQL text contains this one.
 const PLACEHOLDER: &str = "\0";
 
-/// Patterns for types that PostgreSQL has and the engine lacks, by a part of their names. The engine
-/// stores their values as text.
+/// Patterns for types that PostgreSQL has and the engine lacks, by a part of their names. The
+/// engine stores their values as text.
 const FOREIGN_TYPES: [(&str, &str); 8] = [
     ("inet", "'10.0.' || # / 256 % 256 || '.' || # % 256"),
     ("cidr", "'10.0.' || # / 256 % 256 || '.' || # % 256"),

@@ -1,7 +1,7 @@
 //! Selection of heat map cells, to zoom in or list their operations.
 //!
-//! A selection is the rectangle between a fixed corner, the *anchor*, and a moving one, the *cursor*.
-//! Dragging or holding Shift moves only the cursor.
+//! A selection is the rectangle between a fixed corner, the *anchor*, and a moving one, the
+//! *cursor*. Dragging or holding Shift moves only the cursor.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{CellPosition, CellRange, HeatArea, HeatMap, RowRange};

@@ -33,8 +33,8 @@ const MAX_TENANTS: u64 = 100;
 /// Separates the rows of one INSERT. Exceeds the number of requests in a scenario.
 const NEW_ROW_STRIDE: usize = 2_000;
 const MAX_QUERY_BYTES: usize = 6_000;
-/// A tenant is hot if it has more than this share of the traffic, and more than `MIN_HOT_FACTOR` times
-/// the share that uniform traffic would give it.
+/// A tenant is hot if it has more than this share of the traffic, and more than `MIN_HOT_FACTOR`
+/// times the share that uniform traffic would give it.
 const MIN_HOT_SHARE: f64 = 0.1;
 const MIN_HOT_FACTOR: f64 = 2.0;
 
@@ -51,8 +51,8 @@ pub(super) struct Generator<'g> {
     design: &'g Design,
     pub(super) database: Database,
     values: Values,
-    /// By table, the columns that hold a tenant, each with its number of distinct values. Other columns
-    /// follow the row number.
+    /// By table, the columns that hold a tenant, each with its number of distinct values. Other
+    /// columns follow the row number.
     tenants: Vec<BTreeMap<usize, u64>>,
 }
 
@@ -108,8 +108,8 @@ impl<'g> Generator<'g> {
         }
     }
 
-    /// A table has one row per tenant if a unique key holds only tenants. Every column then has only
-    /// that many values.
+    /// A table has one row per tenant if a unique key holds only tenants. Every column then has
+    /// only that many values.
     fn limit_to_tenants(&mut self, table: usize) {
         let (definition, tenants) = (self.scope.table(table), &mut self.tenants[table]);
         let tenant_count = |key: &Vec<usize>| {

@@ -1,9 +1,9 @@
 //! Writes a playground scenario of a design.
 //!
-//! The scenario lets the user watch the design under traffic, and contains none of the user's rows or
-//! arguments. It must also fit in a link. Every value is therefore a function of a row number, so
-//! rows take one `generate_series` per table, and the workload's integer parameters select existing
-//! rows.
+//! The scenario lets the user watch the design under traffic, and contains none of the user's rows
+//! or arguments. It must also fit in a link. Every value is therefore a function of a row number,
+//! so rows take one `generate_series` per table, and the workload's integer parameters select
+//! existing rows.
 //!
 //! `generator` makes the rows and queries, and this module writes the scenario's text.
 
@@ -28,7 +28,8 @@ pub(super) static LABS: Registry = Registry::new(&[&shardlab_lab_sql::LAB]);
 const MAX_TABLES: usize = 16;
 const MAX_TEMPLATES: usize = 24;
 const SETUP_START_MS: usize = 100;
-/// The time allowed for each statement of the setup, plus 1 ms for every `SHARDS_PER_SETUP_MS` shards.
+/// The time allowed for each statement of the setup, plus 1 ms for every `SHARDS_PER_SETUP_MS`
+/// shards.
 const SETUP_MS_PER_STATEMENT: usize = 20;
 const SHARDS_PER_SETUP_MS: usize = 4;
 const TRAFFIC_MS: usize = 5_000;

@@ -1,7 +1,7 @@
 //! Selections in a heat map, and the operations within them.
 //!
-//! The map's rows and columns change as a run grows and as the user zooms, so a selection is kept as
-//! an *area* of keys and times, and is converted to and from cells.
+//! The map's rows and columns change as a run grows and as the user zooms, so a selection is kept
+//! as an *area* of keys and times, and is converted to and from cells.
 //!
 //! The map holds only totals. To list the operations of an area, `operations` scans the trace and
 //! pairs each invocation with its completion. For example, a read that was invoked at 1.9 s and
@@ -18,11 +18,11 @@ use core::cmp::Reverse;
 use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::{Duration, Time};
-use shardlab_runtime::client::ClientEvent;
 use shardlab_runtime::client::display::{describe_event, format_outcome};
+use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ExplanationStep, LabView, TraceEvent as AnyTraceEvent, TraceView};
 use shardlab_sim::SimEventKind;
-use shardlab_storage::{Key, Outcome};
+use shardlab_storage::Key;
 
 /// How far before an area's start to search for operations that were still running in it.
 const LOOKBACK: Duration = Duration::seconds(30);
@@ -149,9 +149,9 @@ impl Operation<'_> {
     }
 }
 
-/// Counts the operations that overlap `area`, up to the current simulated time, and lists the `limit`
-/// slowest. An operation that the client rejected without starting it counts with zero latency.
-/// Operations invoked more than `LOOKBACK` before the area's start are missed.
+/// Counts the operations that overlap `area`, up to the current simulated time, and lists the
+/// `limit` slowest. An operation that the client rejected without starting it counts with zero
+/// latency. Operations invoked more than `LOOKBACK` before the area's start are missed.
 #[must_use]
 pub fn operations(
     history: TraceView<'_>,

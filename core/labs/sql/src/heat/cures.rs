@@ -2,8 +2,8 @@
 //!
 //! Each cure helps one kind of statement, and is offered if that kind makes up enough of the key's
 //! sample. For example, a post that gets 99 reads for each like can be cached or copied to every
-//! shard, whereas one that gets mostly likes needs a write buffer or a salted counter. Moving the key
-//! to a shard of its own suits any mix. `docs/design/parts/hot-keys.md` describes the cures.
+//! shard, whereas one that gets mostly likes needs a write buffer or a salted counter. Moving the
+//! key to a shard of its own suits any mix. `docs/design/parts/hot-keys.md` describes the cures.
 
 use super::keys::{Key, KeyLoad};
 use crate::command::to_scenario_line;
@@ -27,7 +27,8 @@ const MIN_READS_TO_CACHE: u64 = 50;
 const MIN_READS_TO_COPY: u64 = 95;
 const MIN_INCREMENTS_TO_BUFFER: u64 = 20;
 const MIN_INCREMENTS_TO_SALT: u64 = 60;
-/// Statements in transaction blocks bypass caches and buffers, so they must be below this percentage.
+/// Statements in transaction blocks bypass caches and buffers, so they must be below this
+/// percentage.
 const MAX_IN_BLOCKS: u64 = 50;
 
 /// A change to the scenario that relieves a hot key.
@@ -124,8 +125,8 @@ impl Advisor<'_> {
         cures
     }
 
-    /// A cure that adds a part to `table`, by the command that `label` names. Returns `None` if the table
-    /// has such a part already, or if its name would need quotes.
+    /// A cure that adds a part to `table`, by the command that `label` names. Returns `None` if the
+    /// table has such a part already, or if its name would need quotes.
     fn deploy(
         &self,
         label: &'static str,

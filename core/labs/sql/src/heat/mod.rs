@@ -1,9 +1,9 @@
 //! The heat map of shards over time, which leads from a cell to its keys, statements and cures.
 //!
-//! `series` counts each shard's statements and keeps a sample of them. When the user selects a cell,
-//! `keys` groups its sample by shard key, and `cures` proposes *cures* for a key that stands out:
-//! commands that add a cache, for example. `shardlab_sharding::heat` defines cells, buckets, rows and
-//! columns. Here, every bucket is a column.
+//! `series` counts each shard's statements and keeps a sample of them. When the user selects a
+//! cell, `keys` groups its sample by shard key, and `cures` proposes *cures* for a key that stands
+//! out: commands that add a cache, for example. `shardlab_sharding::heat` defines cells, buckets,
+//! rows and columns. Here, every bucket is a column.
 
 mod cures;
 mod keys;

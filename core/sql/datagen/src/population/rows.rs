@@ -90,8 +90,8 @@ impl Rows {
         self.choose(known, /* draw */ 0).is_some()
     }
 
-    /// A row that agrees with `row` on one of the unique `keys`. A key with an unknown or NULL column
-    /// agrees with none.
+    /// A row that agrees with `row` on one of the unique `keys`. A key with an unknown or NULL
+    /// column agrees with none.
     pub(super) fn conflict(&mut self, keys: &[Vec<usize>], row: &PartialRow) -> Option<usize> {
         let entry = |column: &usize| {
             let value = row.get(column).filter(|value| !value.is_null())?;
