@@ -53,7 +53,7 @@ fn numbered_values_fit_their_types() {
 
 #[test]
 fn candidates_surround_the_numbers_of_a_check() {
-    let mut cluster = cluster("create table t (n int)");
+    let cluster = cluster("create table t (n int)");
     let declared = cluster.gateway().catalog().tables["t"].columns[0].declared_type();
     assert_eq!(
         candidates("n between -5 and 10", &declared),
