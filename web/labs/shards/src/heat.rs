@@ -183,15 +183,16 @@ fn selectable_grid(
         <path class="heat-edges" d=move || map.read().as_ref().map(boundaries_path)></path>
     };
     SelectableGrid {
-grid,
-selected: Signal::derive(move || selection.cells()),
-overlay: Some(lines.into_any()),
-on_gesture: Callback::new(move |gesture| selection.on_gesture(gesture)),
-frame: NodeRef::new(),
-data_role: "heat-frame",
-label: "Heat map. Arrow keys select a cell, Shift extends the selection, Enter zooms in and \
-                Escape zooms out.",
-}.render()
+        grid,
+        selected: Signal::derive(move || selection.cells()),
+        overlay: Some(lines.into_any()),
+        on_gesture: Callback::new(move |gesture| selection.on_gesture(gesture)),
+        frame: NodeRef::new(),
+        data_role: "heat-frame",
+        label: "Heat map. Arrow keys select a cell, Shift extends the selection, Enter zooms in \
+                and Escape zooms out.",
+    }
+    .render()
 }
 
 fn time_to_x(map: &HeatMap, at: Time) -> f64 {

@@ -81,7 +81,8 @@ impl SelectableGrid {
         };
         let paths = Memo::new(move |_| grid.with(shade_paths));
         let shades = (0..SHADES).map(|shade| {
-            view! { <path class=format!("heat-{}", shade + 1) d=move || paths.read()[shade].clone()></path> }
+            let outlines = move || paths.with(|paths| paths[shade].clone());
+            view! { <path class=format!("heat-{}", shade + 1) d=outlines></path> }
         });
         let selection =
             move || selected.get().and_then(|cells| outline(&cells, grid.read().size()));
@@ -93,6 +94,7 @@ impl SelectableGrid {
                 on_gesture.run(Gesture::Press { cell, extends });
             }
         };
+        let on_pointer_down = move |event: PointerEvent| press(&event, event.shift_key());
         let on_pointer_move = move |event: PointerEvent| {
             let is_dragging = event.buttons() == PRIMARY_BUTTON;
             if is_dragging {
@@ -113,9 +115,9 @@ impl SelectableGrid {
         view! {
             <div>
                 <ol aria-hidden="true">{names}</ol>
-                <div class="heat-frame" data-role=data_role tabindex="0" role="application" node_ref=frame
-                    aria-label=label on:keydown=on_key on:click=on_click on:pointermove=on_pointer_move
-                    on:pointerdown=move |event| press(&event, event.shift_key())>
+                <div class="heat-frame" data-role=data_role tabindex="0" role="application"
+                    node_ref=frame aria-label=label on:keydown=on_key on:click=on_click
+                    on:pointerdown=on_pointer_down on:pointermove=on_pointer_move>
                     <svg viewBox=view_box preserveAspectRatio="none" aria-hidden="true">
                         {shades.collect_view()}{overlay}
                     </svg>

@@ -103,7 +103,7 @@ impl Advisor<'_> {
             format!("{key_option}, counter \"{}\"", load.counter.as_deref().unwrap_or_default());
         let mut cures = Vec::new();
         let mut offer = |label, options: &str, trade_off| {
-            cures.extend(self.deploy(label, &key.table, options, trade_off))
+            cures.extend(self.deploy(label, &key.table, options, trade_off));
         };
         if reads >= MIN_READS_TO_CACHE && is_mostly_autocommit {
             offer("Cache", "", "Answers reads from memory. They can be stale.");

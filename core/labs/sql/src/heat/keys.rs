@@ -70,7 +70,7 @@ impl KeyLoad {
         match self.statements.iter_mut().find(|statement| *statement.sql == *sample.sql) {
             Some(statement) => statement.count += 1,
             None => {
-                self.statements.push(StatementCount { sql: String::from(&*sample.sql), count: 1 })
+                self.statements.push(StatementCount { sql: String::from(&*sample.sql), count: 1 });
             }
         }
         let by_key_alone = shape.filter(|shape| shape.is_point && shape.equalities.len() == 1);
