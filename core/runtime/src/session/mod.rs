@@ -65,10 +65,6 @@ pub use metric_source::Number;
 pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
-pub use shardlab_ids::{
-    DecodedField, DecodedId, IdDecodeError, IdScheme, decode as decode_id,
-    timestamp::format_timestamp,
-};
 pub use view_model::*;
 
 use crate::lab::{ClusterView, Lab, LabView, Registry};

@@ -4,9 +4,10 @@ use leptos::either::Either;
 use leptos::prelude::*;
 use web_sys::Event;
 
+use shardlab_ids::timestamp::format_timestamp;
+use shardlab_ids::{DecodedField, DecodedId, decode as decode_id};
 use shardlab_lab_ids::view_model;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{DecodedField, DecodedId, decode_id, format_timestamp};
 use shardlab_ui::widgets::button::Button;
 
 const EXAMPLES: [(&str, &str); 5] = [
