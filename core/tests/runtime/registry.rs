@@ -1,7 +1,7 @@
 //! The lab registry: keyword lookup, admin commands and the size of the shared event type.
 
 use shardlab::LABS;
-use shardlab::lab::{AdminCommand, Process, Registry, RequestHooks};
+use shardlab::lab::{AdminCommand, Lab, Process, Registry};
 use shardlab::labs::{ids, placement, raft, ring};
 use shardlab::scenario::{keywords, parse};
 use std::collections::BTreeSet;
@@ -14,14 +14,17 @@ fn events_stay_small() {
 
 #[test]
 fn admin_commands_reach_only_labs_that_support_them() {
+    fn supports<L: Lab>(command: &AdminCommand) -> bool {
+        L::KEY_VALUE.is_some_and(|store| store.admin_request(command).is_some())
+    }
     for command in [AdminCommand::Leave, AdminCommand::Weight(50), AdminCommand::SetWorkload(None)]
     {
-        assert_eq!(ids::Spec::admin_request(&command), None);
-        assert_eq!(placement::Spec::admin_request(&command), None);
-        assert!(ring::Spec::admin_request(&command).is_some());
+        assert!(!supports::<ids::Process>(&command));
+        assert!(!supports::<placement::Process>(&command));
+        assert!(supports::<ring::Process>(&command));
     }
-    assert!(raft::Spec::admin_request(&AdminCommand::Leave).is_some());
-    assert_eq!(raft::Spec::admin_request(&AdminCommand::Weight(50)), None);
+    assert!(supports::<raft::Process>(&AdminCommand::Leave));
+    assert!(!supports::<raft::Process>(&AdminCommand::Weight(50)));
 }
 
 #[test]

@@ -29,8 +29,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    holds_keys: false,
-    has_clients: false,
     supports_join: false,
     ..LabInfo::DEFAULT
 };

@@ -4,7 +4,6 @@ use super::{Message, Request, Timer, TokenEvent};
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_runtime::client::{NodeEvent, Reply};
-use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
 /// Modeled size of the token, on disk and on the wire.
 const TOKEN_BYTES: u64 = 16;
@@ -123,14 +122,5 @@ impl Machine for Process {
 
     fn write_bytes(_: &TokenState) -> u64 {
         TOKEN_BYTES
-    }
-}
-
-/// Required of every lab for counting messages per client read. A token ring has no reads.
-impl ReadAttribution<TokenEvent> for Process {
-    fn message_role(message: &Message) -> MessageRole {
-        match message {
-            Message::Token(_) => MessageRole::Other,
-        }
     }
 }

@@ -116,10 +116,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     plural_noun: "banks",
     max_clusters: 12,
-    // A bank holds accounts, so the generic key-value `load` statement does not apply.
-    holds_keys: false,
-    // The generic key-value clients do not apply; a bank runs its own on the node `c`.
-    has_clients: false,
     supports_join: false,
     named_nodes: &["coordinator", "oracle", "c"],
     ..LabInfo::DEFAULT

@@ -57,7 +57,6 @@ mod one_phase;
 mod parallel;
 mod participant;
 mod percolator;
-mod read_cost;
 mod request_metrics;
 mod routing;
 mod saga;

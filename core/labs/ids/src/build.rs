@@ -24,8 +24,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     plural_noun: "ID generators",
     max_clusters: 8,
-    holds_keys: false,
-    has_clients: false,
     supports_join: false,
     ..LabInfo::DEFAULT
 };

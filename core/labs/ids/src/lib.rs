@@ -14,7 +14,6 @@ pub mod invariants;
 pub mod keywords;
 pub mod message;
 pub mod metrics;
-mod read_cost;
 pub mod spec;
 pub mod view_model;
 

@@ -21,7 +21,7 @@ use shardlab_runtime::lab::hooks::{
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, NoCommand, NoMode, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 
 /// Number of replicas listed when the user looks up a key.
@@ -33,17 +33,12 @@ pub struct AnalyzerCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
+    kind: LabKind::PlacementAnalysis,
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
-    uses_placement: true,
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    holds_keys: true,
-    has_clients: false,
-    // Storage nodes are not simulated.
-    simulates_nodes: false,
-    precomputes_placement: true,
     ..LabInfo::DEFAULT
 };
 

@@ -13,7 +13,6 @@ pub mod invariants;
 pub mod keywords;
 pub mod message;
 pub mod metrics;
-mod read_attribution;
 pub mod report;
 pub mod spec;
 pub mod view_model;

@@ -1,4 +1,4 @@
-//! Builds a quorum cluster from a scenario and preloads its disks.
+//! Builds a quorum cluster from a scenario.
 //!
 //! `Spec` holds the options of a scenario's `quorum` statement. It implements the traits through
 //! which the runtime parses, builds, drives and inspects the cluster.
@@ -9,14 +9,10 @@
 
 use super::availability::RequestClasses;
 use super::invariants::QuorumMonitor;
-use super::layout::{Layout, NODE_WEIGHT, VNODES};
+use super::layout::{Layout, VNODES};
 use super::metrics::QuorumMetrics;
-use super::record::Record;
-use super::router::{ClientConfig, QuorumRouterConfig};
-use super::{Config, Durable, Message, Process, Request, Spec, inspect, keywords};
+use super::{Config, Message, Process, Request, Spec, inspect, keywords};
 use crate::replication::{ConsistencyLevel, NodeLocation};
-use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -25,21 +21,15 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::strategy::PlacementCost;
-use shardlab_placement::{Owners, Strategy, explain};
-use shardlab_runtime::client::{Op, OpKind};
+use shardlab_placement::{Strategy, explain};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks, Transmission,
 };
-use shardlab_runtime::lab::setup::{
-    Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup,
-};
-use shardlab_runtime::lab::{
-    AdminCommand, ClusterView, KeyLocation, MemberStatus, MemberView, PlacementView,
-};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::metric::ReplicaLedger;
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, ScenarioActivity, Setup};
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_runtime::lab::{ClusterView, KeyLocation};
 use shardlab_sim::Fault;
-use shardlab_storage::{Batch, Key, Value};
+use shardlab_storage::Key;
 
 #[derive(Clone, Debug)]
 pub struct QuorumCluster {
@@ -51,6 +41,7 @@ pub struct QuorumCluster {
 pub struct RepairCommand;
 
 pub(crate) const INFO: LabInfo = LabInfo {
+    kind: LabKind::KeyValueStore(&super::key_value::INFO),
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
@@ -59,10 +50,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     invariants: keywords::INVARIANTS,
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    holds_keys: true,
-    has_clients: true,
-    counts_keys_per_node: true,
-    operation_modes: keywords::CONSISTENCY_LEVELS,
     commands: keywords::COMMANDS,
     supports_join: false,
     ..LabInfo::DEFAULT
@@ -77,11 +64,6 @@ impl Capabilities for Spec {
 
     fn keyword(&self, _: &CommonConfig) -> &'static str {
         "quorum"
-    }
-
-    /// Copies stored of each key that is loaded before the run starts.
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
-        common.replicas
     }
 
     /// CPU work of placing keys, which the runtime uses to reject oversized scenarios.
@@ -127,42 +109,6 @@ impl Setup for Spec {
         // none here, so use the first node. This is unrelated to a request's coordinator.
         // `NodeId::WORLD` is a placeholder that stands for no node.
         state.layout.nodes().next().unwrap_or(NodeId::WORLD)
-    }
-
-    fn initial_replicas(state: &QuorumCluster, key: &Key) -> Owners {
-        let mut owners = Owners::NONE;
-        for replica in state.layout.preference_list(key).replicas {
-            owners.add(replica);
-        }
-        owners
-    }
-
-    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
-        for item in &batch.items {
-            // As in the other labs, a key that is loaded twice keeps its first value.
-            if durable.records.get(&item.key).is_none() {
-                durable.records.put(Record::preloaded(item.clone()));
-            }
-        }
-    }
-
-    fn client_config(
-        &self,
-        short_name: &str,
-        state: &QuorumCluster,
-        builder: &Builder<'_, Process>,
-    ) -> Option<Config> {
-        let router_config = QuorumRouterConfig {
-            layout: state.layout.clone(),
-            lww: self.lww,
-            sloppy: self.sloppy,
-            region: node_location(short_name, builder).region,
-            read_quorum: self.read_quorum(),
-            write_quorum: self.write_quorum(),
-        };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
-        Some(Config::Client(Rc::new(config)))
     }
 }
 
@@ -236,51 +182,9 @@ impl CommandHooks for Spec {
     }
 }
 
-impl RequestHooks for Spec {
-    fn admin_request(command: &AdminCommand) -> Option<Request> {
-        Some(match command {
-            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
-            AdminCommand::Leave | AdminCommand::Weight(_) => return None,
-        })
-    }
-
-    fn client_request(operation: &ClientOperation) -> Option<Request> {
-        let default_level = None;
-        let request = match operation {
-            ClientOperation::Get(key) => Request::Get(key.clone(), default_level),
-            ClientOperation::Put(key, value) => {
-                Request::Put(key.clone(), Box::new(value.clone()), default_level)
-            }
-            // Scans and operations with a `mode` (here, a consistency level) arrive as batches of
-            // one. Any other batch is unsupported, which is reported by returning `None`.
-            ClientOperation::Batch(ops, mode) => {
-                let [Op { kind, key, value, .. }] = &**ops else { return None };
-                if let (OpKind::Scan(count), None) = (kind, mode) {
-                    return Some(Request::Scan { from: key.clone(), count: *count });
-                }
-                // The mode is type-erased; `get` downcasts it to this lab's `ConsistencyLevel`.
-                let level = Some(*mode.as_ref()?.get::<Process>()?);
-                match kind {
-                    // `ANY` applies only to writes: hints do not serve reads.
-                    OpKind::Get if level == Some(ConsistencyLevel::Any) => return None,
-                    OpKind::Get => Request::Get(key.clone(), level),
-                    OpKind::Put | OpKind::Delete => {
-                        let value = value.clone().unwrap_or(Value::Tombstone);
-                        Request::Put(key.clone(), Box::new(value), level)
-                    }
-                    OpKind::Append | OpKind::Cas | OpKind::Scan(_) => return None,
-                }
-            }
-        };
-        Some(request)
-    }
-}
+impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
-    }
-
     fn locate_key(
         cluster: ClusterView<'_, Process>,
         state: &QuorumCluster,
@@ -297,44 +201,9 @@ impl InspectionHooks for Spec {
     fn badges(process: &Process) -> Vec<String> {
         inspect::badges(process)
     }
-
-    /// The ring as the page draws it: its tokens (`points`), and the fraction of it for which each
-    /// node is the first replica (`share`, in parts per million).
-    fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
-        let mut members = BTreeMap::new();
-        for (node, share) in state.layout.primary_shares_ppm().iter() {
-            let status = MemberStatus::Serving;
-            members.insert(
-                *node,
-                MemberView { status, may_leave: false, weight: NODE_WEIGHT, key_space_ppm: *share },
-            );
-        }
-        Some(PlacementView {
-            points: state.layout.points().to_vec(),
-            members,
-            ..PlacementView::default()
-        })
-    }
 }
 
 impl MetricHooks for Spec {
-    fn outage(
-        _: &QuorumMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-    ) -> Option<&'static str> {
-        super::availability::outage(cluster, ledger)
-    }
-
-    fn ended_while_replicating(
-        monitor: &QuorumMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        replicas: usize,
-    ) -> bool {
-        monitor.ended_while_replicating(cluster, ledger.under_replicated_keys(replicas))
-    }
-
     fn record_fault(
         metrics: &mut QuorumMetrics,
         cluster: &ClusterView<'_, Process>,
@@ -361,7 +230,7 @@ impl MetricHooks for Spec {
     }
 }
 
-fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> NodeLocation {
+pub(crate) fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> NodeLocation {
     let location = builder.location(short_name, &builder.full_name(short_name));
     NodeLocation { region: location.region.into(), rack: location.rack.into() }
 }

@@ -28,6 +28,7 @@ pub mod build;
 pub mod display;
 pub mod inspect;
 pub mod invariants;
+mod key_value;
 pub mod keywords;
 pub mod layout;
 pub mod machine;
@@ -46,7 +47,7 @@ pub use machine::{Config, Durable, Process};
 pub use message::{Message, QuorumEvent, Request, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -63,6 +64,7 @@ impl Lab for Process {
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_rows,
         disk: inspect::disk_summary,

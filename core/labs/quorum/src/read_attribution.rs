@@ -3,15 +3,16 @@
 //! Each message has a share: the fraction of it that counts as the cost of reads. If a message
 //! `propagates`, the messages that it causes can inherit its share.
 
+use super::key_value::Hooks;
 use super::message::ReplicationReason;
-use super::{Message, Process, QuorumEvent};
+use super::{Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
 /// A whole message, in millionths.
 const FULL_SHARE: u32 = 1_000_000;
 
-impl ReadAttribution<QuorumEvent> for Process {
-    fn message_role(message: &Message) -> MessageRole {
+impl ReadAttribution<Process> for Hooks {
+    fn message_role(&self, message: &Message) -> MessageRole {
         match message {
             Message::Get { op, .. } | Message::Scan { op, .. } => {
                 MessageRole::Request { op: *op, is_read: true, propagates: false }

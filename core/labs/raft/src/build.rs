@@ -4,17 +4,13 @@
 //! runtime builds, drives and inspects the cluster.
 
 use super::bugs::Bug;
-use super::invariants::RaftMonitor;
 use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
 use super::replica::ReplicaConfig;
-use super::router::{ClientConfig, RouterConfig};
 use super::spec::{ReplicaBootstrap, parse_read_mode};
 use super::{
-    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, replication,
-    stale_read,
+    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, stale_read,
 };
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -29,15 +25,11 @@ use shardlab_runtime::lab::ScenarioActivity;
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
 };
-use shardlab_runtime::lab::setup::{
-    Builder, ClientOperation, CommonConfig, JoiningNode, Setup, TopologyChange,
-};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, JoiningNode, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AdminCommand, Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, MessageMutation,
-    TraceView,
+    Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, MessageMutation, TraceView,
 };
-use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::metric::ReplicaLedger;
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
@@ -54,6 +46,7 @@ pub struct RaftCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
+    kind: LabKind::KeyValueStore(&super::key_value::INFO),
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
@@ -63,14 +56,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
     // `expect agreement` checks all of this lab's other invariants.
     combined_invariant: "agreement",
     metrics: keywords::METRICS,
-    is_consensus_group: true,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    holds_keys: true,
-    has_clients: true,
-    counts_keys_per_node: true,
-    operation_modes: READ_MODES,
     commands: keywords::COMMANDS,
-    read_modes: READ_MODES,
     // Random fault schedules may also transfer leadership, change members, snapshot or campaign.
     faults: &["transfer", "members", "snapshot", "campaign"],
     ..LabInfo::DEFAULT
@@ -138,13 +125,6 @@ impl Setup for Spec {
         state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
     }
 
-    fn preloaded(config: &Config) -> Option<Vec<Item>> {
-        match config {
-            Config::Replica(config) => Some(config.preloaded.to_vec()),
-            Config::Client(_) => None,
-        }
-    }
-
     fn apply_change(
         &self,
         state: &RaftCluster,
@@ -161,19 +141,6 @@ impl Setup for Spec {
             | TopologyChange::Merge(_)
             | TopologyChange::Move { .. } => {}
         }
-    }
-
-    fn client_config(
-        &self,
-        _: &str,
-        _: &RaftCluster,
-        builder: &Builder<'_, Process>,
-    ) -> Option<Config> {
-        let replicas = builder.nodes_with_role(Role::Replica).into();
-        let router_config = RouterConfig { replicas, read_mode: self.read_mode };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
-        Some(Config::Client(Rc::new(config)))
     }
 }
 
@@ -259,37 +226,12 @@ impl CommandHooks for Spec {
 }
 
 impl RequestHooks for Spec {
-    fn admin_request(command: &AdminCommand) -> Option<Request> {
-        Some(match command {
-            AdminCommand::Leave => Request::Leave,
-            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
-            // Weights have no effect under full replication.
-            AdminCommand::Weight(_) => return None,
-        })
-    }
-
-    fn client_request(operation: &ClientOperation) -> Option<Request> {
-        let request = match operation {
-            ClientOperation::Get(key) => Request::Get(key.clone()),
-            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
-            ClientOperation::Batch(ops, None) => Request::Batch(ops.clone(), None),
-            ClientOperation::Batch(ops, Some(mode)) => {
-                Request::Batch(ops.clone(), Some(*mode.get::<Process>()?))
-            }
-        };
-        Some(request)
-    }
-
     fn mutate_message(message: &Message, mutation: &MessageMutation) -> Option<Message> {
         mutation::mutate(message, mutation)
     }
 }
 
 impl InspectionHooks for Spec {
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
-    }
-
     /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
@@ -310,52 +252,7 @@ impl InspectionHooks for Spec {
     }
 }
 
-impl MetricHooks for Spec {
-    /// Counts against the current members, which may be more or fewer than the initial ones.
-    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
-        replication::under_replicated(cluster, ledger)
-    }
-
-    fn ended_while_replicating(
-        monitor: &RaftMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        _: usize,
-    ) -> bool {
-        monitor.has_ended
-            && replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
-    }
-
-    fn outage(
-        _: &RaftMonitor,
-        cluster: ClusterView<'_, Process>,
-        _: &ReplicaLedger,
-    ) -> Option<&'static str> {
-        let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
-            Process::Replica(replica) => Some((node, replica.raft())),
-            Process::Client(_) => None,
-        });
-        let running: BTreeMap<_, _> = running.collect();
-        // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
-        // keep its followers from campaigning.
-        let follows_deaf_leader = |node: NodeId| {
-            let leader = running.get(&node).and_then(|follower| follower.leader());
-            leader.filter(|leader| *leader != node).is_some_and(|leader| {
-                let stays_in_office = running.get(&leader).is_some_and(|leader| {
-                    leader.role() == raft::Role::Leader && !leader.config().check_quorum
-                });
-                stays_in_office
-                    && !cluster.is_link_dead(leader, node)
-                    && cluster.is_link_dead(node, leader)
-            })
-        };
-        let cannot_ask = |candidate: NodeId, voter: NodeId| {
-            cluster.are_disconnected(candidate, voter) || follows_deaf_leader(candidate)
-        };
-        let has_quorum = raft::invariants::has_reachable_quorum(&running, cannot_ask);
-        (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
-    }
-}
+impl MetricHooks for Spec {}
 
 /// `join_as_voter` is `None` for an initial member and `Some(false)` for a joining learner.
 fn replica_config(

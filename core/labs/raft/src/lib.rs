@@ -13,6 +13,7 @@ pub mod display;
 pub mod entry_history;
 pub mod inspect;
 pub mod invariants;
+mod key_value;
 pub mod keywords;
 pub mod kv;
 pub mod machine;
@@ -32,7 +33,7 @@ pub use machine::{Config, Process};
 pub use message::{ClientRequest, Message, ReplicaEvent, Request, Timer};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -47,6 +48,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,
         disk: inspect::describe_disk,

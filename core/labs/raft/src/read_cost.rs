@@ -4,6 +4,7 @@
 //! share if the messages that it causes inherit it, as an acknowledgement does from an append.
 //! A heartbeat round is charged to reads unless it is periodic: started by a timer or an election.
 
+use super::key_value::Hooks;
 use super::kv::Kv;
 use super::read_mode::ReadMode;
 use super::{Message, Process, ReplicaEvent, Timer};
@@ -13,8 +14,8 @@ use shardlab_runtime::lab::{MessageRole, ReadAttribution, TimerRole};
 /// A whole message, in millionths.
 const FULL_SHARE: u32 = 1_000_000;
 
-impl ReadAttribution<ReplicaEvent> for Process {
-    fn message_role(message: &Message) -> MessageRole {
+impl ReadAttribution<Process> for Hooks {
+    fn message_role(&self, message: &Message) -> MessageRole {
         match message {
             Message::ClientRequest(request) => MessageRole::Request {
                 op: request.op,
@@ -48,7 +49,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
         }
     }
 
-    fn timer_role(timer: Timer) -> TimerRole {
+    fn timer_role(&self, timer: Timer) -> TimerRole {
         match timer {
             // Not a timeout: it signals a durable disk write. The messages sent then inherit the
             // share of the event that caused the write.
@@ -62,7 +63,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
         }
     }
 
-    fn starts_periodic_round(event: &ReplicaEvent) -> bool {
+    fn starts_periodic_round(&self, event: &ReplicaEvent) -> bool {
         matches!(event, ReplicaEvent::Raft(raft::RaftEvent::RoleChanged { role: Role::Leader, .. }))
     }
 }

@@ -11,32 +11,25 @@ use super::controller::{ControllerConfig, ControllerState};
 use super::map::{
     ClusterMap, Member, MigrationPhase, OwnershipMap, SharedClusterMap, TableEdit, TopologyTask,
 };
-use super::router::{ClientConfig, RingRouterConfig};
 use super::storage::StorageConfig;
-use super::{Config, Durable, Process, Request, Spec, inspect, keywords};
+use super::{Config, Process, Request, Spec, inspect, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
-use shardlab_placement::Owners;
 use shardlab_placement::strategy::PlacementCost;
-use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
 };
 use shardlab_runtime::lab::setup::{
-    Builder, ClientOperation, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity,
-    Setup, TopologyChange,
+    Builder, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{
-    AdminCommand, ClusterView, CommandGoal, KeyLocation, PlacementView, strategy,
-};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::metric::ReplicaLedger;
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_runtime::lab::{ClusterView, CommandGoal, KeyLocation, strategy};
 use shardlab_sim::PowerState;
-use shardlab_storage::{Batch, Key};
+use shardlab_storage::Key;
 
 const CONTROLLER_NAME: &str = "controller";
 
@@ -69,18 +62,13 @@ impl RingCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
+    kind: LabKind::KeyValueStore(&super::key_value::INFO),
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
     events: keywords::EVENTS,
-    uses_placement: true,
     metrics: keywords::METRICS,
-    // Writes do not wait for replicas that are down, which must catch up later.
-    acks_without_down_replicas: true,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    holds_keys: true,
-    has_clients: true,
-    counts_keys_per_node: true,
     ..LabInfo::DEFAULT
 };
 
@@ -97,10 +85,6 @@ impl Capabilities for Spec {
 
     fn named_servers(&self) -> Vec<String> {
         alloc::vec![String::from(CONTROLLER_NAME)]
-    }
-
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
-        common.replicas
     }
 
     fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
@@ -170,14 +154,6 @@ impl Setup for Spec {
         state.controller
     }
 
-    fn initial_replicas(state: &RingCluster, key: &Key) -> Owners {
-        state.cluster_map.ownership.owners(key)
-    }
-
-    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
-        durable.disk.preload(batch);
-    }
-
     fn apply_change(
         &self,
         state: &RingCluster,
@@ -212,21 +188,6 @@ impl Setup for Spec {
         };
         builder.request(state.controller, Request::Edit(edit));
     }
-
-    fn client_config(
-        &self,
-        _: &str,
-        state: &RingCluster,
-        builder: &Builder<'_, Process>,
-    ) -> Option<Config> {
-        let router_config = RingRouterConfig {
-            controller: state.controller,
-            cluster_map: state.cluster_map.clone(),
-        };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
-        Some(Config::Client(Rc::new(config)))
-    }
 }
 
 impl ClusterSyntax for Spec {
@@ -259,43 +220,9 @@ impl ClusterSyntax for Spec {
 
 impl CommandHooks for Spec {}
 
-impl RequestHooks for Spec {
-    fn admin_request(command: &AdminCommand) -> Option<Request> {
-        Some(match command {
-            AdminCommand::Leave => Request::Leave,
-            AdminCommand::Weight(weight) => Request::Weight(*weight),
-            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
-        })
-    }
-
-    fn client_request(operation: &ClientOperation) -> Option<Request> {
-        let request = match operation {
-            ClientOperation::Get(key) => Request::Get(key.clone()),
-            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
-            // A scan arrives as a batch of one, with no `mode`. Other batches are unsupported.
-            ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
-                ([Op { kind: OpKind::Scan(count), key, .. }], None) => {
-                    Request::Scan { from: key.clone(), count: *count }
-                }
-                _ => return None,
-            },
-        };
-        Some(request)
-    }
-}
+impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
-    }
-
-    fn placement_view(
-        cluster: ClusterView<'_, Process>,
-        state: &RingCluster,
-    ) -> Option<PlacementView> {
-        inspect::placement_view(cluster, state)
-    }
-
     fn locate_key(
         cluster: ClusterView<'_, Process>,
         state: &RingCluster,
@@ -317,19 +244,7 @@ impl InspectionHooks for Spec {
     }
 }
 
-impl MetricHooks for Spec {
-    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
-        super::replication::under_replicated(cluster, ledger)
-    }
-
-    fn outage(
-        _: &super::invariants::DiskFaultMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-    ) -> Option<&'static str> {
-        super::availability::outage(cluster, ledger)
-    }
-}
+impl MetricHooks for Spec {}
 
 /// Starts a new or stopped node, which then asks to join. A node that is leaving or has left
 /// (retired) needs an explicit task, because the controller does not readmit it automatically.

@@ -3,11 +3,12 @@
 //! `op` is the ID of a client operation. With `propagates: false`, further messages that a request
 //! causes are not charged to its operation.
 
-use super::{Message, Process, RingEvent};
+use super::key_value::Hooks;
+use super::{Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
-impl ReadAttribution<RingEvent> for Process {
-    fn message_role(message: &Message) -> MessageRole {
+impl ReadAttribution<Process> for Hooks {
+    fn message_role(&self, message: &Message) -> MessageRole {
         match message {
             Message::Get { op, .. } | Message::Scan { op, .. } => {
                 MessageRole::Request { op: *op, is_read: true, propagates: true }

@@ -3,8 +3,6 @@
 //! Nodes, also called machines, are named n1, n2, ...: storage nodes first, then controllers. The
 //! controllers assign shards to Raft groups, named g1, g2, ... A joining node *founds* a new group
 //! with a replica on that node. A *region* is a shard that covers a key range, as in TiKV.
-//!
-//! The *ledger* is the runtime's record of who holds each key, used to check durability.
 
 use super::admin::{self, ShardAdminCommand};
 use super::app::ReplicaState;
@@ -12,7 +10,6 @@ use super::bugs::{Bug, BugSet};
 use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::data::ShardData;
 use super::metrics::ShardMetrics;
-use super::router::{ClientConfig, RouterConfig, is_supported_txn};
 use super::server::{ServerConfig, ShardingConfig};
 use super::store::GroupState;
 use super::topology::FailureDomains;
@@ -27,15 +24,13 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_raft::host::{self, GroupId};
-use shardlab_runtime::client::Op;
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
 };
 use shardlab_runtime::lab::setup::{
-    Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup, TopologyChange,
+    Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{AdminCommand, Capabilities, ClusterView, KeyLocation, LabInfo};
-use shardlab_runtime::metric::ledger::ReplicaLedger;
+use shardlab_runtime::lab::{Capabilities, ClusterView, KeyLocation, LabInfo, LabKind};
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
@@ -46,6 +41,7 @@ use shardlab_storage::{Item, Key};
 const MAX_PRELOADED_KEYS: usize = 100_000;
 
 pub(crate) const INFO: LabInfo = LabInfo {
+    kind: LabKind::KeyValueStore(&super::key_value::INFO),
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
@@ -53,12 +49,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
     examples: keywords::EXAMPLES,
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    holds_keys: true,
-    has_clients: true,
     // One event steps many Raft groups, so it is unusually slow to simulate.
     has_heavy_events: true,
-    operation_modes: keywords::READ_MODES,
-    read_modes: keywords::READ_MODES,
     commands: shardlab_sharding::keywords::COMMANDS,
     background_messages: &["get configuration", "configuration"],
     ..LabInfo::DEFAULT
@@ -129,15 +121,6 @@ impl Setup for Spec {
         layout.controllers.first().copied().unwrap_or(NodeId::WORLD)
     }
 
-    fn preloaded(config: &Config) -> Option<Vec<Item>> {
-        match config {
-            Config::Server(config) if !config.preloaded.is_empty() => {
-                Some(config.preloaded.to_vec())
-            }
-            Config::Server(_) | Config::Client(_) => None,
-        }
-    }
-
     fn apply_change(
         &self,
         layout: &ClusterLayout,
@@ -149,27 +132,6 @@ impl Setup for Spec {
             |node| Config::Server(Rc::new(self.server_config(layout, node, &[], bugs)));
         let request = |id, command| Request::Controller { id, command };
         layout.apply_change(change, self.replicas, builder, &node_config, request);
-    }
-
-    fn client_config(
-        &self,
-        _: &str,
-        layout: &ClusterLayout,
-        builder: &Builder<'_, Process>,
-    ) -> Option<Config> {
-        let (controllers, initial_config) =
-            (layout.controllers.clone(), layout.initial_config.clone());
-        let router_config = RouterConfig {
-            controllers,
-            initial_config,
-            breaker_threshold: self.breaker_threshold,
-            read_staleness: self.read_staleness,
-            // The share of workload puts, per million, that become two-key transactions.
-            txn_ppm: self.txn_ppm,
-        };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
-        Some(Config::Client(Rc::new(config)))
     }
 }
 
@@ -249,38 +211,7 @@ impl CommandHooks for Spec {
     }
 }
 
-impl RequestHooks for Spec {
-    fn admin_request(command: &AdminCommand) -> Option<Request> {
-        match command {
-            AdminCommand::SetWorkload(workload) => Some(Request::SetWorkload(workload.clone())),
-            // Departures go through the controller in `apply_change`.
-            AdminCommand::Leave | AdminCommand::Weight(_) => None,
-        }
-    }
-
-    fn client_request(operation: &ClientOperation) -> Option<Request> {
-        let op = match operation {
-            ClientOperation::Get(key) => Op::get(key.clone()),
-            ClientOperation::Put(key, value) => Op::put(key.clone(), value.clone()),
-            // The only supported multi-key operation is a blind two-key write.
-            ClientOperation::Batch(ops, None) => match &**ops {
-                [op] => op.clone(),
-                [first, second] if is_supported_txn(first, second) => {
-                    return Some(Request::Transaction([first.clone(), second.clone()].into()));
-                }
-                _ => return None,
-            },
-            // A mode asks for a snapshot read; `mode.get` downcasts it to the staleness.
-            ClientOperation::Batch(ops, Some(mode)) => match &**ops {
-                [op] if op.kind.is_read() => {
-                    return Some(Request::SnapshotRead(op.clone(), *mode.get::<Process>()?));
-                }
-                _ => return None,
-            },
-        };
-        Some(Request::Execute(op))
-    }
-}
+impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
     /// The number of data groups that the node leads. In a scenario, the name `leader` means the
@@ -293,10 +224,6 @@ impl InspectionHooks for Spec {
     fn group_leader_term(process: &Process, name: &str) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.local_leader(parse_group_or_controller(name)?)?.node().term().0)
-    }
-
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
     }
 
     fn locate_key(
@@ -354,27 +281,6 @@ impl MetricHooks for Spec {
         if core::mem::take(&mut metrics.needs_partition_check) {
             metrics.update_partitioned_leaders(cluster);
         }
-    }
-
-    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
-        super::replication::under_replicated(cluster, ledger).map(|keys| keys.len() as u64)
-    }
-
-    fn ended_while_replicating(
-        monitor: &super::invariants::ShardCheckers,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        _: usize,
-    ) -> bool {
-        monitor.ended_while_replicating(cluster, ledger)
-    }
-
-    fn outage(
-        monitor: &super::invariants::ShardCheckers,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-    ) -> Option<&'static str> {
-        super::availability::outage(monitor, cluster, ledger)
     }
 
     fn record_processing(

@@ -28,6 +28,7 @@ pub mod display;
 pub mod heat;
 pub mod inspect;
 pub mod invariants;
+mod key_value;
 pub mod keywords;
 pub mod machine;
 pub mod message;
@@ -56,7 +57,7 @@ pub use shardlab_sharding::{
 };
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -71,6 +72,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_rows,
         disk: inspect::disk_summary,

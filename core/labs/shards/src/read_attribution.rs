@@ -1,10 +1,11 @@
 //! Attributes messages to client reads, for the `messages-per-read` metric.
 
-use super::{Message, Process, ShardEvent};
+use super::key_value::Hooks;
+use super::{Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
-impl ReadAttribution<ShardEvent> for Process {
-    fn message_role(message: &Message) -> MessageRole {
+impl ReadAttribution<Process> for Hooks {
+    fn message_role(&self, message: &Message) -> MessageRole {
         match message {
             // `op` is the client operation's ID. Reads go through the Raft log, but one network
             // message batches the Raft traffic of several groups. The messages that a request

@@ -34,7 +34,6 @@ pub mod keywords;
 pub mod machine;
 pub mod message;
 pub mod metrics;
-mod read_cost;
 pub mod server;
 pub mod service;
 pub mod setup;

@@ -33,10 +33,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     plural_noun: "engines",
     max_clusters: 16,
-    // The built-in workload replaces the `load` (`holds_keys`) and `traffic` (`has_clients`)
-    // statements.
-    holds_keys: false,
-    has_clients: false,
     supports_join: false,
     ..LabInfo::DEFAULT
 };

@@ -24,7 +24,6 @@ pub mod machine;
 pub mod message;
 pub mod metrics;
 mod preload;
-mod read_cost;
 pub mod reference_model;
 pub mod spec;
 pub mod view_model;

@@ -43,10 +43,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     plural_noun: "databases",
     max_clusters: 16,
-    // This lab has its own rows and clients, so the generic key-value `load` (`holds_keys`) and
-    // `traffic` (`has_clients`) statements do not apply.
-    holds_keys: false,
-    has_clients: false,
     supports_join: false,
     ..LabInfo::DEFAULT
 };

@@ -45,7 +45,6 @@ pub mod message;
 pub mod metrics;
 pub mod online_checker;
 pub mod outcome;
-mod read_cost;
 pub mod replica;
 mod row_catalog;
 mod serial_order;

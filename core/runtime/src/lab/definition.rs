@@ -3,12 +3,12 @@
 //! Lowercase words such as `when`, `expect`, `load` and `traffic` are scenario keywords. A nemesis
 //! injects random faults, as in Jepsen.
 //!
-//! A `KeywordDoc` pairs a keyword with a line of text. `ReadAttribution` tells which messages serve
-//! client reads, for the `messages-per-read` metric.
+//! A `KeywordDoc` pairs a keyword with a line of text.
 
 use super::{
-    CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks, MetricHooks,
-    MetricsCollector, MonitorResult, Observation, ReadAttribution, RequestHooks, Setup,
+    CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks,
+    KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector, MonitorResult, Observation,
+    RequestHooks, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -24,9 +24,7 @@ use shardlab_sim::Fault;
 
 /// A kind of system that scenarios can run. Implemented by the lab's node state machine.
 pub trait Lab:
-    Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: Copy>
-    + ReadAttribution<Self::Event>
-    + 'static
+    Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: Copy> + 'static
 {
     /// The parsed cluster statement.
     type Spec: Setup<Process = Self>
@@ -52,6 +50,8 @@ pub trait Lab:
     const BUGS: &[(Self::Bug, &str, &str)];
     /// Formatting for the inspector and the timeline.
     const FORMAT: Formatters<Self>;
+    /// Set by labs of the kind [`LabKind::KeyValueStore`].
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = None;
 }
 
 /// Functions that present a lab's state and events to the user.
@@ -138,9 +138,22 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn evidence(self, clusters: &[Observed<'_, L>]) -> Vec<u32>;
 }
 
+/// What a lab does with the keys of `load` statements and with key-value clients.
+#[derive(Clone, Copy, Debug)]
+pub enum LabKind {
+    /// The lab uses neither. It defines any data and workload itself, as the SQL lab does.
+    SelfContained,
+    /// Simulated nodes store the keys and serve the clients.
+    KeyValueStore(&'static KeyValueInfo),
+    /// A placement strategy assigns the keys to nodes before the run starts. The nodes are only
+    /// names, so there is nothing to serve clients or to suffer faults.
+    PlacementAnalysis,
+}
+
 /// A lab's keywords, and the capabilities that all of its clusters share.
 #[derive(Debug)]
 pub struct LabInfo {
+    pub kind: LabKind,
     /// Keywords that declare a cluster.
     pub cluster_keywords: &'static [KeywordDoc],
     /// An example line for each of [`Self::cluster_keywords`].
@@ -149,10 +162,6 @@ pub struct LabInfo {
     pub options: &'static [KeywordDoc],
     /// Options that may follow `no`.
     pub negatable_options: &'static [KeywordDoc],
-    /// Read modes that may follow `reads`.
-    pub read_modes: &'static [KeywordDoc],
-    /// Modes that a scripted client operation can select with a `by` clause.
-    pub operation_modes: &'static [KeywordDoc],
     /// Lab-specific commands.
     pub commands: &'static [CommandDoc],
     /// The keywords that may follow a command, for completion.
@@ -181,25 +190,6 @@ pub struct LabInfo {
     pub unsupported_traffic_hint: Option<&'static str>,
     /// The alternative to suggest for `split` and `merge`, if the lab has its own way to reshard.
     pub unsupported_split_hint: Option<&'static str>,
-    /// The `load` statement can fill a cluster with keys.
-    pub holds_keys: bool,
-    /// Clusters accept generated `traffic` and scripted client operations.
-    pub has_clients: bool,
-    /// Nodes are simulated. If false, they are only names to which a placement strategy assigns
-    /// keys.
-    pub simulates_nodes: bool,
-    /// Every key's owner is computed before the run starts.
-    pub precomputes_placement: bool,
-    /// A placement strategy assigns keys to nodes.
-    pub uses_placement: bool,
-    /// Whether the ledger records the keys of each node, as `keys(n1)` and `bytes(n1)` require.
-    pub counts_keys_per_node: bool,
-    /// The nodes form one consensus group that accepts membership commands.
-    pub is_consensus_group: bool,
-    /// Writes are acknowledged without waiting for replicas that are down. A nemesis destroys only
-    /// as many disks as the cluster can survive losing, and counts such a replica as one of them
-    /// until it has caught up.
-    pub acks_without_down_replicas: bool,
     /// Nodes can join.
     pub supports_join: bool,
     /// Simulating an event takes several times the usual wall-clock time, as with many Raft groups.
@@ -211,12 +201,11 @@ pub struct LabInfo {
 impl LabInfo {
     /// Base value for struct update syntax: simulated nodes without keys, clients or keywords.
     pub const DEFAULT: Self = Self {
+        kind: LabKind::SelfContained,
         cluster_keywords: &[],
         examples: &[],
         options: &[],
         negatable_options: &[],
-        read_modes: &[],
-        operation_modes: &[],
         commands: &[],
         command_options: &[],
         events: &[],
@@ -231,14 +220,6 @@ impl LabInfo {
         max_clusters: 16,
         unsupported_traffic_hint: None,
         unsupported_split_hint: None,
-        holds_keys: false,
-        has_clients: false,
-        simulates_nodes: true,
-        precomputes_placement: false,
-        uses_placement: false,
-        counts_keys_per_node: false,
-        is_consensus_group: false,
-        acks_without_down_replicas: false,
         supports_join: true,
         has_heavy_events: false,
         background_messages: &[],
@@ -248,6 +229,45 @@ impl LabInfo {
     #[must_use]
     pub fn keyword(&self) -> &'static str {
         self.cluster_keywords.first().map_or("", |(name, _)| name)
+    }
+
+    /// The lab's properties as a key-value store; all false or empty if it is not one.
+    #[must_use]
+    pub fn key_value(&self) -> &'static KeyValueInfo {
+        match self.kind {
+            LabKind::KeyValueStore(info) => info,
+            LabKind::SelfContained | LabKind::PlacementAnalysis => &KeyValueInfo::DEFAULT,
+        }
+    }
+
+    /// Whether the `load` statement can fill a cluster with keys.
+    #[must_use]
+    pub fn holds_keys(&self) -> bool {
+        !matches!(self.kind, LabKind::SelfContained)
+    }
+
+    /// Whether clusters accept generated `traffic` and scripted key-value operations.
+    #[must_use]
+    pub const fn has_clients(&self) -> bool {
+        matches!(self.kind, LabKind::KeyValueStore(_))
+    }
+
+    /// Whether the lab is a [`LabKind::PlacementAnalysis`].
+    #[must_use]
+    pub const fn is_analysis(&self) -> bool {
+        matches!(self.kind, LabKind::PlacementAnalysis)
+    }
+
+    /// Whether a cluster's nodes run state machines, and can therefore fail.
+    #[must_use]
+    pub fn simulates_nodes(&self) -> bool {
+        !self.is_analysis()
+    }
+
+    /// Whether a cluster's placement strategy assigns its keys to nodes.
+    #[must_use]
+    pub fn uses_placement(&self) -> bool {
+        self.is_analysis() || self.key_value().uses_placement
     }
 
     /// The invariants that `invariant` combines; empty unless it is the combined one.

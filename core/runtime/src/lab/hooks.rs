@@ -7,10 +7,9 @@
 //! its nodes. `CommonConfig` holds the options that all labs share, such as the node count.
 
 use super::{
-    AdminCommand, ClientOperation, ClusterView, CommandGoal, CommonConfig, ExplanationStep,
-    KeyLocation, Lab, MessageMutation, PlacementView, Setup, TraceView,
+    ClusterView, CommandGoal, CommonConfig, ExplanationStep, KeyLocation, Lab, MessageMutation,
+    Setup, TraceView,
 };
-use crate::metric::ledger::ReplicaLedger;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::Machine;
@@ -28,7 +27,7 @@ pub trait ClusterSyntax: Setup {
     /// Parses the cluster statement after its keyword and name.
     fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
 
-    /// Parses one of `LabInfo::operation_modes`.
+    /// Parses one of `KeyValueInfo::operation_modes`.
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
         reader.fail(String::from("this lab has no operation modes"))
     }
@@ -160,28 +159,10 @@ pub trait RequestHooks: Setup {
     fn precompute_progress(_process: &Self::Process) -> Option<(usize, usize)> {
         None
     }
-
-    /// Returns `None` if the command is unsupported.
-    fn admin_request(_command: &AdminCommand) -> Option<<Self::Process as Machine>::Request> {
-        None
-    }
-
-    /// Returns `None` if the operation is unsupported.
-    fn client_request(_operation: &ClientOperation) -> Option<<Self::Process as Machine>::Request> {
-        None
-    }
 }
 
 /// Read-only queries on a running cluster, for the UI, warnings and name resolution.
 pub trait InspectionHooks: Setup {
-    /// How the key space is divided among the nodes, for drawing.
-    fn placement_view(
-        _cluster: ClusterView<'_, Self::Process>,
-        _built: &Self::Built,
-    ) -> Option<PlacementView> {
-        None
-    }
-
     fn locate_key(
         _cluster: ClusterView<'_, Self::Process>,
         _built: &Self::Built,
@@ -209,11 +190,6 @@ pub trait InspectionHooks: Setup {
     /// The term in which this node leads the named Raft group; `None` if it does not lead it.
     fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
         None
-    }
-
-    /// Number of operations in a client's queue.
-    fn queued_count(_process: &Self::Process) -> u64 {
-        0
     }
 
     /// Short status labels to draw at a node.
@@ -254,36 +230,6 @@ pub trait MetricHooks: Setup {
         _monitor: &<Self::Process as Lab>::Monitor,
         _cluster: &ClusterView<'_, Self::Process>,
     ) {
-    }
-
-    /// The number of under-replicated keys, for a lab in which the ledger alone cannot tell which
-    /// copies are replicas. `None` leaves the count to the ledger.
-    fn under_replicated(
-        _cluster: ClusterView<'_, Self::Process>,
-        _ledger: &ReplicaLedger,
-    ) -> Option<u64> {
-        None
-    }
-
-    /// Whether the run has ended and all missing replicas were still on their way. The `replicated`
-    /// invariant is then untested instead of violated.
-    fn ended_while_replicating(
-        _monitor: &<Self::Process as Lab>::Monitor,
-        _cluster: ClusterView<'_, Self::Process>,
-        _ledger: &ReplicaLedger,
-        _replicas: usize,
-    ) -> bool {
-        false
-    }
-
-    /// The reason why some live key cannot be served now, even if a running node holds it. For
-    /// example, its replicas may lack a quorum. The `available` invariant asks after every event.
-    fn outage(
-        _monitor: &<Self::Process as Lab>::Monitor,
-        _cluster: ClusterView<'_, Self::Process>,
-        _ledger: &ReplicaLedger,
-    ) -> Option<&'static str> {
-        None
     }
 
     /// Records that a node sent a message.

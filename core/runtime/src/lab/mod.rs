@@ -11,6 +11,7 @@ mod erased;
 mod explanation;
 pub mod hooks;
 mod invariants;
+mod key_value;
 mod lookahead;
 pub mod metrics;
 mod mutation;
@@ -23,13 +24,16 @@ pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};
 pub use cluster_view::{ClusterView, LabView};
-pub use definition::{Field, Formatters, Invariant, Lab, LabInfo, Monitor, Observed, Trigger};
+pub use definition::{
+    Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
+};
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks};
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
 };
+pub use key_value::{KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use mutation::MessageMutation;

@@ -15,10 +15,9 @@
 //! sequence number, and `cause` is the `seq` of the event that led to it.
 //! A *step* is one node's handling of one message, timer or completed disk write.
 
-use super::{Message, Process};
+use super::{Lab, Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
 use shardlab_base::NodeId;
-use shardlab_base::machine::Machine;
 use shardlab_sim::{Event, SimEventKind};
 
 /// How a message is attributed to reads.
@@ -59,16 +58,17 @@ pub enum TimerRole {
     HeartbeatRound,
 }
 
-/// Classifies the messages, timers and trace events (`N`) of a lab.
-pub trait ReadAttribution<N>: Machine {
-    fn message_role(message: &Self::Message) -> MessageRole;
+/// Classifies the messages, timers and trace events of key-value store `L`. In a lab without
+/// [`Lab::KEY_VALUE`], nothing counts toward reads.
+pub trait ReadAttribution<L: Lab> {
+    fn message_role(&self, message: &L::Message) -> MessageRole;
 
-    fn timer_role(_: Self::Timer) -> TimerRole {
+    fn timer_role(&self, _timer: L::Timer) -> TimerRole {
         TimerRole::Other
     }
 
     /// Whether heartbeats sent in the same step as this event, such as an election, are periodic.
-    fn starts_periodic_round(_: &N) -> bool {
+    fn starts_periodic_round(&self, _event: &L::Event) -> bool {
         false
     }
 }

@@ -52,6 +52,10 @@ impl Registration {
     /// Registers lab `L`.
     #[must_use]
     pub const fn of<L: Lab>() -> Self {
+        assert!(
+            L::KEY_VALUE.is_some() == L::INFO.has_clients(),
+            "key-value stores, and only they, must set `Lab::KEY_VALUE`"
+        );
         Self {
             info: L::INFO,
             parse_cluster: |keyword, reader| {
@@ -200,11 +204,12 @@ impl Registry {
     /// Parses the mode that follows `by` in a client operation.
     pub(crate) fn parse_mode(self, reader: &mut Reader<'_, '_>) -> ParseResult<OperationMode> {
         let next = reader.peek_text();
-        if let Some(lab) = self.iter().find(|lab| contains_keyword(lab.info.operation_modes, next))
+        if let Some(lab) =
+            self.iter().find(|lab| contains_keyword(lab.info.key_value().operation_modes, next))
         {
             return (lab.parse_mode)(reader);
         }
-        let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.operation_modes).collect();
+        let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.key_value().operation_modes).collect();
         match reader.next_token() {
             Some(token) => reader.fail_unknown_keyword("read mode", token, &modes),
             None => reader.expected_next("a read mode, as in `c1: get x by lease`"),

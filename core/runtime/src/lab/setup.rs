@@ -13,14 +13,12 @@ use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::marker::PhantomData;
 use core::ops::{Deref, DerefMut};
-use shardlab_base::machine::Machine;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_placement::failure_domain::FailureDomain;
 use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
-use shardlab_placement::owners::Owners;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_sim::World;
 use shardlab_storage::{Batch, Item, Key, Value};
@@ -268,7 +266,7 @@ impl<L> DerefMut for Builder<'_, L> {
     }
 }
 
-/// Builds, preloads and resizes a cluster. Implemented by a lab's parsed cluster statement.
+/// Builds and resizes a cluster. Implemented by a lab's parsed cluster statement.
 pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     /// The handle that `build` returns for later calls, with data such as the nodes' IDs.
     type Built: Clone + Debug;
@@ -283,19 +281,6 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
 
     /// The node that holds the placement map or represents the cluster.
     fn coordinator(built: &Self::Built) -> NodeId;
-
-    /// The nodes onto which a key is preloaded, if any.
-    fn initial_replicas(_built: &Self::Built, _key: &Key) -> Owners {
-        Owners::NONE
-    }
-
-    /// The preloaded items, for labs that put them in a node's configuration instead of on disk.
-    fn preloaded(_config: &<Self::Process as Machine>::Config) -> Option<Vec<Item>> {
-        None
-    }
-
-    /// Writes items to a disk before the run starts.
-    fn preload(_disk: &mut <Self::Process as Machine>::Durable, _items: &Rc<Batch>) {}
 
     fn apply_change(
         &self,
@@ -316,16 +301,6 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         for change in changes {
             self.apply_change(built, change, builder);
         }
-    }
-
-    /// Configuration for the client with this short name; `None` if the lab has no clients.
-    fn client_config(
-        &self,
-        _short_name: &str,
-        _built: &Self::Built,
-        _builder: &Builder<'_, Self::Process>,
-    ) -> Option<<Self::Process as Machine>::Config> {
-        None
     }
 }
 
@@ -388,11 +363,6 @@ pub trait Capabilities {
     /// targets them, but never destroys their disks, and they pay the default `node` costs.
     fn named_servers(&self) -> Vec<String> {
         Vec::new()
-    }
-
-    /// Copies stored of each preloaded key, for estimating a scenario's size.
-    fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
-        0
     }
 
     /// Estimated work of the placement strategy, for rejecting oversized scenarios.

@@ -60,7 +60,7 @@ impl Scenario {
     /// Adds a cluster, keeping those that `load` can fill with keys first. This order determines
     /// node IDs, and so the hash of the run's events, which tests pin.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
-        let index = match spec.lab_spec.lab().holds_keys {
+        let index = match spec.lab_spec.lab().holds_keys() {
             true => self.key_holding_clusters().count(),
             false => self.clusters.len(),
         };
@@ -78,7 +78,7 @@ impl Scenario {
 
     /// The clusters that hold keys; a prefix of `clusters`.
     pub fn key_holding_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
-        self.clusters.iter().filter(|cluster| cluster.lab_spec.lab().holds_keys)
+        self.clusters.iter().filter(|cluster| cluster.lab_spec.lab().holds_keys())
     }
 
     /// The clusters that hold keys, generate their own workload without `traffic`, or elect a
@@ -86,7 +86,7 @@ impl Scenario {
     pub fn active_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         self.clusters.iter().filter(|cluster| {
             let lab_spec = &cluster.lab_spec;
-            lab_spec.lab().holds_keys
+            lab_spec.lab().holds_keys()
                 || lab_spec.capabilities().has_builtin_workload()
                 || lab_spec.capabilities().has_leader()
         })
@@ -115,7 +115,7 @@ impl Scenario {
         // traffic counts only if there is another kind of cluster.
         let has_traffic =
             self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
-                && !self.active_clusters().all(|it| it.lab_spec.lab().precomputes_placement);
+                && !self.active_clusters().all(|it| it.lab_spec.lab().is_analysis());
         let has_builtin_workload =
             self.active_clusters().any(|it| it.lab_spec.capabilities().has_builtin_workload());
         self.vary.as_ref().is_some_and(|it| it.parameter == "vnodes")
@@ -132,14 +132,15 @@ impl Scenario {
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(lab_spec.lab().invariants, keyword)
-            || lab_spec.lab().has_clients && contains_keyword(client::keywords::INVARIANTS, keyword)
+            || lab_spec.lab().has_clients()
+                && contains_keyword(client::keywords::INVARIANTS, keyword)
     }
 
     #[must_use]
     pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(lab_spec.lab().metrics, keyword)
-            || lab_spec.lab().has_clients && contains_keyword(client::keywords::METRICS, keyword)
+            || lab_spec.lab().has_clients() && contains_keyword(client::keywords::METRICS, keyword)
             || lab_spec.capabilities().reports_client_metric(keyword)
     }
 

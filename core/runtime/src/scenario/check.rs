@@ -43,7 +43,7 @@ pub(super) fn drop_loads_if_too_large(
     let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
     // A placement analysis stores no values, so it counts as zero replicas.
     let replicas_per_key = |cluster: &super::ast::ClusterSpec| {
-        u64::from(cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common))
+        u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common))
     };
     let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
     if total_replicas <= MAX_KEY_REPLICAS {
@@ -97,8 +97,10 @@ pub(super) fn warn_duplicate_headers(
 }
 
 pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    let has_consensus =
-        scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().is_consensus_group);
+    let has_consensus = scenario
+        .clusters
+        .iter()
+        .any(|cluster| cluster.lab_spec.lab().key_value().is_consensus_group);
     // A mode selects how an operation is served, as in `get x by lease`. A cluster supports an
     // operation if it can translate it into a request.
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
@@ -220,7 +222,9 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
     if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
         return;
     }
-    for cluster in scenario.clusters.iter().filter(|it| it.lab_spec.lab().is_consensus_group) {
+    for cluster in
+        scenario.clusters.iter().filter(|it| it.lab_spec.lab().key_value().is_consensus_group)
+    {
         let is_only_store = scenario.key_holding_clusters().count() == 1;
         let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
@@ -282,7 +286,7 @@ pub(super) fn check_names_and_timing(
 ) {
     let known = known_names(scenario);
     let has_only_analyses = !scenario.clusters.is_empty()
-        && scenario.clusters.iter().all(|cluster| !cluster.lab_spec.lab().simulates_nodes);
+        && scenario.clusters.iter().all(|cluster| cluster.lab_spec.lab().is_analysis());
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
@@ -519,7 +523,7 @@ fn warn_inapplicable_metric(
     // A placement analysis reports metrics that other labs define, so it is never warned about.
     let has_metric = |cluster: usize| {
         let is_analysis =
-            scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().simulates_nodes);
+            scenario.cluster(cluster).is_some_and(|spec| spec.lab_spec.lab().is_analysis());
         is_analysis || scenario.has_metric(cluster, keyword)
     };
     if !depends_on_cluster_kind || targets().next().is_none() || targets().any(has_metric) {
@@ -624,7 +628,8 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
         let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
-        let unqualified = if spec.lab_spec.lab().supports_join || spec.lab_spec.lab().has_clients {
+        let unqualified = if spec.lab_spec.lab().supports_join || spec.lab_spec.lab().has_clients()
+        {
             &unqualified[..]
         } else {
             &[]

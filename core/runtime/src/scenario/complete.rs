@@ -172,7 +172,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         _ if !lab_completions.is_empty() => offer(&lab_completions),
         // In a cluster declaration, `reads [by]` selects a read mode and `no` disables an option.
         [_, .., "reads"] | [_, .., "reads", "by"] if let Some(lab) = lab => {
-            offer(lab.info.read_modes);
+            offer(lab.info.key_value().read_modes);
         }
         [_, .., "no"] if let Some(lab) = lab => offer(lab.info.negatable_options),
         _ if let Some(lab) = lab
@@ -194,7 +194,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         }
         // A word like `c1:` names the client of an operation, and `by` selects how it is executed.
         [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
-            offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
+            offer(&Vec::from_iter(labs.keywords(|lab| lab.key_value().operation_modes)));
         }
         [.., client] if client.ends_with(':') => {
             offer(OPERATIONS);

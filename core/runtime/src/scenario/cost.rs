@@ -116,7 +116,7 @@ fn placement_cost(cluster: &ClusterSpec) -> Option<PlacementCost> {
 
 fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     key_count(scenario, cluster)
-        .saturating_mul(cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common).into())
+        .saturating_mul(cluster.lab_spec.preloaded_replicas(&cluster.common).into())
 }
 
 fn startup_cost(scenario: &Scenario) -> u64 {

@@ -99,11 +99,11 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             cluster_name.as_deref().is_none_or(|cluster_name| cluster_name == cluster.name)
         })
     };
-    let has_clients = |cluster: &ClusterSpec| cluster.lab_spec.lab().has_clients;
+    let has_clients = |cluster: &ClusterSpec| cluster.lab_spec.lab().has_clients();
     // Clusters without machines only compute key placement; `check::check_names_and_timing` reports
     // commands that need simulated nodes there.
     if super::check::needs_machines(command)
-        && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().simulates_nodes)
+        && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().simulates_nodes())
         && !scenario.clusters.iter().any(has_clients)
         && matches!(
             command,
@@ -204,7 +204,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                     !cluster.lab_spec.capabilities().initial_group_names().is_empty()
                 });
                 return has_no_effect.then(|| {
-                match targets.find(|cluster| cluster.lab_spec.lab().uses_placement) {
+                match targets.find(|cluster| cluster.lab_spec.lab().uses_placement()) {
                     Some(cluster) if has_explicit_points(cluster) => String::from(
                         "statement has no effect: a ring with explicit points ignores weights",
                     ),
@@ -262,7 +262,7 @@ fn has_assignment_table(cluster: &ClusterSpec) -> bool {
     use Strategy::{Directory, Layered, List, Range, Slots};
     let strategy = &cluster.common.strategy;
     !cluster.lab_spec.capabilities().initial_group_names().is_empty()
-        || cluster.lab_spec.lab().uses_placement
+        || cluster.lab_spec.lab().uses_placement()
             && matches!(
                 strategy,
                 Range { .. } | Slots { .. } | List { .. } | Layered { .. } | Directory
@@ -272,11 +272,11 @@ fn has_assignment_table(cluster: &ClusterSpec) -> bool {
 fn has_ranges(cluster: &ClusterSpec) -> bool {
     let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
     cluster.lab_spec.capabilities().has_ranges()
-        || cluster.lab_spec.lab().uses_placement && uses_range_strategy
+        || cluster.lab_spec.lab().uses_placement() && uses_range_strategy
 }
 
 fn has_composite_partitioning(cluster: &ClusterSpec) -> bool {
-    cluster.lab_spec.lab().uses_placement
+    cluster.lab_spec.lab().uses_placement()
         && matches!(cluster.common.strategy, Strategy::Layered { .. })
 }
 
@@ -285,7 +285,7 @@ fn has_explicit_points(cluster: &ClusterSpec) -> bool {
 }
 
 fn supports_weights(cluster: &ClusterSpec) -> bool {
-    cluster.lab_spec.lab().uses_placement && cluster.common.strategy.supports_weights()
+    cluster.lab_spec.lab().uses_placement() && cluster.common.strategy.supports_weights()
 }
 
 fn no_store_hint(scenario: &Scenario) -> String {
@@ -300,7 +300,7 @@ fn no_store_hint(scenario: &Scenario) -> String {
 /// directory placement, which assigns whole tenants to nodes.
 fn only_tenant(scenario: &Scenario) -> Option<&str> {
     let is_directory = |it: &ClusterSpec| {
-        it.lab_spec.lab().uses_placement && it.common.strategy == Strategy::Directory
+        it.lab_spec.lab().uses_placement() && it.common.strategy == Strategy::Directory
     };
     let mut tenants = scenario.loads.iter().map(|load| match &load.source {
         LoadSource::Pattern(pattern) => Some(pattern.split_once(':')?.0),

@@ -91,7 +91,7 @@ impl Session {
             .script
             .scenario
             .key_holding_clusters()
-            .any(|spec| spec.lab_spec.lab().simulates_nodes);
+            .any(|spec| spec.lab_spec.lab().simulates_nodes());
         if has_machines && time >= self.end() {
             text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
         }

@@ -455,7 +455,7 @@ pub(super) fn start_traffic(
     for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
         let targets_other_cluster =
             spec.cluster.as_ref().is_some_and(|name| *name != cluster_spec.name);
-        if targets_other_cluster || !cluster_spec.lab_spec.lab().has_clients {
+        if targets_other_cluster || !cluster_spec.lab_spec.lab().has_clients() {
             continue;
         }
         for client_index in 0..spec.clients {

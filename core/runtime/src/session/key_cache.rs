@@ -94,7 +94,7 @@ fn initial_nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
 /// Indexes of the placement analyses, whose keys are all placed before the run starts.
 pub(super) fn precomputed_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     let clusters = scenario.clusters.iter().enumerate();
-    clusters.filter(|(_, spec)| spec.lab_spec.lab().precomputes_placement).map(|(index, _)| index)
+    clusters.filter(|(_, spec)| spec.lab_spec.lab().is_analysis()).map(|(index, _)| index)
 }
 
 fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {

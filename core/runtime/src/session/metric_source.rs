@@ -2,7 +2,7 @@
 //!
 //! In `moved(a)`, `moved` is the metric's *keyword* and `a` its *subject*: a cluster, node, table
 //! or other named object. Each cluster belongs to a *lab*, a kind of system that may define metrics
-//! of its own. A *placement analysis* (`precomputes_placement`) is a lab that assigns keys to nodes
+//! of its own. A *placement analysis* is a lab that assigns keys to nodes
 //! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
 
 mod per_cluster;
@@ -75,12 +75,12 @@ impl MetricSource<'_> {
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
         let reports_metric = |index: &usize| {
             let lab_spec = self.scenario.cluster(*index).map(|it| &it.lab_spec);
-            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().precomputes_placement) {
+            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().is_analysis()) {
                 true => self.metrics.clusters().get(*index).is_some_and(|m| {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
                 }),
                 false => {
-                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().simulates_nodes)
+                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().simulates_nodes())
                         && self.scenario.has_metric(*index, keyword)
                 }
             }
@@ -119,9 +119,7 @@ impl MetricSource<'_> {
                     | "keys-affected"
             );
             let is_analysis = |index: &usize| {
-                self.scenario
-                    .cluster(*index)
-                    .is_some_and(|it| it.lab_spec.lab().precomputes_placement)
+                self.scenario.cluster(*index).is_some_and(|it| it.lab_spec.lab().is_analysis())
             };
             let mut has_keys =
                 indexes.iter().zip(&per_cluster).map(|(index, m)| match is_analysis(index) {
@@ -173,7 +171,7 @@ impl MetricSource<'_> {
             .filter(|(spec, _)| subject.is_none_or(|subject| subject == spec.name))
             .peekable();
         let has_only_shared_clients = clusters.peek().is_some()
-            && clusters.clone().all(|(spec, _)| spec.lab_spec.lab().has_clients);
+            && clusters.clone().all(|(spec, _)| spec.lab_spec.lab().has_clients());
         if has_only_shared_clients {
             return clusters.all(|(_, metrics)| !metrics.client.has_stable_throughput(self.now));
         }
@@ -224,7 +222,7 @@ impl MetricSource<'_> {
         let is_empty_analysis = |(index, cluster): (usize, &str)| {
             let keys = MetricName { keyword: "keys".into(), subject: Some(cluster.into()) };
             let spec = self.scenario.cluster(index);
-            spec.is_some_and(|spec| spec.lab_spec.lab().precomputes_placement)
+            spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis())
                 && self.evaluate(&keys).is_some_and(|count| count.millionths == 0)
         };
         let clusters = self.scenario.cluster_names().enumerate();
@@ -289,8 +287,8 @@ impl MetricSource<'_> {
         {
             return None;
         }
-        let has_machines =
-            clusters.is_empty() || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes);
+        let has_machines = clusters.is_empty()
+            || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes());
         match keyword {
             // `touched` counts the partitions read by the query of the last `explain` statement.
             "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
@@ -544,7 +542,7 @@ impl MetricSource<'_> {
             let number = self.nodes.get(node)?.short_name.strip_prefix('n')?.parse::<u32>().ok()?;
             // Without a recorded join or leave, the members are the initial nodes `n1`, `n2`, ….
             Some(
-                spec.lab_spec.lab().uses_placement
+                spec.lab_spec.lab().uses_placement()
                     && recorded.unwrap_or(number <= spec.common.nodes),
             )
         };

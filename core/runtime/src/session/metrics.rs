@@ -76,7 +76,7 @@ impl Session {
             for (index, spec) in scenario.clusters.iter().enumerate() {
                 // The generic key-value metrics do not apply to a lab (a kind of cluster) that
                 // stores no keys, so it reports only the metrics that it declares.
-                if !spec.lab_spec.lab().holds_keys && !scenario.has_metric(index, keyword) {
+                if !spec.lab_spec.lab().holds_keys() && !scenario.has_metric(index, keyword) {
                     continue;
                 }
                 let subject = is_multi_cluster.then(|| spec.name.clone());

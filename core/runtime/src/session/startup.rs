@@ -72,15 +72,13 @@ pub fn estimated_work(scenario: &Scenario) -> u64 {
             // Each replica is created, stored and counted: three passes.
             keys * (lookup_cost(cluster)
                 + 3 * COST_PER_ITEM
-                    * u64::from(
-                        cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common),
-                    ))
+                    * u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common)))
         })
         .fold(0, u64::saturating_add)
 }
 
 fn preloads_keys(cluster: &ClusterSpec) -> bool {
-    cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common) > 0
+    cluster.lab_spec.preloaded_replicas(&cluster.common) > 0
 }
 
 /// Work units to find one key's replicas.

@@ -197,7 +197,7 @@ impl Session {
     /// - One of its labs (the kinds of simulated system) asks for metrics to be shown first.
     /// - It has several key-value clusters, and more of them than captions, which are the lines of
     ///   narration. The clusters must also yield something to compare: either they receive traffic,
-    ///   or they all only compute which node each key belongs to (`precomputes_placement`).
+    ///   or they all only compute which node each key belongs to.
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -207,9 +207,7 @@ impl Session {
         let captions = count(|command| matches!(command, Command::Caption(_)));
         let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
         let has_measurements = has_traffic
-            || scenario
-                .key_holding_clusters()
-                .all(|spec| spec.lab_spec.lab().precomputes_placement);
+            || scenario.key_holding_clusters().all(|spec| spec.lab_spec.lab().is_analysis());
         let is_only_cluster = scenario.clusters.len() == 1;
         let metrics_first = scenario
             .clusters

@@ -62,7 +62,7 @@ pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'stati
         None if session
             .scenario()
             .key_holding_clusters()
-            .all(|spec| spec.lab_spec.lab().precomputes_placement) =>
+            .all(|spec| spec.lab_spec.lab().is_analysis()) =>
         {
             &PLACEMENT_COMPARISON
         }

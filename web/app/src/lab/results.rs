@@ -353,7 +353,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         })
     });
     let has_simulated_nodes = player.watch_text(|session| {
-        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes)
+        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     // Sheets (a lab's HTML tables on the stage) do not fit next to the summary.
     let has_no_sheets = player.watch_text(move |session| {

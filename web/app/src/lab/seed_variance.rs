@@ -36,7 +36,7 @@ impl SeedVariance {
         });
         let is_seed_dependent = player.watch_text(|session| {
             session.scenario().active_clusters().any(|spec| {
-                spec.lab_spec.lab().simulates_nodes
+                spec.lab_spec.lab().simulates_nodes()
                     || spec.lab_spec.capabilities().has_builtin_workload()
             })
         });

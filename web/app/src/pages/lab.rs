@@ -226,7 +226,7 @@ pub fn Lab(
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut clusters = session.scenario().key_holding_clusters();
-        clusters.any(|spec| spec.lab_spec.lab().simulates_nodes)
+        clusters.any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {

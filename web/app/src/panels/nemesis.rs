@@ -23,8 +23,9 @@ struct FaultTargets {
 fn targets(session: &Session) -> FaultTargets {
     let stores = || session.scenario().key_holding_clusters();
     FaultTargets {
-        simulates_nodes: stores().any(|spec| spec.lab_spec.lab().simulates_nodes),
-        has_consensus_group: stores().any(|spec| spec.lab_spec.lab().is_consensus_group),
+        simulates_nodes: stores().any(|spec| spec.lab_spec.lab().simulates_nodes()),
+        has_consensus_group: stores()
+            .any(|spec| spec.lab_spec.lab().key_value().is_consensus_group),
     }
 }
 

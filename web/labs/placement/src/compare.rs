@@ -156,8 +156,8 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        // Only the clusters of `place` statements have `precomputes_placement`.
-                        let placements = session.scenario().key_holding_clusters().filter(|spec| spec.lab_spec.lab().precomputes_placement);
+                        // Only the clusters of `place` statements are analyses.
+                        let placements = session.scenario().key_holding_clusters().filter(|spec| spec.lab_spec.lab().is_analysis());
                         placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
                     });
                     // Rewrite the scenario to have one `place` statement per strategy.

@@ -128,7 +128,7 @@ fn live(run: Run) -> AnyView {
 fn stage(player: Player) -> AnyView {
     let (mode, variance) = (player.stage_mode, SeedVariance::new(player));
     let has_machines = player.watch_text(|session| {
-        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes)
+        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     view! {
         <div class="stage-view">

@@ -11,7 +11,7 @@ use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
 use crate::lab::{
     Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSyntax, ClusterView,
     CommandGoal, CommandHooks, CommonConfig, ExplanationStep, InspectionHooks, KeyLocation, Lab,
-    LabInfo, PlacementView, RequestHooks, Setup, TopologyChange, TraceView,
+    LabInfo, PlacementView, Setup, TopologyChange, TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -93,6 +93,8 @@ pub trait DynSpec: DynEq {
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
     /// Writes the scenario's initial keys to a node's disk before the run starts.
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
+    /// Number of disks to which `preload` writes each key.
+    fn preloaded_replicas(&self, common: &CommonConfig) -> u32;
 }
 
 impl<L: Lab> DynSpec for Typed<L, L::Spec> {
@@ -173,11 +175,13 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         state: &ClusterState,
         context: &mut dyn BuildContext,
     ) -> Option<Config> {
-        self.0.client_config(name, state.get::<L>()?, &Builder::new(context)).map(Config::new::<L>)
+        let builder = Builder::new(context);
+        let config = L::KEY_VALUE?.client_config(&self.0, name, state.get::<L>()?, &builder);
+        Some(Config::new::<L>(config))
     }
 
     fn client_request(&self, operation: &ClientOperation) -> Option<Request> {
-        L::Spec::client_request(operation).map(Request::new::<L>)
+        L::KEY_VALUE?.client_request(operation).map(Request::new::<L>)
     }
 
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
@@ -185,7 +189,13 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>) {
-        durable.update::<L>(|disk| L::Spec::preload(disk, batch));
+        if let Some(store) = L::KEY_VALUE {
+            durable.update::<L>(|disk| store.preload(disk, batch));
+        }
+    }
+
+    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
+        L::KEY_VALUE.map_or(0, |store| store.preloaded_replicas(common))
     }
 }
 
@@ -230,7 +240,7 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
     }
 
     fn initial_replicas(&self, key: &Key) -> Owners {
-        L::Spec::initial_replicas(&self.0, key)
+        L::KEY_VALUE.map_or(Owners::NONE, |store| store.initial_replicas(&self.0, key))
     }
 
     fn placement_view(
@@ -239,7 +249,7 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
         nodes: &NodeTable,
         cluster: usize,
     ) -> Option<PlacementView> {
-        L::Spec::placement_view(ClusterView::new(world, nodes, cluster), &self.0)
+        L::KEY_VALUE?.placement_view(ClusterView::new(world, nodes, cluster), &self.0)
     }
 
     fn locate_key(

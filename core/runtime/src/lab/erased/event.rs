@@ -96,7 +96,7 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
     }
 
     fn role(&self) -> MessageRole {
-        L::message_role(&self.0)
+        L::KEY_VALUE.map_or(MessageRole::Other, |store| store.message_role(&self.0))
     }
 
     fn mutated(&self, mutation: &MessageMutation) -> Option<Message> {
@@ -165,7 +165,7 @@ impl<L: Lab> DynTimer for Typed<L, L::Timer> {
     }
 
     fn role(&self) -> TimerRole {
-        L::timer_role(self.0)
+        L::KEY_VALUE.map_or(TimerRole::Other, |store| store.timer_role(self.0))
     }
 
     fn text(&self) -> &'static str {
@@ -226,7 +226,7 @@ impl<L: Lab> DynEvent for Typed<L, L::Event> {
     }
 
     fn starts_periodic_round(&self) -> bool {
-        L::starts_periodic_round(&self.0)
+        L::KEY_VALUE.is_some_and(|store| store.starts_periodic_round(&self.0))
     }
 
     fn leadership_change(&self) -> Option<LeadershipChange> {

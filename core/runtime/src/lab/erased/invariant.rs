@@ -73,13 +73,13 @@ pub trait DynMonitor: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
 
-    /// See [`MetricHooks::under_replicated`].
+    /// See [`crate::lab::KeyValueHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
 
-    /// See [`MetricHooks::ended_while_replicating`].
+    /// See [`crate::lab::KeyValueHooks::ended_while_replicating`].
     fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
 
-    /// See [`MetricHooks::outage`].
+    /// See [`crate::lab::KeyValueHooks::outage`].
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
 }
 
@@ -135,18 +135,20 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
 
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
-        L::Spec::under_replicated(view, &cluster.metrics.common.ledger)
+        L::KEY_VALUE?.under_replicated(view, &cluster.metrics.common.ledger)
     }
 
     fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
         let ledger = &cluster.metrics.common.ledger;
-        L::Spec::ended_while_replicating(&self.0, view, ledger, cluster.replicas)
+        L::KEY_VALUE.is_some_and(|store| {
+            store.ended_while_replicating(&self.0, view, ledger, cluster.replicas)
+        })
     }
 
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
-        L::Spec::outage(&self.0, view, &cluster.metrics.common.ledger)
+        L::KEY_VALUE?.outage(&self.0, view, &cluster.metrics.common.ledger)
     }
 }
 

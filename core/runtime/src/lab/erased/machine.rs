@@ -10,7 +10,7 @@
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
-use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestHooks, Setup};
+use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestHooks};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -189,7 +189,7 @@ impl<L: Lab> DynProcess for Typed<L, L> {
     }
 
     fn queued_count(&self) -> u64 {
-        L::Spec::queued_count(&self.0)
+        L::KEY_VALUE.map_or(0, |store| store.queued_count(&self.0))
     }
 
     fn badges(&self) -> Vec<String> {
@@ -241,11 +241,11 @@ impl<L: Lab> DynConfig for Typed<L, L::Config> {
     }
 
     fn preloaded(&self) -> Option<Vec<Item>> {
-        L::Spec::preloaded(&self.0)
+        L::KEY_VALUE?.preloaded(&self.0)
     }
 
     fn admin_request(&self, command: &AdminCommand) -> Option<Request> {
-        L::Spec::admin_request(command).map(Request::new::<L>)
+        L::KEY_VALUE?.admin_request(command).map(Request::new::<L>)
     }
 }
 

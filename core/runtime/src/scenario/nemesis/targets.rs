@@ -59,7 +59,7 @@ impl NemesisTargets {
                 .flatten(),
             acks_without_down_replicas: scenario
                 .active_clusters()
-                .any(|it| it.lab_spec.lab().acks_without_down_replicas),
+                .any(|it| it.lab_spec.lab().key_value().acks_without_down_replicas),
             uses_wall_clock: scenario.active_clusters().any(|it| {
                 it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
             }),

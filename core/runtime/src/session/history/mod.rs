@@ -82,7 +82,7 @@ impl HistoryChecker {
         }
         while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
             work = work.saturating_sub(history.operations.len() as u64 * SETUP_COST_PER_ITEM);
-            if scenario.clusters[cluster].lab_spec.lab().has_clients
+            if scenario.clusters[cluster].lab_spec.lab().has_clients()
                 && let Ok(checker) =
                     LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
             {

@@ -22,7 +22,7 @@ impl MetricSource<'_> {
         // An undefined metric is reported as such.
         self.evaluate(name)?;
         let lab_of = |index: usize| self.scenario.cluster(index).map(|spec| spec.lab_spec.lab());
-        let counts_keys = |lab: &LabInfo| lab.has_clients || lab.precomputes_placement;
+        let counts_keys = |lab: &LabInfo| lab.has_clients() || lab.is_analysis();
         let subject = name.subject.as_deref();
         let mut clusters = self
             .scenario
@@ -37,7 +37,7 @@ impl MetricSource<'_> {
         }
         let nodes = self.nodes.resolve(subject?);
         let mut labs = nodes.iter().filter_map(|node| lab_of(self.nodes.get(*node)?.cluster));
-        labs.any(|lab| !lab.counts_keys_per_node && !lab.precomputes_placement)
+        labs.any(|lab| !lab.key_value().counts_keys_per_node && !lab.is_analysis())
             .then_some("this kind of cluster does not count the keys of each node")
     }
 

@@ -1,0 +1,128 @@
+//! Connects the Raft store to the runtime's key-value client, to the `load` statement, and to the
+//! ledger, which is the runtime's record of the nodes that hold each key.
+
+use super::build::RaftCluster;
+use super::invariants::RaftMonitor;
+use super::keywords::READ_MODES;
+use super::router::{ClientConfig, RouterConfig};
+use super::{Config, Process, Request, Spec, replication};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Role};
+use shardlab_raft as raft;
+use shardlab_runtime::lab::{
+    AdminCommand, Builder, ClientOperation, ClusterView, KeyValueHooks, KeyValueInfo,
+};
+use shardlab_runtime::metric::ReplicaLedger;
+use shardlab_storage::Item;
+
+pub(crate) const INFO: KeyValueInfo = KeyValueInfo {
+    read_modes: READ_MODES,
+    operation_modes: READ_MODES,
+    counts_keys_per_node: true,
+    is_consensus_group: true,
+    ..KeyValueInfo::DEFAULT
+};
+
+/// This lab's implementation of the hooks that only key-value stores have.
+pub(crate) struct Hooks;
+
+impl KeyValueHooks<Process> for Hooks {
+    fn client_config(
+        &self,
+        spec: &Spec,
+        _: &str,
+        _: &RaftCluster,
+        builder: &Builder<'_, Process>,
+    ) -> Config {
+        let replicas = builder.nodes_with_role(Role::Replica).into();
+        let router_config = RouterConfig { replicas, read_mode: spec.read_mode };
+        let config =
+            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
+        Config::Client(Rc::new(config))
+    }
+
+    fn client_request(&self, operation: &ClientOperation) -> Option<Request> {
+        let request = match operation {
+            ClientOperation::Get(key) => Request::Get(key.clone()),
+            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
+            ClientOperation::Batch(ops, None) => Request::Batch(ops.clone(), None),
+            ClientOperation::Batch(ops, Some(mode)) => {
+                Request::Batch(ops.clone(), Some(*mode.get::<Process>()?))
+            }
+        };
+        Some(request)
+    }
+
+    fn admin_request(&self, command: &AdminCommand) -> Option<Request> {
+        Some(match command {
+            AdminCommand::Leave => Request::Leave,
+            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
+            // Weights have no effect under full replication.
+            AdminCommand::Weight(_) => return None,
+        })
+    }
+
+    fn queued_count(&self, process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
+    }
+
+    fn preloaded(&self, config: &Config) -> Option<Vec<Item>> {
+        match config {
+            Config::Replica(config) => Some(config.preloaded.to_vec()),
+            Config::Client(_) => None,
+        }
+    }
+
+    /// Counts against the current members, which may be more or fewer than the initial ones.
+    fn under_replicated(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> Option<u64> {
+        replication::under_replicated(cluster, ledger)
+    }
+
+    fn ended_while_replicating(
+        &self,
+        monitor: &RaftMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        _: usize,
+    ) -> bool {
+        monitor.has_ended
+            && replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
+    }
+
+    fn outage(
+        &self,
+        _: &RaftMonitor,
+        cluster: ClusterView<'_, Process>,
+        _: &ReplicaLedger,
+    ) -> Option<&'static str> {
+        let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
+            Process::Replica(replica) => Some((node, replica.raft())),
+            Process::Client(_) => None,
+        });
+        let running: BTreeMap<_, _> = running.collect();
+        // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
+        // keep its followers from campaigning.
+        let follows_deaf_leader = |node: NodeId| {
+            let leader = running.get(&node).and_then(|follower| follower.leader());
+            leader.filter(|leader| *leader != node).is_some_and(|leader| {
+                let stays_in_office = running.get(&leader).is_some_and(|leader| {
+                    leader.role() == raft::Role::Leader && !leader.config().check_quorum
+                });
+                stays_in_office
+                    && !cluster.is_link_dead(leader, node)
+                    && cluster.is_link_dead(node, leader)
+            })
+        };
+        let cannot_ask = |candidate: NodeId, voter: NodeId| {
+            cluster.are_disconnected(candidate, voter) || follows_deaf_leader(candidate)
+        };
+        let has_quorum = raft::invariants::has_reachable_quorum(&running, cannot_ask);
+        (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
+    }
+}
