@@ -74,11 +74,11 @@ fn semantic_content(scenario: &scenario::Scenario) -> String {
         scenario.expectations.iter().map(|it| (it.negated, it.quantifier, &it.assertion));
     let (title, summary, tags) = (&scenario.title, &scenario.summary, &scenario.tags);
     let (clusters, loads, groups) = (&scenario.clusters, &scenario.loads, &scenario.groups);
-    let tables = &scenario.tables;
+    let declarations = &scenario.declarations;
     let (seed, end, bugs) = (scenario.seed, scenario.end, &scenario.bugs);
     let expected: Vec<_> = expected.collect();
     format!(
-        "{title} {summary} {tags:?} {seed} {end:?} {clusters:?} {tables:?} {groups:?} {bugs:?} {loads:?} {statements:?} {expected:?}"
+        "{title} {summary} {tags:?} {seed} {end:?} {clusters:?} {declarations:?} {groups:?} {bugs:?} {loads:?} {statements:?} {expected:?}"
     )
 }
 

@@ -73,9 +73,10 @@ pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> 
     if !errors.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: errors });
     }
-    // A scenario without a cluster would pass vacuously. The exception is one that declares column
-    // layouts (vertical partitionings of a table), which are analyzed without a cluster.
-    if session.scenario().cluster_names().next().is_none() && session.column_layouts().is_empty() {
+    // A scenario without a cluster would pass vacuously. The exception is one that declares
+    // objects, such as vertically partitioned tables, which are analyzed without a cluster.
+    let scenario = session.scenario();
+    if scenario.clusters.is_empty() && scenario.declared_names().next().is_none() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
     Ok(session)

@@ -70,6 +70,9 @@ pub struct LabUi {
     /// Renders a cluster as an HTML "sheet" instead of an SVG drawing. Takes the cluster index and
     /// whether to render a thumbnail.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
+    /// Renders the objects that the lab's declarations introduce, which need no cluster. Takes
+    /// whether to render a thumbnail.
+    pub declaration_sheets: Option<fn(Player, bool) -> AnyView>,
     /// Shown when the run halts before an event so expensive that it would freeze the page.
     pub halted_view: Option<fn(Player) -> AnyView>,
     /// Clusters are whole systems: the results begin with a scorecard, and the stage shows one
@@ -112,6 +115,7 @@ impl LabUi {
         node_details: |_, _| None,
         charts: |_| ().into_any(),
         sheet: None,
+        declaration_sheets: None,
         halted_view: None,
         builder: None,
         compares_designs: false,

@@ -112,8 +112,8 @@ mod tests {
              at 1s crash n2\nat 3s restart n2\n{commands}\nend 5s"
             ),
         );
-        let (files, key_cache) = (Default::default(), Default::default());
-        let script = Script::new(scenario, files, key_cache);
+        let (files, precomputed) = (Default::default(), Default::default());
+        let script = Script::new(scenario, files, precomputed);
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
         // Inspect in-flight messages after each event, because the trace may keep only summaries.

@@ -5,8 +5,10 @@
 //! Placing many keys is slow, so the analyzer *precomputes* each change: it works in slices, each
 //! limited by a work `budget`, while simulated time stands still.
 
+use super::key_cache::{self, KeyCache};
 use super::report::PlacementChange;
-use super::{Process, Request, Spec, keywords};
+use super::{Process, Request, Spec, keywords, tables};
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -21,8 +23,11 @@ use shardlab_runtime::lab::hooks::{
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, NoCommand, NoMode, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_runtime::lab::{AnalysisHooks, Capabilities, LabInfo, LabKind, Precomputation};
 use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
+use shardlab_runtime::scenario::Scenario;
+use shardlab_runtime::session::key_source::Files;
+use shardlab_runtime::session::precomputed::Precomputed;
 
 /// Number of replicas listed when the user looks up a key.
 const DISPLAYED_REPLICAS: usize = 3;
@@ -37,6 +42,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
+    declarations: Some(&tables::INFO),
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     ..LabInfo::DEFAULT
@@ -65,7 +71,7 @@ impl Setup for Spec {
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
         // "survey" is the analyzer's node name in traces.
         let analyzer = builder.register_node("survey", Role::Analyzer);
-        let PlacementInput { nodes, keys, initial } = builder.placement_input();
+        let PlacementInput { nodes, keys, initial } = key_cache::placement_input(builder);
         let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, initial);
         builder.install(analyzer, Rc::new(config));
         AnalyzerCluster { analyzer }
@@ -133,9 +139,24 @@ impl ClusterSyntax for Spec {
 
 impl CommandHooks for Spec {}
 
-impl RequestHooks for Spec {
+impl RequestHooks for Spec {}
+
+/// This lab's implementation of the hooks that divide long computations into steps.
+pub(crate) struct Hooks;
+
+impl AnalysisHooks<Process> for Hooks {
+    fn plan(
+        &self,
+        scenario: &Scenario,
+        files: &Rc<Files>,
+        previous: &Precomputed,
+    ) -> Box<dyn Precomputation> {
+        Box::new(KeyCache::new(scenario, files, previous.get()))
+    }
+
     /// Returns true once the change is fully computed.
     fn precompute_request(
+        &self,
         analyzer: &mut Process,
         Request::ApplyChange(placement_change): &Request,
         budget: &mut u64,
@@ -144,7 +165,7 @@ impl RequestHooks for Spec {
     }
 
     /// Keys placed so far, and keys in total.
-    fn precompute_progress(analyzer: &Process) -> Option<(usize, usize)> {
+    fn precompute_progress(&self, analyzer: &Process) -> Option<(usize, usize)> {
         analyzer.pending_progress()
     }
 }

@@ -1,270 +1,257 @@
-//! Caches the key sets and initial placements of placement analyses.
+//! Generates and places the keys of every `place` cluster before the run starts.
 //!
-//! A placement analysis is a cluster that only computes which node owns each key, without
-//! simulating the nodes. Its keys come from the scenario's `load` statements (`LoadSpec`).
-//! Clusters are identified by their index in `Scenario::clusters`.
+//! Generating and placing a million keys takes far longer than a UI frame, and the user edits the
+//! scenario all the time. The cache is therefore filled in short steps, one cluster after another,
+//! and it reuses what the previous version of the scenario has already computed. A key set is
+//! reused if its `load` statements are the same, and a placement if its strategy, nodes and key set
+//! are.
 //!
-//! Generating and placing a million keys takes longer than a UI frame, so the cache is built
-//! incrementally, and entries unaffected by an edit are reused.
-//! Progress is counted in *work units*, an estimate of CPU time: one unit is about the cost of
-//! examining one node, ring token or lookup table entry while placing a key.
+//! For example, changing `place a: jump, 10 nodes` to 11 nodes keeps the key set, and places it
+//! again for `a` alone. Adding `at 1s join n11` recomputes nothing.
 
-use super::build::initial_weight;
-use super::key_source::{Files, KeyCollector, loads_of};
-use crate::scenario::{LoadSource, LoadSpec, Scenario};
+use super::Process;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_placement::Strategy;
 use shardlab_placement::job::{InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
+use shardlab_runtime::lab::{Builder, ClusterSpec, Precomputation};
+use shardlab_runtime::scenario::{LoadSource, LoadSpec, Scenario};
+use shardlab_runtime::session::build::initial_weight;
+use shardlab_runtime::session::key_source::{Files, KeyCollector, loads_of};
+use shardlab_runtime::session::precomputed::Progress;
 
-/// The most work units to spend in one blocking call; a larger cache is built incrementally.
-const MAX_BLOCKING_WORK: u64 = 1_200_000;
 /// Work units to generate one key.
 const COST_PER_KEY: u64 = 8;
+/// The assumed length of a row of an input file, for estimating how many keys the file has.
+const ESTIMATED_ROW_BYTES: u64 = 12;
 
 /// Each node's name and relative capacity, where 100 means a weight of 1.
-pub type WeightedNodes = Vec<(Rc<str>, u32)>;
+type WeightedNodes = Vec<(Rc<str>, u32)>;
 
+/// The initial keys and placements of a scenario, and the state of the work that computes them.
 #[derive(Clone, Debug, Default)]
-pub struct KeyCache {
-    /// The input files from which the cached keys were loaded.
+pub(crate) struct KeyCache {
+    /// The input files from which keys are loaded.
     files: Rc<Files>,
-    complete: bool,
-    /// Each list of `load` statements with the keys that it produces.
-    key_sets: Vec<(Vec<LoadSpec>, Rc<KeySet>)>,
-    /// The inputs of each placement and its result: who owns each key before any topology change.
-    placements: Vec<(Strategy, WeightedNodes, Rc<KeySet>, Rc<InitialPlacement>)>,
+    current: Entries,
+    /// The entries of the scenario before its last edit; emptied once `current` is complete.
+    previous: Entries,
+    /// The key set that is being generated.
+    key_collector: KeyCollector,
+    unfinished_placement: Option<UnfinishedPlacement>,
+    /// In work units.
+    work_done: u64,
+    /// The work that `previous` does not save, in work units.
+    estimated_work: u64,
 }
 
-impl KeyCache {
-    /// Builds the whole cache, reusing entries from `previous`.
-    #[must_use]
-    pub fn build(scenario: &Scenario, files: &Rc<Files>, previous: &Self) -> Self {
-        let mut builder = KeyCacheBuilder::new(scenario, files, previous);
-        while !builder.step(scenario, u64::MAX) {}
-        builder.key_cache
-    }
+/// The finished key sets and placements of one version of a scenario.
+#[derive(Clone, Debug, Default)]
+struct Entries {
+    key_sets: Vec<LoadedKeys>,
+    /// In the order of the scenario's `place` clusters.
+    placements: Vec<PlacedCluster>,
+}
 
-    #[must_use]
-    pub fn is_complete(&self) -> bool {
-        self.complete
-    }
+/// The keys that a list of `load` statements produces.
+#[derive(Clone, Debug)]
+struct LoadedKeys {
+    loads: Vec<LoadSpec>,
+    keys: Rc<KeySet>,
+}
 
+/// A cluster with the owner of each of its keys before any topology change.
+#[derive(Clone, Debug)]
+struct PlacedCluster {
+    name: String,
+    strategy: Strategy,
+    input: PlacementInput,
+}
+
+/// The placement of a cluster that takes more than one step.
+#[derive(Clone, Debug)]
+struct UnfinishedPlacement {
+    job: PlacementJob,
+    /// Kept between steps, because formatting a thousand names would dominate a short step.
+    nodes: WeightedNodes,
+}
+
+impl Entries {
     fn keys(&self, loads: &[&LoadSpec]) -> Option<Rc<KeySet>> {
-        let is_match = |(specs, _): &&(Vec<LoadSpec>, _)| specs.iter().eq(loads.iter().copied());
-        self.key_sets.iter().find(is_match).map(|(_, keys)| keys.clone())
+        let entry =
+            self.key_sets.iter().find(|entry| entry.loads.iter().eq(loads.iter().copied()))?;
+        Some(entry.keys.clone())
     }
 
-    fn initial_placement(
+    /// Key sets are compared by address, which suffices because a reused set is never copied.
+    fn placement(
         &self,
         strategy: &Strategy,
         nodes: &WeightedNodes,
         keys: &Rc<KeySet>,
     ) -> Option<Rc<InitialPlacement>> {
-        let (.., initial) =
-            self.placements.iter().find(|(cached_strategy, cached_nodes, cached_keys, _)| {
-                cached_strategy == strategy
-                    && cached_nodes == nodes
-                    && Rc::ptr_eq(cached_keys, keys)
-            })?;
-        Some(initial.clone())
+        let entry = self.placements.iter().find(|entry| {
+            entry.strategy == *strategy
+                && entry.input.nodes == *nodes
+                && Rc::ptr_eq(&entry.input.keys, keys)
+        })?;
+        Some(entry.input.initial.clone())
     }
 
-    /// The input of a cluster's placement analysis. If its keys are not cached yet, the key set is
-    /// empty. A placement that is not cached is computed here.
-    #[must_use]
-    pub fn placement_input(&self, scenario: &Scenario, cluster: usize) -> PlacementInput {
-        let spec = &scenario.clusters[cluster];
-        let nodes = initial_nodes(scenario, cluster);
-        let keys = self.keys(&loads_of(scenario, &spec.name)).unwrap_or_default();
-        let initial = self.initial_placement(&spec.common.strategy, &nodes, &keys);
-        let compute = || Rc::new(InitialPlacement::compute(&spec.common.strategy, &nodes, &keys));
-        let initial = initial.unwrap_or_else(compute);
-        PlacementInput { nodes, keys, initial }
+    fn add_placement(&mut self, cluster: &ClusterSpec, input: PlacementInput) {
+        let (name, strategy) = (cluster.name.clone(), cluster.common.strategy.clone());
+        self.placements.push(PlacedCluster { name, strategy, input });
     }
 }
 
-fn initial_nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
-    let names = (1..=scenario.clusters[cluster].common.nodes).map(|number| format!("n{number}"));
-    names.map(|name| (name.as_str().into(), initial_weight(scenario, cluster, &name))).collect()
+impl KeyCache {
+    /// Creates an empty cache for `scenario`, which `step` then fills.
+    pub(crate) fn new(scenario: &Scenario, files: &Rc<Files>, previous: Option<&Self>) -> Self {
+        // A file may have been replaced under the same name, so any change of files prevents reuse.
+        let reusable = previous.filter(|previous| Rc::ptr_eq(files, &previous.files));
+        let previous = reusable.map(|previous| previous.current.clone()).unwrap_or_default();
+        let estimated_work = estimate_work(scenario, files, &previous);
+        Self { files: files.clone(), previous, estimated_work, ..Self::default() }
+    }
+
+    /// Takes one step towards the key set of `loads`.
+    fn generate_keys(&mut self, loads: &[&LoadSpec], budget: u64) {
+        let max_new_keys = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
+        let count_before = self.key_collector.count();
+        let finished = self
+            .previous
+            .keys(loads)
+            .or_else(|| self.key_collector.step(loads, &self.files, max_new_keys).map(Rc::new));
+        let count_after = finished.as_deref().map_or(self.key_collector.count(), KeySet::len);
+        self.work_done += COST_PER_KEY * count_after.saturating_sub(count_before) as u64;
+        if let Some(keys) = finished {
+            self.key_collector = KeyCollector::default();
+            let loads = loads.iter().copied().cloned().collect();
+            self.current.key_sets.push(LoadedKeys { loads, keys });
+        }
+    }
+
+    /// Reuses the cluster's previous placement if possible, and otherwise begins a new one.
+    fn begin_placement(&mut self, cluster: &ClusterSpec, nodes: WeightedNodes, keys: Rc<KeySet>) {
+        let strategy = &cluster.common.strategy;
+        match self.previous.placement(strategy, &nodes, &keys) {
+            Some(initial) => {
+                self.current.add_placement(cluster, PlacementInput { nodes, keys, initial });
+            }
+            None => {
+                let job = PlacementJob::initial(strategy, &nodes, &keys);
+                self.unfinished_placement = Some(UnfinishedPlacement { job, nodes });
+            }
+        }
+    }
 }
 
-/// Indexes of the placement analyses, whose keys are all placed before the run starts.
-pub(super) fn precomputed_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
-    let clusters = scenario.clusters.iter().enumerate();
-    clusters.filter(|(_, spec)| spec.lab_spec.lab().is_analysis()).map(|(index, _)| index)
+impl Precomputation for KeyCache {
+    /// Works on the first cluster that has no placement yet.
+    fn step(&mut self, scenario: &Scenario, budget: u64) -> bool {
+        let Some(index) = place_clusters(scenario).nth(self.current.placements.len()) else {
+            self.previous = Entries::default();
+            return true;
+        };
+        let cluster = &scenario.clusters[index];
+        let loads = loads_of(scenario, &cluster.name);
+        let Some(keys) = self.current.keys(&loads) else {
+            self.generate_keys(&loads, budget);
+            return false;
+        };
+        let Some(mut placement) = self.unfinished_placement.take() else {
+            let nodes = initial_nodes(cluster, |name| initial_weight(scenario, index, name));
+            self.begin_placement(cluster, nodes, keys);
+            return false;
+        };
+        let mut remaining = budget;
+        let is_placed = placement.job.step(&mut remaining);
+        self.work_done = self.work_done.saturating_add(budget - remaining);
+        if is_placed {
+            let UnfinishedPlacement { job, nodes } = placement;
+            let initial = Rc::new(InitialPlacement::from_job(job));
+            self.current.add_placement(cluster, PlacementInput { nodes, keys, initial });
+        } else {
+            self.unfinished_placement = Some(placement);
+        }
+        false
+    }
+
+    fn progress(&self) -> Progress {
+        Progress {
+            // The estimate may be low; never report completion early.
+            done: self.work_done.min(self.estimated_work.saturating_sub(1)),
+            total: self.estimated_work,
+            clusters_done: self.current.placements.len(),
+            is_placing_keys: self.unfinished_placement.is_some(),
+        }
+    }
+}
+
+/// The nodes, keys and placement of the cluster that is being built. While the cache is still being
+/// filled, the cluster gets no keys, so that the page can already draw its nodes.
+pub(crate) fn placement_input(builder: &Builder<'_, Process>) -> PlacementInput {
+    let cluster = builder.cluster();
+    if let Some(cache) = builder.precomputed().get::<KeyCache>()
+        && let Some(entry) =
+            cache.current.placements.iter().find(|entry| entry.name == cluster.name)
+    {
+        return entry.input.clone();
+    }
+    let nodes = initial_nodes(cluster, |name| builder.weight(name));
+    let keys = Rc::new(KeySet::default());
+    let initial = Rc::new(InitialPlacement::compute(&cluster.common.strategy, &nodes, &keys));
+    PlacementInput { nodes, keys, initial }
+}
+
+/// The indexes of this lab's clusters in `Scenario::clusters`.
+fn place_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
+    let indexes = 0..scenario.clusters.len();
+    indexes.filter(|index| scenario.clusters[*index].lab_spec.get::<Process>().is_some())
+}
+
+fn initial_nodes(cluster: &ClusterSpec, weight_of: impl Fn(&str) -> u32) -> WeightedNodes {
+    let names = (1..=cluster.common.nodes).map(|number| format!("n{number}"));
+    names.map(|name| (name.as_str().into(), weight_of(&name))).collect()
+}
+
+/// The work units needed to generate and place the keys that `previous` does not already have.
+fn estimate_work(scenario: &Scenario, files: &Files, previous: &Entries) -> u64 {
+    let mut work = 0;
+    // Clusters with equal loads share one key set, which is generated only once.
+    let mut counted_loads: Vec<Vec<&LoadSpec>> = Vec::new();
+    for index in place_clusters(scenario) {
+        let cluster = &scenario.clusters[index];
+        let strategy = &cluster.common.strategy;
+        let loads = loads_of(scenario, &cluster.name);
+        let key_count: u64 = loads.iter().map(|load| estimate_key_count(load, files)).sum();
+        let cached_keys = previous.keys(&loads);
+        if cached_keys.is_none() && !counted_loads.contains(&loads) {
+            work += COST_PER_KEY * key_count;
+            counted_loads.push(loads);
+        }
+        let has_cached_placement = cached_keys.is_some_and(|keys| {
+            let nodes = initial_nodes(cluster, |name| initial_weight(scenario, index, name));
+            previous.placement(strategy, &nodes, &keys).is_some()
+        });
+        if !has_cached_placement {
+            let cost = strategy.estimate_cost(u64::from(cluster.common.nodes));
+            work += cost.initial_placement_work(key_count);
+        }
+    }
+    work
 }
 
 fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
     match &load.source {
         LoadSource::Pattern(_) => u64::from(load.count),
         LoadSource::List(keys) => keys.len() as u64,
-        // A file has one key per row; assume 12 bytes per row.
-        LoadSource::File { name, .. } => files.get(name).map_or(0, |file| file.len() as u64 / 12),
-    }
-}
-
-/// Progress of long-running work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Progress {
-    /// Work units completed.
-    pub done: u64,
-    /// Estimated total work units.
-    pub total: u64,
-    /// Number of clusters whose keys are placed.
-    pub clusters_done: usize,
-    /// False while the current cluster's keys are being generated, true while they are placed.
-    pub is_placing_keys: bool,
-}
-
-#[derive(Clone, Debug)]
-pub struct KeyCacheBuilder {
-    key_cache: KeyCache,
-    previous: KeyCache,
-    key_set_builder: KeyCollector,
-    /// The cluster being built, as a position in `precomputed_clusters`.
-    next_cluster: usize,
-    /// The placement in progress for that cluster.
-    current_job: Option<(PlacementJob, WeightedNodes)>,
-    /// Work units completed, out of an estimated `total`.
-    done: u64,
-    total: u64,
-}
-
-impl KeyCacheBuilder {
-    #[must_use]
-    pub fn new(scenario: &Scenario, files: &Rc<Files>, previous: &KeyCache) -> Self {
-        // A file may have been replaced under the same name.
-        let previous =
-            if Rc::ptr_eq(files, &previous.files) { previous.clone() } else { KeyCache::default() };
-        let mut builder = Self {
-            key_cache: KeyCache { files: files.clone(), ..KeyCache::default() },
-            previous,
-            key_set_builder: KeyCollector::default(),
-            next_cluster: 0,
-            current_job: None,
-            done: 0,
-            total: 0,
-        };
-        // Estimate the work that `previous` does not save. Clusters with equal loads share keys.
-        let mut counted_loads: Vec<Vec<&LoadSpec>> = Vec::new();
-        for cluster in precomputed_clusters(scenario) {
-            let loads = loads_of(scenario, &scenario.clusters[cluster].name);
-            let key_count: u64 = loads.iter().map(|load| estimate_key_count(load, files)).sum();
-            let cached_keys = builder.previous.keys(&loads);
-            let cached_placement = cached_keys.as_ref().and_then(|keys| {
-                let nodes = initial_nodes(scenario, cluster);
-                builder.previous.initial_placement(
-                    &scenario.clusters[cluster].common.strategy,
-                    &nodes,
-                    keys,
-                )
-            });
-            if cached_keys.is_none() && !counted_loads.contains(&loads) {
-                builder.total += COST_PER_KEY * key_count;
-                counted_loads.push(loads);
-            }
-            if cached_placement.is_none() {
-                let spec = &scenario.clusters[cluster];
-                builder.total += spec
-                    .common
-                    .strategy
-                    .estimate_cost(u64::from(spec.common.nodes))
-                    .initial_placement_work(key_count);
-            }
+        // A file has one key per row.
+        LoadSource::File { name, .. } => {
+            files.get(name).map_or(0, |file| file.len() as u64 / ESTIMATED_ROW_BYTES)
         }
-        builder
-    }
-
-    /// Whether the cache should be built incrementally.
-    #[must_use]
-    pub fn is_expensive(&self) -> bool {
-        self.total > MAX_BLOCKING_WORK
-    }
-
-    #[must_use]
-    pub fn progress(&self) -> Progress {
-        // The estimate may be low; never report completion early.
-        let done = self.done.min(self.total.saturating_sub(1));
-        Progress {
-            done,
-            total: self.total,
-            clusters_done: self.next_cluster,
-            is_placing_keys: self.current_job.is_some(),
-        }
-    }
-
-    /// Returns the cache, which may be incomplete.
-    #[must_use]
-    pub fn into_cache(self) -> KeyCache {
-        self.key_cache
-    }
-
-    /// Generates or places keys for about `budget` work units. Returns true when done.
-    pub fn step(&mut self, scenario: &Scenario, budget: u64) -> bool {
-        let Some(cluster) = precomputed_clusters(scenario).nth(self.next_cluster) else {
-            self.key_cache.complete = true;
-            return true;
-        };
-        let spec = &scenario.clusters[cluster];
-        let loads = loads_of(scenario, &spec.name);
-        let Some(keys) = self.key_cache.keys(&loads) else {
-            let files = self.key_cache.files.clone();
-            let cached = self.previous.keys(&loads);
-            let max_new_keys = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
-            let keys_before = self.key_set_builder.count();
-            let set = cached
-                .or_else(|| self.key_set_builder.step(&loads, &files, max_new_keys).map(Rc::new));
-            match set {
-                Some(set) => {
-                    self.done += COST_PER_KEY * (set.len() - keys_before.min(set.len())) as u64;
-                    self.key_set_builder = KeyCollector::default();
-                    self.key_cache.key_sets.push((loads.into_iter().cloned().collect(), set));
-                }
-                None => {
-                    self.done += COST_PER_KEY * (self.key_set_builder.count() - keys_before) as u64;
-                }
-            }
-            return false;
-        };
-        // Keep the node list between steps: rebuilding a thousand names would dominate a short
-        // step.
-        let Some((mut job, nodes)) = self.current_job.take() else {
-            let nodes = initial_nodes(scenario, cluster);
-            match self.previous.initial_placement(&spec.common.strategy, &nodes, &keys) {
-                Some(initial) => {
-                    self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
-                }
-                None => {
-                    let job = PlacementJob::initial(&spec.common.strategy, &nodes, &keys);
-                    self.current_job = Some((job, nodes));
-                }
-            }
-            return false;
-        };
-        let mut remaining = budget;
-        let is_finished = job.step(&mut remaining);
-        self.done = self.done.saturating_add(budget - remaining);
-        if is_finished {
-            let initial = Rc::new(InitialPlacement::from_job(job));
-            self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
-        } else {
-            self.current_job = Some((job, nodes));
-        }
-        false
-    }
-
-    /// Stores the initial placement and advances to the next cluster.
-    fn finish_cluster(
-        &mut self,
-        strategy: Strategy,
-        nodes: WeightedNodes,
-        keys: Rc<KeySet>,
-        initial: Rc<InitialPlacement>,
-    ) {
-        self.key_cache.placements.push((strategy, nodes, keys, initial));
-        self.next_cluster += 1;
     }
 }

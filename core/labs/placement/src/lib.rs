@@ -1,5 +1,5 @@
 //! Placement analysis: computes where a strategy puts a large key set and how many keys a topology
-//! change moves.
+//! change moves. The lab also estimates the effect of vertical partitioning, in [`tables`].
 #![no_std]
 
 extern crate alloc;
@@ -10,11 +10,13 @@ pub mod build;
 pub mod display;
 pub mod inspect;
 pub mod invariants;
+mod key_cache;
 pub mod keywords;
 pub mod message;
 pub mod metrics;
 pub mod report;
 pub mod spec;
+pub mod tables;
 pub mod view_model;
 pub mod views;
 
@@ -22,7 +24,7 @@ pub use analyzer::PlacementAnalyzer as Process;
 pub use message::{AnalyzerEvent, Message, Request, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{AnalysisHooks, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -37,6 +39,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const ANALYSIS: Option<&dyn AnalysisHooks<Self>> = Some(&build::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {

@@ -6,9 +6,9 @@
 //! A `KeywordDoc` pairs a keyword with a line of text.
 
 use super::{
-    CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks,
-    KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector, MonitorResult, Observation,
-    RequestHooks, Setup,
+    AnalysisHooks, CheckInput, ClusterSyntax, ClusterView, CommandHooks, DeclarationInfo,
+    EventMeta, InspectionHooks, KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector,
+    MonitorResult, Observation, RequestHooks, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -52,6 +52,8 @@ pub trait Lab:
     const FORMAT: Formatters<Self>;
     /// Set by labs of the kind [`LabKind::KeyValueStore`].
     const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = None;
+    /// Set by labs of the kind [`LabKind::PlacementAnalysis`].
+    const ANALYSIS: Option<&dyn AnalysisHooks<Self>> = None;
 }
 
 /// Functions that present a lab's state and events to the user.
@@ -166,6 +168,8 @@ pub struct LabInfo {
     pub commands: &'static [CommandDoc],
     /// The keywords that may follow a command, for completion.
     pub command_options: &'static [(&'static str, &'static [KeywordDoc])],
+    /// Statements that declare something other than a cluster, if the lab has any.
+    pub declarations: Option<&'static DeclarationInfo>,
     /// Events that `when` can wait for.
     pub events: &'static [KeywordDoc],
     /// Invariants that `expect` can assert.
@@ -208,6 +212,7 @@ impl LabInfo {
         negatable_options: &[],
         commands: &[],
         command_options: &[],
+        declarations: None,
         events: &[],
         invariants: &[],
         implicit_invariants: &[],

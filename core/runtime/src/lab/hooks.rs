@@ -143,22 +143,6 @@ pub trait RequestHooks: Setup {
     ) -> Option<<Self::Process as Machine>::Message> {
         None
     }
-
-    /// Computes part of an expensive request, such as reassigning all keys, so that the UI stays
-    /// responsive. Deducts the work from `budget` and returns true when the request is fully
-    /// computed. Simulated time does not advance.
-    fn precompute_request(
-        _process: &mut Self::Process,
-        _request: &<Self::Process as Machine>::Request,
-        _budget: &mut u64,
-    ) -> bool {
-        true
-    }
-
-    /// The progress of `precompute_request`, as (work done, total work).
-    fn precompute_progress(_process: &Self::Process) -> Option<(usize, usize)> {
-        None
-    }
 }
 
 /// Read-only queries on a running cluster, for the UI, warnings and name resolution.

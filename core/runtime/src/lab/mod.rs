@@ -5,7 +5,9 @@
 //! them through type-erased handles such as [`Process`], so one scenario can mix several labs.
 
 mod admin;
+mod analysis;
 mod cluster_view;
+mod declarations;
 mod definition;
 mod erased;
 mod explanation;
@@ -23,7 +25,9 @@ pub mod shared_keywords;
 pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};
+pub use analysis::{AnalysisHooks, Precomputation};
 pub use cluster_view::{ClusterView, LabView};
+pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
     Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
 };

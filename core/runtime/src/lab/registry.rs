@@ -7,12 +7,16 @@
 //! *planted bug* is a deliberate protocol error that a scenario can enable to test the checkers.
 
 use super::{
-    ClusterSyntax, CommandHooks, CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo,
-    LabMetrics, MetricsCollector, OperationMode, Spec,
+    ClusterSyntax, CommandHooks, CommonConfig, DeclarationInfo, Invariant, InvariantRef, Lab,
+    LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, Precomputation, Spec,
 };
 use crate::client;
-use crate::scenario::aliases;
+use crate::scenario::{Scenario, aliases};
+use crate::session::key_source::Files;
+use crate::session::precomputed::Precomputed;
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -25,6 +29,9 @@ use smallvec::SmallVec;
 
 /// Parses the rest of a statement, given its keyword.
 type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
+
+/// Calls `AnalysisHooks::plan`; returns `None` if the lab has no such hooks.
+type Planner = fn(&Scenario, &Rc<Files>, &Precomputed) -> Option<Box<dyn Precomputation>>;
 
 /// The entry points of one lab.
 ///
@@ -46,6 +53,7 @@ pub struct Registration {
     bugs: fn() -> Vec<KeywordDoc>,
     find_invariant: fn(&str) -> Option<InvariantRef>,
     aggregate_metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
+    pub(crate) plan_precomputation: Planner,
 }
 
 impl Registration {
@@ -55,6 +63,10 @@ impl Registration {
         assert!(
             L::KEY_VALUE.is_some() == L::INFO.has_clients(),
             "key-value stores, and only they, must set `Lab::KEY_VALUE`"
+        );
+        assert!(
+            L::ANALYSIS.is_some() == L::INFO.is_analysis(),
+            "placement analyses, and only they, must set `Lab::ANALYSIS`"
         );
         Self {
             info: L::INFO,
@@ -80,6 +92,9 @@ impl Registration {
                 // `aggregate` requires at least one cluster of this lab.
                 lab_metrics.clone().next()?;
                 L::Metrics::aggregate(keyword, &lab_metrics, now)
+            },
+            plan_precomputation: |scenario, files, previous| {
+                Some(L::ANALYSIS?.plan(scenario, files, previous))
             },
         }
     }
@@ -128,6 +143,11 @@ impl Registry {
     ) -> impl Iterator<Item = T> + Clone {
         let mut seen = BTreeSet::new();
         self.keywords(list).filter(move |entry| seen.insert(entry.keyword()))
+    }
+
+    /// The keywords of each lab that has declarations.
+    pub(crate) fn declarations(self) -> impl Iterator<Item = &'static DeclarationInfo> + Clone {
+        self.iter().filter_map(|lab| lab.info.declarations)
     }
 
     /// The keyword and description of every planted bug.

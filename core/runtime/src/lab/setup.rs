@@ -7,6 +7,7 @@
 
 use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
 use crate::client::{Op, OpKind};
+use crate::session::precomputed::Precomputed;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,7 +18,6 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_placement::failure_domain::FailureDomain;
-use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_sim::World;
@@ -199,8 +199,9 @@ pub trait BuildContext {
     fn key_set(&self) -> KeySet;
     /// The first `limit` items that the scenario loads into the cluster.
     fn items(&mut self, limit: usize) -> Vec<Item>;
-    /// Input for a placement analysis, which assigns keys to nodes without simulating a store.
-    fn placement_input(&self) -> PlacementInput;
+    /// The results of the labs' work before the run. Empty while an incremental session is still
+    /// doing that work; the session then builds the cluster again.
+    fn precomputed(&self) -> &Precomputed;
     /// Allocates a node ID. Nodes must be passed to `install` in the order of their registration.
     fn register_node(&mut self, short_name: &str, role: Role) -> NodeId;
     /// Adds a node's machine to the world, without starting it.

@@ -8,7 +8,6 @@
 //! parameter.
 
 use super::nemesis::NemesisSpec;
-use super::table::TableSpec;
 use super::vary::VarySpec;
 use crate::client;
 use crate::client::Op;
@@ -17,9 +16,11 @@ use crate::client::workload::WritePattern;
 pub use crate::lab::ClusterSpec;
 use crate::lab::MessageMutation;
 use crate::lab::Registry;
-use crate::lab::{Bug, LabCommand, OperationMode};
+use crate::lab::{Bug, Declarations, LabCommand, OperationMode};
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::any::Any;
 use shardlab_base::number::Number;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{DelayDistribution, Duration, Time};
@@ -39,8 +40,8 @@ pub struct Scenario {
     /// Ordered by `add_cluster`.
     pub clusters: Vec<ClusterSpec>,
     pub locations: Vec<LocationSpec>,
-    /// Tables for vertical partitioning analysis.
-    pub tables: Vec<TableSpec>,
+    /// Has an entry for each registered lab with declarations, even if the scenario uses none.
+    pub declarations: Vec<Box<dyn Declarations>>,
     /// The parameter sweep.
     pub vary: Option<VarySpec>,
     pub scale: Option<super::scale::Scale>,
@@ -74,6 +75,24 @@ impl Scenario {
     #[must_use]
     pub fn cluster(&self, cluster: usize) -> Option<&ClusterSpec> {
         self.clusters.get(cluster)
+    }
+
+    /// The declarations of type `T`; `None` if their lab is not registered.
+    #[must_use]
+    pub fn declared<T: Declarations>(&self) -> Option<&T> {
+        self.declarations.iter().find_map(|declared| (&**declared as &dyn Any).downcast_ref())
+    }
+
+    /// The names of the objects that the labs' declarations have introduced.
+    pub fn declared_names(&self) -> impl Iterator<Item = &str> {
+        self.declarations.iter().flat_map(|declared| declared.names())
+    }
+
+    /// The declarations that provide the metric; `None` for a metric of clusters or nodes.
+    pub(crate) fn declarations_with_metric(&self, keyword: &str) -> Option<&dyn Declarations> {
+        let declared =
+            self.declarations.iter().find(|declared| declared.info().has_metric(keyword))?;
+        Some(&**declared)
     }
 
     /// The clusters that hold keys; a prefix of `clusters`.

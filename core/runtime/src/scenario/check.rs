@@ -96,6 +96,20 @@ pub(super) fn warn_duplicate_headers(
     }
 }
 
+/// Reports the labs' warnings about their declarations at the start of the scenario.
+pub(super) fn warn_about_declarations(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+    for message in scenario.declarations.iter().flat_map(|declared| declared.warnings()) {
+        diagnostics.push(Diagnostic {
+            line: 1,
+            start: 0,
+            end: 0,
+            message,
+            suggestion: None,
+            is_warning: true,
+        });
+    }
+}
+
 pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let has_consensus = scenario
         .clusters
@@ -391,12 +405,12 @@ pub(super) fn check_expectations(
     known: &BTreeSet<String>,
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    // A table that is declared for vertical partitioning analysis can be a subject too.
-    let tables = scenario.tables.iter().map(|table| table.name.as_str());
-    let clusters_and_tables: Vec<&str> = scenario.cluster_names().chain(tables).collect();
+    // An object that a lab's declaration introduces, such as a table, can be a subject too.
+    let clusters_and_objects: Vec<&str> =
+        scenario.cluster_names().chain(scenario.declared_names()).collect();
     // A lone cluster may be unnamed.
     let suggestion_candidates: Vec<&str> =
-        clusters_and_tables.iter().copied().filter(|name| !name.is_empty()).collect();
+        clusters_and_objects.iter().copied().filter(|name| !name.is_empty()).collect();
     for expectation in &scenario.expectations {
         if let Assertion::Metric { metric, .. } = &expectation.assertion {
             let (keyword, subject) = (metric.keyword.as_str(), metric.subject.as_deref());
@@ -425,7 +439,7 @@ pub(super) fn check_expectations(
             Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
         };
         for name in left_subject.into_iter().chain(right_subject) {
-            if clusters_and_tables.contains(&name)
+            if clusters_and_objects.contains(&name)
                 || known.contains(name)
                 || diagnostics.len() >= MAX_DIAGNOSTICS
             {

@@ -91,13 +91,25 @@ pub(super) fn parse_declaration(
         }
         "rack" | "region" => parse_location(reader, scenario)?,
         word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
-        // These statements describe vertical partitioning. `groups` declares groups of columns,
-        // whereas `group` above names a set of nodes.
-        "table" | "groups" | "query" | "scan" => super::table::parse_statement(reader, scenario)?,
         "load" => parse_load(reader, scenario)?,
         "expect" => parse_expectation(reader, scenario)?,
-        _ => return Ok(false),
+        _ => return parse_lab_declaration(reader, scenario),
     }
+    Ok(true)
+}
+
+/// Like `parse_declaration`, for the declarations that labs define.
+fn parse_lab_declaration(
+    reader: &mut Reader<'_, '_>,
+    scenario: &mut Scenario,
+) -> ParseResult<bool> {
+    let keyword = reader.peek_text();
+    let mut candidates = scenario.declarations.iter_mut();
+    let Some(declared) = candidates.find(|declared| declared.info().has_keyword(keyword)) else {
+        return Ok(false);
+    };
+    let cluster_names = Vec::from_iter(scenario.clusters.iter().map(|spec| spec.name.as_str()));
+    declared.parse(reader, &cluster_names)?;
     Ok(true)
 }
 

@@ -41,10 +41,6 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
 ];
 
 const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
-    ("table", "declare a table's columns and their sizes; the first column is the key"),
-    ("groups", "partition a table vertically into column groups"),
-    ("query", "declare a single-row query and its percentage of the workload"),
-    ("scan", "declare a full table scan and its percentage of the workload"),
     ("load", "preload keys before the run starts"),
     ("traffic", "start a generated client workload"),
     ("stop-traffic", "stop the named traffic"),
@@ -107,6 +103,7 @@ pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + 
         .iter()
         .copied()
         .chain(lab_keywords)
+        .chain(labs.declarations().flat_map(|info| info.keywords).copied())
         .chain(WORKLOAD_AND_COMMAND_KEYWORDS.iter().copied())
 }
 
@@ -259,14 +256,15 @@ const NODE_METRICS: &[MetricDoc] = &[
     ),
 ];
 
-/// The metrics that belong to no lab.
-fn shared_metrics() -> impl Iterator<Item = &'static MetricDoc> + Clone {
-    client::keywords::METRICS.iter().chain(NODE_METRICS).chain(super::table::METRICS)
+/// The metrics that no lab lists for its clusters: the runtime's, and those of declared objects.
+fn shared_metrics(labs: Registry) -> impl Iterator<Item = &'static MetricDoc> + Clone {
+    let declared = labs.declarations().flat_map(|info| info.metrics);
+    client::keywords::METRICS.iter().chain(NODE_METRICS).chain(declared)
 }
 
 /// Every metric once, in the order of the reference.
 pub fn metrics(labs: Registry) -> impl Iterator<Item = MetricDoc> + Clone {
-    labs.distinct_keywords(|lab| lab.metrics).chain(shared_metrics().copied())
+    labs.distinct_keywords(|lab| lab.metrics).chain(shared_metrics(labs).copied())
 }
 
 /// Looks a metric up by its canonical keyword. Unlike [`metrics`], this does not allocate, so it
@@ -274,7 +272,7 @@ pub fn metrics(labs: Registry) -> impl Iterator<Item = MetricDoc> + Clone {
 #[must_use]
 pub fn find_metric(labs: Registry, keyword: &str) -> Option<&'static MetricDoc> {
     let lab_metrics = labs.iter().flat_map(|lab| lab.info.metrics);
-    lab_metrics.chain(shared_metrics()).find(|metric| metric.keyword == keyword)
+    lab_metrics.chain(shared_metrics(labs)).find(|metric| metric.keyword == keyword)
 }
 
 /// Every invariant, in the order of the reference.

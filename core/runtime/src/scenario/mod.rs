@@ -41,7 +41,6 @@ pub mod reference;
 pub mod replica_groups;
 pub mod rewrite;
 pub mod scale;
-pub mod table;
 pub mod vary;
 
 pub use ast::{

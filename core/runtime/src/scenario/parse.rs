@@ -30,7 +30,8 @@ pub(super) const MAX_DIAGNOSTICS: usize = 200;
 /// Parses and checks a scenario. Statements that fail to parse are reported and skipped.
 #[must_use]
 pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
-    let mut scenario = Scenario { labs, seed: 1, ..Scenario::default() };
+    let declarations = labs.declarations().map(|info| (info.empty)()).collect();
+    let mut scenario = Scenario { labs, declarations, seed: 1, ..Scenario::default() };
     let mut diagnostics = Vec::new();
     if text.len() > MAX_SOURCE_BYTES {
         let (kilobytes, limit) = (text.len() / 1024, MAX_SOURCE_BYTES / 1024);
@@ -102,8 +103,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         check::report_sets_used_as_nodes(&scenario, &lines, &mut diagnostics);
         check::check_names_and_timing(&scenario, &lines, &mut diagnostics);
     }
-    // The shares of a table's queries in its workload must sum to 100 %.
-    super::table::check_query_shares(&scenario, &mut diagnostics);
+    check::warn_about_declarations(&scenario, &mut diagnostics);
     // `vary` declares a parameter sweep, such as `vary nodes 1 2 4`.
     super::vary::check(&scenario, &lines, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);

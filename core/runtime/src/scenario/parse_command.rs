@@ -43,9 +43,9 @@ const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
 const YCSB_ZIPF_EXPONENT: u32 = 990;
 
 /// Statements that describe the scenario as a whole, and so take no timing clause or subject.
-const DECLARATION_KEYWORDS: [&str; 17] = [
+const DECLARATION_KEYWORDS: [&str; 13] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
-    "region", "table", "groups", "query", "scan", "scale",
+    "region", "scale",
 ];
 
 pub(super) fn parse(
@@ -240,7 +240,10 @@ pub(super) fn parse(
             reader.next_token();
             reader.fail(format!("`{keyword}` requires a client, as in `c1: {keyword} x`"))
         }
-        word if DECLARATION_KEYWORDS.contains(&word) || labs.declares_cluster(word) => {
+        word if DECLARATION_KEYWORDS.contains(&word)
+            || labs.declares_cluster(word)
+            || labs.declarations().any(|info| info.has_keyword(word)) =>
+        {
             reader.next_token();
             reader.fail(format!("`{keyword}` is a declaration and must begin the line"))
         }

@@ -50,15 +50,6 @@ const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordExample])] = &[
 
 const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     (
-        "Vertical partitioning",
-        &[
-            ("table", "table    users: id 8B, name 40B, avatar 30kB"),
-            ("groups", "groups   users: name | avatar"),
-            ("query", "query    users: 100% id name"),
-            ("scan", "scan     users: 100% name"),
-        ],
-    ),
-    (
         "Keys and clients",
         &[
             ("load", "load     10000 keys \"user:{n}\", values 500B"),
@@ -133,9 +124,10 @@ const HISTOGRAM_NOTE: &str = "; histogram estimate, up to 3.1% too high";
 #[must_use]
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let cluster_examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
-    let sections =
-        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &cluster_examples)], CHAPTERS_AFTER_CLUSTERS]
-            .concat();
+    let mut sections = CHAPTERS_BEFORE_CLUSTERS.to_vec();
+    sections.push(("Clusters", &cluster_examples));
+    sections.extend(labs.declarations().map(|info| (info.title, info.examples)));
+    sections.extend_from_slice(CHAPTERS_AFTER_CLUSTERS);
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
     chapters.push(ReferenceSection::new("Client operations", OPERATIONS, |(keyword, _)| {

@@ -8,6 +8,7 @@
 use super::execute::execute;
 use super::key_source;
 use super::name::full_name;
+use super::precomputed::Precomputed;
 use super::run::{ExecutionId, Run};
 use super::script::{Script, is_environment_setting};
 use crate::lab::{Bug, BuildContext, Config, PlannedOperation, Process, Request};
@@ -21,7 +22,6 @@ use alloc::vec::Vec;
 use shardlab_base::hash::ring_position;
 use shardlab_base::{BudgetRef, Duration, NodeId, Role};
 use shardlab_placement::failure_domain;
-use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
 use shardlab_sim::{DiskProfile, Event, LinkProfile, World};
 use shardlab_storage::{Item, Value};
@@ -63,7 +63,8 @@ pub(super) fn execute_initial_statements(run: &mut Run, script: &Script, out: Ev
 }
 
 /// The node's weight in hundredths, as set by untimed `weight` statements.
-pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> u32 {
+#[must_use]
+pub fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> u32 {
     let qualified_name = full_name(scenario, cluster, short_name);
     let mut weight = 100; // A weight of 1.0.
     for statement in &scenario.statements {
@@ -234,8 +235,8 @@ impl BuildContext for ClusterBuilder<'_> {
         items
     }
 
-    fn placement_input(&self) -> PlacementInput {
-        self.script.key_cache.placement_input(&self.script.scenario, self.cluster)
+    fn precomputed(&self) -> &Precomputed {
+        &self.script.precomputed
     }
 
     /// Assigns an ID to a new node. `install` then adds the node to the world.

@@ -1,20 +1,20 @@
 //! Opens, reloads and computes a session, either synchronously or incrementally.
 //!
 //! A session holds two simulation instances: the timeline's *frontier* computes ahead, and the
-//! *view* is at the playback position. Before the run starts, the initial keys and their placements
-//! are computed into the *key cache*. A `Script` is a scenario with its schedule and input files.
+//! *view* is at the playback position. A `Script` is a scenario with its schedule and input files.
 //!
-//! Startup has two phases: `cache_builder` fills the key cache, then the timeline preloads disks
-//! and boots nodes (`is_starting`). The `budget` limits the wall-clock time of a single event; the
-//! run *halts* just before an event that exceeds it, until the user chooses to continue.
+//! Startup has two phases. First the labs do their *precomputation*, such as placing the initial
+//! keys, and then the timeline preloads disks and boots nodes (`is_starting`). The `budget` limits
+//! the wall-clock time of a single event; the run *halts* just before an event that exceeds it,
+//! until the user chooses to continue.
 //!
 //! A *precomputed* cluster only analyzes key placement, all of it in the first phase.
 //! `Progress::clusters_done` counts those whose keys are placed. `revision` is a change counter
 //! that tells the UI to redraw.
 
 use super::Session;
-use super::key_cache::{KeyCache, KeyCacheBuilder, Progress};
 use super::key_source::Files;
+use super::precomputed::{Precomputed, Progress};
 use super::script::Script;
 use super::startup;
 use super::time_series::TimeSeries;
@@ -48,7 +48,7 @@ impl Session {
     #[must_use]
     pub fn open_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         let (incremental, budget) = (false, None);
-        Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
+        Self::create(labs, text, files, &Precomputed::default(), (incremental, budget))
     }
 
     /// Opens a scenario, deferring expensive work to `compute`. Until then, clusters that analyze
@@ -62,25 +62,31 @@ impl Session {
     #[must_use]
     pub fn open_incremental_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         let (incremental, budget) = (true, None);
-        Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
+        Self::create(labs, text, files, &Precomputed::default(), (incremental, budget))
     }
 
     /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted_at`.
     #[must_use]
     pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
         let incremental = true;
-        Self::create(labs, text, Rc::default(), &KeyCache::default(), (incremental, Some(budget)))
+        Self::create(
+            labs,
+            text,
+            Rc::default(),
+            &Precomputed::default(),
+            (incremental, Some(budget)),
+        )
     }
 
-    /// Opens another scenario that shares this session's files and key cache.
+    /// Opens another scenario that shares this session's files and precomputed results.
     #[must_use]
     pub fn open_sibling(&self, text: &str) -> Self {
-        let Script { files, key_cache, event_time_budget, .. } = &self.script;
+        let Script { files, precomputed, event_time_budget, .. } = &self.script;
         Self::create(
             self.labs(),
             text,
             files.clone(),
-            key_cache,
+            precomputed,
             (self.incremental, *event_time_budget),
         )
     }
@@ -89,18 +95,13 @@ impl Session {
         labs: Registry,
         text: &str,
         files: Rc<Files>,
-        key_cache: &KeyCache,
+        previous: &Precomputed,
         (incremental, event_time_budget): (bool, BudgetRef),
     ) -> Self {
         let (scenario, diagnostics) = scenario::parse(labs, text);
-        let cache_builder = KeyCacheBuilder::new(&scenario, &files, key_cache);
-        let is_deferred = incremental && cache_builder.is_expensive();
-        let key_cache = if is_deferred {
-            KeyCache::default()
-        } else {
-            KeyCache::build(&scenario, &files, key_cache)
-        };
-        let script = Script { event_time_budget, ..Script::new(scenario, files, key_cache) };
+        let mut precomputed = Precomputed::plan(&scenario, &files, previous);
+        let pending_precomputation = precomputed.finish_or_defer(&scenario, incremental);
+        let script = Script { event_time_budget, ..Script::new(scenario, files, precomputed) };
         let timeline = new_timeline(&script, incremental);
         let view = timeline.checkpoint_at(Time::ZERO).clone();
         Self {
@@ -118,7 +119,7 @@ impl Session {
             history_checker: None,
             history_requested: false,
             incremental,
-            cache_builder: is_deferred.then_some(cache_builder),
+            pending_precomputation,
             pending_seek: None,
             seek_beyond_halt: None,
         }
@@ -127,10 +128,11 @@ impl Session {
     /// Returns `None` once the run has started.
     #[must_use]
     pub fn startup_progress(&self) -> Option<Progress> {
-        let cache_progress = self.cache_builder.as_ref().map(KeyCacheBuilder::progress);
-        cache_progress.or_else(|| {
+        let precomputation_progress =
+            self.pending_precomputation.as_ref().map(Precomputed::progress);
+        precomputation_progress.or_else(|| {
             let done = self.timeline.startup_work_done()?;
-            // The total is an estimate, so keep it above `done`. The key cache phase is over, so
+            // The total is an estimate, so keep it above `done`. The precomputation is over, so
             // all clusters have had their keys placed.
             let total = startup::estimated_work(&self.script.scenario).max(done + 1);
             Some(Progress {
@@ -177,7 +179,7 @@ impl Session {
     /// Whether startup or a seek is still in progress.
     #[must_use]
     pub fn has_pending_work(&self) -> bool {
-        self.cache_builder.is_some() || self.pending_seek.is_some() || self.is_starting()
+        self.pending_precomputation.is_some() || self.pending_seek.is_some() || self.is_starting()
     }
 
     pub(super) fn is_starting(&self) -> bool {
@@ -200,31 +202,22 @@ impl Session {
 
     fn reload(&mut self, text: String, files: Rc<Files>) {
         let (scenario, diagnostics) = scenario::parse(self.labs(), &text);
-        let previous = match self.cache_builder.take() {
-            Some(cache_builder) => Rc::new(cache_builder.into_cache()),
-            None => self.script.key_cache.clone(),
-        };
-        let cache_builder = KeyCacheBuilder::new(&scenario, &files, &previous);
-        let is_deferred = self.incremental && cache_builder.is_expensive();
-        let key_cache = if is_deferred {
-            KeyCache::default()
-        } else {
-            KeyCache::build(&scenario, &files, &previous)
-        };
+        let previous = self.pending_precomputation.as_ref().unwrap_or(&self.script.precomputed);
+        let mut precomputed = Precomputed::plan(&scenario, &files, previous);
+        self.pending_precomputation = precomputed.finish_or_defer(&scenario, self.incremental);
+        let is_deferred = self.pending_precomputation.is_some();
         let script = Script {
             event_time_budget: self.script.event_time_budget,
-            ..Script::new(scenario, files, key_cache)
+            ..Script::new(scenario, files, precomputed)
         };
         // Return to where the user wanted to be, even if a halt kept the old run from getting
         // there.
         let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
         // Keep the old run up to the time at which the two scripts start to differ. It is reusable
         // only if it had started and the new keys are ready.
-        match self
-            .script
-            .divergence_time(&script)
-            .filter(|_| !is_deferred && self.script.key_cache.is_complete() && !self.is_starting())
-        {
+        match self.script.divergence_time(&script).filter(|_| {
+            !is_deferred && self.script.precomputed.is_complete() && !self.is_starting()
+        }) {
             Some(time) => self.timeline.invalidate_from(time, &self.view),
             None => self.timeline = new_timeline(&script, self.incremental),
         }
@@ -233,7 +226,6 @@ impl Session {
         self.text = text;
         self.script = script;
         self.diagnostics = diagnostics;
-        self.cache_builder = is_deferred.then_some(cache_builder);
         self.view = self.timeline.checkpoint_at(now).clone();
         self.seek(now.min(self.script.end));
     }
@@ -241,10 +233,10 @@ impl Session {
     /// Advances startup or the frontier by about `max_events` events. Returns true once the run has
     /// ended or halted and any pending seek or linearizability check of the history is done.
     pub fn compute(&mut self, max_events: u32) -> bool {
-        if let Some(cache_builder) = &mut self.cache_builder {
+        if let Some(pending) = &mut self.pending_precomputation {
             let work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
-            if cache_builder.step(&self.script.scenario, work) {
-                self.finish_key_cache();
+            if pending.step(&self.script.scenario, work) {
+                self.finish_precomputation();
             }
             return false;
         }
@@ -284,11 +276,11 @@ impl Session {
         is_done
     }
 
-    /// Starts the run once the key cache is complete.
-    fn finish_key_cache(&mut self) {
-        if let Some(cache_builder) = self.cache_builder.take() {
+    /// Starts the run once the precomputation is complete.
+    fn finish_precomputation(&mut self) {
+        if let Some(precomputed) = self.pending_precomputation.take() {
             let now = self.seek_target();
-            self.script.key_cache = Rc::new(cache_builder.into_cache());
+            self.script.precomputed = Rc::new(precomputed);
             self.timeline = new_timeline(&self.script, self.incremental);
             self.reset_view_to(now);
         }

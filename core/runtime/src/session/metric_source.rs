@@ -16,8 +16,7 @@ use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
 use crate::metric::ReplicaLedger;
-use crate::scenario::table::TableSpec;
-use crate::scenario::{self, MetricName, Scenario};
+use crate::scenario::{MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
@@ -47,9 +46,6 @@ pub struct MetricSource<'r> {
     pub now: Time,
 }
 
-#[must_use]
-pub fn is_table_metric(keyword: &str) -> bool {
-    contains_keyword(scenario::table::METRICS, keyword)
 }
 
 impl MetricSource<'_> {
@@ -235,8 +231,8 @@ impl MetricSource<'_> {
     /// The metric's value; `None` if it is undefined for its subject.
     #[must_use]
     pub fn evaluate(&self, name: &MetricName) -> Option<Number> {
-        if is_table_metric(&name.keyword) {
-            return self.table_metric(&name.keyword, name.subject.as_deref());
+        if let Some(declared) = self.scenario.declarations_with_metric(&name.keyword) {
+            return declared.metric(&name.keyword, name.subject.as_deref());
         }
         let keyword = name.keyword.as_str();
         let clusters = match &name.subject {
@@ -402,35 +398,6 @@ impl MetricSource<'_> {
             self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name, self.now)
         };
         clusters.into_iter().find_map(metric_in_cluster)
-    }
-
-    /// A size before or after vertical partitioning, of one table or summed over all. `read-share`
-    /// is the ratio of the bytes read after to those read before.
-    fn table_metric(&self, keyword: &str, table_name: Option<&str>) -> Option<Number> {
-        let tables = self.scenario.tables.iter();
-        let tables: Vec<_> =
-            tables.filter(|t| table_name.is_none_or(|name| t.name == name)).collect();
-        if tables.is_empty() {
-            return None;
-        }
-        let sum = |f: &dyn Fn(&TableSpec) -> u64| {
-            tables.iter().map(|table| f(table)).fold(0, u64::saturating_add)
-        };
-        // `groups_with_remainder` are the column groups into which the table is partitioned.
-        let before = || sum(&|t| t.table.mean_bytes_read(&t.table.unpartitioned(), &t.queries));
-        let after = || sum(&|t| t.table.mean_bytes_read(&t.groups_with_remainder(), &t.queries));
-        let bytes = match keyword {
-            "read-before" => before(),
-            "read-after" => after(),
-            "stored-before" => sum(&|t| t.table.bytes_stored(&t.table.unpartitioned())),
-            "stored-after" => sum(&|t| t.table.bytes_stored(&t.groups_with_remainder())),
-            // The remaining metric is `read-share`.
-            _ => {
-                let millionths = fraction_millionths(after(), before());
-                return Some(Number { millionths, unit: DisplayUnit::Percent });
-            }
-        };
-        Some(Number::bytes(bytes))
     }
 
     /// A metric over all nodes that `name` matches: the peak of queues and utilization, else the

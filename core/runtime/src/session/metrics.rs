@@ -54,15 +54,15 @@ impl Session {
             if listing == Listing::Never {
                 continue;
             }
-            if metric_source::is_table_metric(keyword) {
-                for table in &scenario.tables {
+            if let Some(declared) = scenario.declarations_with_metric(keyword) {
+                for object in declared.names() {
                     let metric = MetricName {
                         keyword: keyword.to_string(),
-                        subject: Some(table.name.clone()),
+                        subject: Some(object.to_string()),
                     };
                     if let Some(number) = source.evaluate(&metric) {
                         views.push(MetricView {
-                            name: MetricView::qualified_name(keyword, Some(&table.name)),
+                            name: MetricView::qualified_name(keyword, Some(object)),
                             keyword,
                             subject: metric.subject,
                             formatted: number.format(),

@@ -17,7 +17,6 @@ mod before_after;
 pub mod benchmark;
 mod branch;
 pub mod build;
-pub mod column;
 pub mod describe;
 mod edit;
 mod events;
@@ -26,7 +25,6 @@ pub mod expectations;
 mod fault_intervals;
 mod halt;
 pub mod history;
-pub mod key_cache;
 mod key_lookup;
 pub mod key_source;
 pub mod lifecycle;
@@ -35,6 +33,7 @@ mod metrics;
 mod name;
 mod planned_operations;
 mod playback;
+pub mod precomputed;
 mod round_trip;
 pub mod run;
 pub mod script;
@@ -54,14 +53,13 @@ pub use crate::scenario::reference::search_reference;
 pub use crate::scenario::rewrite::with_line;
 pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, encode_link};
 pub use branch::{TraceDiff, TraceDiffStatus};
-pub use column::{ColumnGroupView, ColumnLayoutView, QueryCostView};
 pub use edit::with_seed;
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
-pub use key_cache::Progress;
 pub use key_lookup::KeyLookupView;
 pub use key_source::MAX_FILE_KEYS;
 pub use metric_source::Number;
+pub use precomputed::Progress;
 pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
@@ -73,7 +71,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use history::CheckedHistory;
-use key_cache::KeyCacheBuilder;
+use precomputed::Precomputed;
 use run::Run;
 use script::Script;
 use time_series::TimeSeries;
@@ -103,8 +101,8 @@ pub struct Session {
     history_requested: bool,
     /// Whether long work is split up so that the UI can render in between.
     incremental: bool,
-    /// Present while the initial keys and their placements are still being computed.
-    cache_builder: Option<KeyCacheBuilder>,
+    /// The labs' work before the run, while it is unfinished. It then moves into `script`.
+    pending_precomputation: Option<Precomputed>,
     /// A seek target that has not been reached yet.
     pending_seek: Option<Time>,
     /// The last seek target, if the run halted before it at an event that took too long to compute.
@@ -200,16 +198,10 @@ impl Session {
         key_source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
-    /// Cost estimates for the scenario's vertically partitioned tables.
-    #[must_use]
-    pub fn column_layouts(&self) -> Vec<ColumnLayoutView> {
-        column::tables(&self.script)
-    }
-
     /// Number of clusters that only analyze key placement, which is computed before the run starts.
     #[must_use]
     pub fn precomputed_cluster_count(&self) -> usize {
-        key_cache::precomputed_clusters(&self.script.scenario).count()
+        self.scenario().clusters.iter().filter(|spec| spec.lab_spec.lab().is_analysis()).count()
     }
 
     /// Locates `key` in each cluster at the playback position. For comparison, also reports where

@@ -3,8 +3,8 @@
 //! A statement is *timed* (`at`, `every`), *triggered* by an event (`when`), or *untimed*, in which
 //! case it runs at the start.
 
-use super::key_cache::KeyCache;
 use super::key_source::Files;
+use super::precomputed::Precomputed;
 use crate::scenario::{Command, Scenario, Statement, When};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -39,8 +39,8 @@ pub struct Script {
     pub end: Time,
     /// Input files for `load` statements.
     pub files: Rc<Files>,
-    /// Precomputed keys and their initial owners, for clusters that compare placement strategies.
-    pub key_cache: Rc<KeyCache>,
+    /// The results of the work that labs do before the run starts.
+    pub precomputed: Rc<Precomputed>,
     /// Wall-clock limit on computing one event, so that the page cannot freeze. `None` is no limit.
     pub event_time_budget: BudgetRef,
 }
@@ -55,7 +55,7 @@ const MIN_DEFAULT_END_MICROS: u64 = 10_000_000;
 
 impl Script {
     #[must_use]
-    pub fn new(scenario: Scenario, files: Rc<Files>, key_cache: KeyCache) -> Self {
+    pub fn new(scenario: Scenario, files: Rc<Files>, precomputed: Precomputed) -> Self {
         let last_times = scenario.statements.iter().filter_map(completion_micros);
         let last_statement_micros = last_times.max().unwrap_or(0);
         let end = scenario.end.unwrap_or(Time(
@@ -82,8 +82,8 @@ impl Script {
             }
         }
         schedule.sort();
-        let key_cache = Rc::new(key_cache);
-        Self { scenario, schedule, triggers, end, files, key_cache, event_time_budget: None }
+        let precomputed = Rc::new(precomputed);
+        Self { scenario, schedule, triggers, end, files, precomputed, event_time_budget: None }
     }
 
     #[must_use]
@@ -130,7 +130,7 @@ impl Script {
         let same_setup = a.seed == b.seed
             && self.end == other.end
             && a.clusters == b.clusters
-            && a.tables == b.tables
+            && a.declarations == b.declarations
             && a.groups == b.groups
             && a.locations == b.locations
             && Rc::ptr_eq(&self.files, &other.files)

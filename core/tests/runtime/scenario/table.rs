@@ -1,6 +1,7 @@
 //! Parsing of the vertical partitioning statements: `table`, `groups`, `query` and `scan`.
 
 use shardlab::LABS;
+use shardlab::labs::placement::tables::Tables;
 use shardlab::scenario::parse;
 
 #[test]
@@ -9,7 +10,7 @@ fn parses_table_definition() {
                 groups users: id name | bio\nquery users: 80% id name\nscan users: 20% bio";
     let (scenario, diagnostics) = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
-    let users = &scenario.tables[0];
+    let users = &scenario.declared::<Tables>().expect("the placement lab is registered").specs[0];
     assert_eq!(users.table.column_bytes, [8, 40, 4_000, 30_000]);
     assert_eq!((users.table.rows, users.table.page_bytes), (5_000, 16_000));
     // Groups list column indexes without the key (0). The ungrouped `avatar` gets its own group.

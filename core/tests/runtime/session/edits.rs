@@ -159,7 +159,7 @@ fn random_edits_match_fresh_runs() {
             let script = Script::new(
                 scenario,
                 session.script().files.clone(),
-                key_cache::KeyCache::default(),
+                precomputed::Precomputed::default(),
             );
             if let Some(Time(divergence_micros @ 1..)) = session.script().divergence_time(&script) {
                 let run = session.timeline().checkpoint_at(Time(divergence_micros - 1));

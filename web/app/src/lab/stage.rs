@@ -41,7 +41,8 @@ impl StageLayout {
             let lab_uis = player.labs.used_by(session).filter(|lab_ui| lab_ui.sheet.is_some());
             lab_uis.flat_map(|lab_ui| (lab_ui.clusters)(session)).collect::<Vec<usize>>()
         });
-        let has_column_sheets = player.watch_text(|session| !session.column_layouts().is_empty());
+        let has_declarations =
+            player.watch_text(|session| session.scenario().declared_names().next().is_some());
         let drawn_clusters = Memo::new(move |_| {
             let sheet_clusters = sheet_clusters.get();
             let clusters = 0..cluster_count.get();
@@ -49,7 +50,7 @@ impl StageLayout {
         });
         // Sheets lie on top of the drawings, so a stage that has both must divide its area.
         let is_divided = Memo::new(move |_| {
-            let has_sheets = has_column_sheets.get() || !sheet_clusters.with(Vec::is_empty);
+            let has_sheets = has_declarations.get() || !sheet_clusters.with(Vec::is_empty);
             has_sheets && !drawn_clusters.with(Vec::is_empty)
         });
         let drawing_area = Memo::new(move |_| {

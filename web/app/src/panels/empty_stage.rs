@@ -4,16 +4,15 @@ use leptos::prelude::*;
 
 use crate::panels::reference::add_line;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::button::Button;
 
 #[component]
 pub fn EmptyStage(player: Player) -> impl IntoView {
-    // Re-evaluated when the scenario text changes. Vertically partitioned tables are drawn without
-    // a cluster, so they also count as content.
+    // Re-evaluated when the scenario text changes. Declared objects, such as tables, are drawn
+    // without a cluster, so they also count as content.
     let empty = player.watch_text(|session| {
         session.scenario().cluster_names().next().is_none()
-            && Session::column_layouts(session).is_empty()
+            && session.scenario().declared_names().next().is_none()
     });
     view! {
         <Show when=move || empty.get()>

@@ -15,6 +15,7 @@ pub mod key;
 pub mod key_navigation;
 pub mod moves;
 pub mod nodes;
+mod tables;
 pub mod toolbar;
 
 use leptos::prelude::*;
@@ -63,6 +64,7 @@ pub const UI: LabUi = LabUi {
     charts: |player| {
         view! { <SortedLoad player=player /><moves::FinalMoves player=player /> }.into_any()
     },
+    declaration_sheets: Some(tables::sheets),
     supports_key_lookup: true,
     // Offered to the user when the scenario declares no placement.
     starter_declaration: "place a: jump, 10 nodes",

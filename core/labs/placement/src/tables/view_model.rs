@@ -1,11 +1,11 @@
 //! View models for vertical partitioning: bytes read and stored before and after splitting a table
 //! into column groups.
 
-use super::script::Script;
-use crate::scenario::table::TableSpec;
+use super::{TableSpec, Tables};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_placement::column::AccessPattern;
+use shardlab_placement::column::{AccessPattern, Query};
+use shardlab_runtime::scenario::Scenario;
 
 /// A table's estimated costs. Pairs of byte counts are `(before, after)` the split.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -24,6 +24,7 @@ pub struct ColumnLayoutView {
     pub bytes_stored: (u64, u64),
 }
 
+/// A group of columns that are stored together, and the pages that it occupies.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct ColumnGroupView {
     /// Column names, excluding the key.
@@ -34,6 +35,7 @@ pub struct ColumnGroupView {
     pub pages: u64,
 }
 
+/// One query of a table's workload, and how much it reads.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct QueryCostView {
     pub columns: Vec<String>,
@@ -47,9 +49,11 @@ pub struct QueryCostView {
     pub groups: Vec<u32>,
 }
 
+/// The estimated costs of each table that the scenario declares.
 #[must_use]
-pub fn tables(script: &Script) -> Vec<ColumnLayoutView> {
-    script.scenario.tables.iter().map(layout_view).collect()
+pub fn column_layouts(scenario: &Scenario) -> Vec<ColumnLayoutView> {
+    let Some(tables) = scenario.declared::<Tables>() else { return Vec::new() };
+    tables.specs.iter().map(layout_view).collect()
 }
 
 fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
@@ -58,7 +62,7 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
     let names = |columns: &[usize]| -> Vec<String> {
         columns.iter().filter_map(|index| spec.column_names.get(*index).cloned()).collect()
     };
-    let group = |columns: &Vec<usize>| {
+    let group_view = |columns: &Vec<usize>| {
         let page_usage = spec.table.extent(columns);
         let non_key_columns: Vec<usize> =
             columns.iter().copied().filter(|column| *column > 0).collect();
@@ -69,7 +73,7 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
             pages: page_usage.pages,
         }
     };
-    let query = |query: &shardlab_placement::column::Query| QueryCostView {
+    let query_view = |query: &Query| QueryCostView {
         columns: names(&query.columns),
         is_full_scan: query.access == AccessPattern::Scan,
         share: query.share_ppm,
@@ -90,12 +94,9 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
             .zip(spec.table.column_bytes.iter().copied())
             .collect(),
         rows_and_page_bytes: (spec.table.rows, spec.table.page_bytes),
-        groups: before.iter().chain(&after).map(group).collect(),
-        queries: spec.queries.iter().map(query).collect(),
-        bytes_read: (
-            spec.table.mean_bytes_read(&before, &spec.queries),
-            spec.table.mean_bytes_read(&after, &spec.queries),
-        ),
-        bytes_stored: (spec.table.bytes_stored(&before), spec.table.bytes_stored(&after)),
+        groups: before.iter().chain(&after).map(group_view).collect(),
+        queries: spec.queries.iter().map(query_view).collect(),
+        bytes_read: (spec.mean_bytes_read_before(), spec.mean_bytes_read_after()),
+        bytes_stored: (spec.bytes_stored_before(), spec.bytes_stored_after()),
     }
 }

@@ -1,5 +1,6 @@
 //! Vertical partitioning of the largest table that a scenario can declare.
 
+use shardlab_lab_placement::tables::view_model::column_layouts;
 use shardlab_runtime::session::Session;
 
 use crate::LABS;
@@ -19,7 +20,7 @@ fn maximum_size_table_is_analyzed() {
     while !session.compute(events_per_call) {}
     // The view lists the whole unsplit table first, for comparison. The two declared column groups
     // follow, and then one for the remaining columns.
-    assert_eq!(session.column_layouts()[0].groups.len(), 4);
+    assert_eq!(column_layouts(session.scenario())[0].groups.len(), 4);
     // `read-after` is the number of bytes that a query reads after the split.
     assert!(session.final_metrics().iter().any(|metric| metric.name == "read-after(t)"));
 }

@@ -10,7 +10,7 @@
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
-use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestHooks};
+use crate::lab::{AdminCommand, Field, InspectionHooks, Lab};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -133,7 +133,7 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
     })
 }
 
-/// Operations on a `Process`. Most forward to the lab's `RequestHooks` or `InspectionHooks`.
+/// Operations on a `Process`. Most forward to one of the lab's hooks.
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
@@ -171,13 +171,14 @@ impl<L: Lab> DynProcess for Typed<L, L> {
     }
 
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool {
-        request
-            .get::<L>()
-            .is_none_or(|request| L::Spec::precompute_request(&mut self.0, request, budget))
+        let (Some(analysis), Some(request)) = (L::ANALYSIS, request.get::<L>()) else {
+            return true;
+        };
+        analysis.precompute_request(&mut self.0, request, budget)
     }
 
     fn precompute_progress(&self) -> Option<(usize, usize)> {
-        L::Spec::precompute_progress(&self.0)
+        L::ANALYSIS?.precompute_progress(&self.0)
     }
 
     fn leader_rank(&self) -> Option<u32> {

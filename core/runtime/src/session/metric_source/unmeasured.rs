@@ -3,18 +3,19 @@
 //! For example, `bytes(n1)` is read from the ledger of keys, in which a SQL cluster records nothing.
 //! The value is then zero however full the node is, and must not confirm `bytes(n1) < 1MB`.
 
-use super::{MetricSource, is_table_metric};
+use super::MetricSource;
 use crate::lab::LabInfo;
 use crate::scenario::MetricName;
-use shardlab_base::number::MAX_MILLIONTHS;
 
 impl MetricSource<'_> {
     /// The reason why the metric's value is no measurement, however long the run lasts.
     pub(in crate::session) fn unmeasured_reason(&self, name: &MetricName) -> Option<&'static str> {
         match name.keyword.as_str() {
             "keys" | "bytes" | "share" => self.uncounted_keys_reason(name),
-            keyword if is_table_metric(keyword) => self.unmeasured_table_reason(name),
-            _ => None,
+            keyword => {
+                let declared = self.scenario.declarations_with_metric(keyword)?;
+                declared.unmeasured_reason(keyword, name.subject.as_deref())
+            }
         }
     }
 
@@ -39,17 +40,5 @@ impl MetricSource<'_> {
         let mut labs = nodes.iter().filter_map(|node| lab_of(self.nodes.get(*node)?.cluster));
         labs.any(|lab| !lab.key_value().counts_keys_per_node && !lab.is_analysis())
             .then_some("this kind of cluster does not count the keys of each node")
-    }
-
-    fn unmeasured_table_reason(&self, name: &MetricName) -> Option<&'static str> {
-        if self.evaluate(name)?.millionths == MAX_MILLIONTHS {
-            return Some("the size is too large to represent");
-        }
-        let subject = name.subject.as_deref();
-        let mut tables = self.scenario.tables.iter();
-        let has_queries = tables.any(|table| {
-            subject.is_none_or(|subject| subject == table.name) && !table.queries.is_empty()
-        });
-        (name.keyword.starts_with("read-") && !has_queries).then_some("no query reads the table")
     }
 }
