@@ -11,12 +11,26 @@ fn commands_of_another_lab_are_rejected() {
     for (command, message) in [
         ("c1: cas x 1 2", "this command requires a consensus cluster"),
         ("at 1s transfer leader to n2", "this command requires a `raft` cluster"),
+        ("at 1s learner n4", "this command requires a `raft` cluster"),
+        ("at 1s edit n1 -> n2 term 9", "this command requires a `raft` cluster"),
     ] {
         let mut session = Session::open(LABS, &format!("ring 3 nodes\n{command}"));
         session.run_to_end();
         let first = &session.diagnostics()[0];
         assert!(first.line == 2 && first.message.starts_with(message), "{first:?}");
     }
+}
+
+/// `explain` is a command of the placement lab, but `layered` declares a cluster of the ring lab.
+#[test]
+fn explain_reaches_the_clusters_of_both_labs() {
+    let text = "layered a: 4 nodes, user hash 4\nplace b: layered, 4 nodes, user hash 4\n\
+                at 1s explain user = 17\nend 2s";
+    let mut session = Session::open(LABS, text);
+    session.run_to_end();
+    assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
+    let metrics = session.final_metrics();
+    assert_eq!(metrics.iter().filter(|metric| metric.keyword == "touched").count(), 2);
 }
 
 #[test]

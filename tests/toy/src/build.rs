@@ -10,9 +10,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ClusterView;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
@@ -111,8 +109,6 @@ impl CommandHooks for Spec {
         Some(Request::Hold(*duration))
     }
 }
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {}
 

@@ -31,9 +31,7 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -308,8 +306,6 @@ impl CommandHooks for Spec {
         })
     }
 }
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {

@@ -9,9 +9,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
@@ -98,8 +96,6 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {}
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {}
 

@@ -5,6 +5,7 @@
 //! Placing many keys is slow, so the analyzer *precomputes* each change: it works in slices, each
 //! limited by a work `budget`, while simulated time stands still.
 
+use super::explain::Explain;
 use super::key_cache::{self, KeyCache};
 use super::report::PlacementChange;
 use super::{Process, Request, Spec, keywords, tables};
@@ -18,13 +19,11 @@ use shardlab_placement::job::PlacementInput;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{HashedKey, Placement, PlacementMap};
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
 };
-use shardlab_runtime::lab::setup::{
-    Builder, CommonConfig, NoCommand, NoMode, Setup, TopologyChange,
-};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{AnalysisHooks, Capabilities, LabInfo, LabKind, Precomputation};
-use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
+use shardlab_runtime::lab::{ClusterSpec, ClusterView, KeyLocation, ScriptEvent, strategy};
 use shardlab_runtime::scenario::Scenario;
 use shardlab_runtime::session::key_source::Files;
 use shardlab_runtime::session::precomputed::Precomputed;
@@ -42,6 +41,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
+    commands: keywords::COMMANDS,
     declarations: Some(&tables::INFO),
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
@@ -66,7 +66,7 @@ impl Setup for Spec {
     type Built = AnalyzerCluster;
     type Process = Process;
     type Mode = NoMode;
-    type Command = NoCommand;
+    type Command = Explain;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
         // "survey" is the analyzer's node name in traces.
@@ -87,7 +87,7 @@ impl Setup for Spec {
         changes: &[TopologyChange],
         builder: &mut Builder<'_, Process>,
     ) {
-        let steps: Vec<PlacementChange> = changes.iter().filter_map(placement_change).collect();
+        let steps: Vec<PlacementChange> = changes.iter().map(placement_change).collect();
         let change = match steps.as_slice() {
             [] => return,
             [step] => step.clone(),
@@ -97,10 +97,8 @@ impl Setup for Spec {
     }
 }
 
-/// Returns `None` if a node joins as a non-voting learner, which owns no keys.
-fn placement_change(change: &TopologyChange) -> Option<PlacementChange> {
-    Some(match change {
-        TopologyChange::Join(joining) if !joining.is_voter => return None,
+fn placement_change(change: &TopologyChange) -> PlacementChange {
+    match change {
         TopologyChange::Join(joining) => {
             PlacementChange::Join { name: joining.short_name.clone(), weight: joining.weight }
         }
@@ -113,7 +111,7 @@ fn placement_change(change: &TopologyChange) -> Option<PlacementChange> {
         TopologyChange::Move { key, to: node } => {
             PlacementChange::Assign { key: key.clone(), node: node.clone() }
         }
-    })
+    }
 }
 
 impl ClusterSyntax for Spec {
@@ -137,9 +135,19 @@ impl ClusterSyntax for Spec {
     }
 }
 
-impl CommandHooks for Spec {}
+impl CommandHooks for Spec {
+    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Explain)> {
+        Ok((Vec::new(), Explain::parse(reader)?))
+    }
 
-impl RequestHooks for Spec {}
+    fn kind(_: &Explain) -> CommandKind {
+        Explain::KIND
+    }
+
+    fn report(command: &Explain, cluster: &ClusterSpec) -> Option<ScriptEvent> {
+        command.report(cluster)
+    }
+}
 
 /// This lab's implementation of the hooks that divide long computations into steps.
 pub(crate) struct Hooks;

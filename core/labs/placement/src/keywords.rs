@@ -1,6 +1,7 @@
 //! Scenario keywords of the placement lab, with their help texts.
 
-use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::command_doc;
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 
 pub const STATEMENTS: &[KeywordDoc] = &[(
     "place",
@@ -8,6 +9,12 @@ pub const STATEMENTS: &[KeywordDoc] = &[(
 )];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("place", "place    a: jump, 10 nodes")];
+
+pub const COMMANDS: &[CommandDoc] = &[command_doc!(
+    "explain",
+    "show which partitions a query reads",
+    "explain region = eu and user = 17"
+)];
 
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::fraction(

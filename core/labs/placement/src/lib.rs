@@ -8,6 +8,7 @@ pub mod analyzer;
 pub mod bugs;
 pub mod build;
 pub mod display;
+pub mod explain;
 pub mod inspect;
 pub mod invariants;
 mod key_cache;

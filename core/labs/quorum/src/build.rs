@@ -23,7 +23,7 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{Strategy, explain};
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks, Transmission,
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, Transmission,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
@@ -181,8 +181,6 @@ impl CommandHooks for Spec {
         matches!(cluster.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
 }
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
     fn locate_key(

@@ -1,9 +1,10 @@
 //! Raft-specific scenario commands: `members n1 n2 n3, learners n4`, `transfer leader to n2`,
-//! `campaign n3` and `snapshot n1`.
+//! `campaign n3`, `snapshot n1`, `learner n6` and `edit n1 -> n2 term 9`.
 //!
 //! One name can denote several nodes: it may name a node group, rack or region, and a node name
 //! without a cluster prefix (`n1` rather than `a.n1`) matches in every cluster of the scenario.
 
+use super::mutation::MessageMutation;
 use super::replica::LeaderCommand;
 use super::{Config, Process, Request};
 use alloc::format;
@@ -12,8 +13,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
-use shardlab_runtime::lab::ClusterView;
-use shardlab_runtime::lab::setup::CommonConfig;
+use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig};
+use shardlab_runtime::scenario::MessageTarget;
+use shardlab_runtime::scenario::parse_command::parse_message_target;
 
 /// A parsed command whose node names are not yet resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +28,13 @@ pub enum RaftCommand {
     Campaign,
     /// Compacts the log into a snapshot.
     Compact,
+    /// Starts new nodes that join as learners.
+    AddLearners,
+    /// Alters an in-flight message. See [`CommandKind::EditMessage`].
+    EditMessage { arrival_rank: u32, mutation: MessageMutation },
 }
 
-/// Parses the arguments after `keyword`. Returns the recipients (empty means all nodes) and the
+/// Parses the arguments after `keyword`. Returns the target nodes (empty means all nodes) and the
 /// command.
 pub(super) fn parse(
     keyword: &str,
@@ -50,6 +56,12 @@ pub(super) fn parse(
             let name = String::from(reader.word("a node name")?);
             (Vec::new(), RaftCommand::Transfer(name))
         }
+        "learner" => (reader.names("node names, such as `n1 n2`")?, RaftCommand::AddLearners),
+        "edit" => {
+            let MessageTarget { from, to, arrival_rank } = parse_message_target(reader, keyword)?;
+            let mutation = MessageMutation::parse(reader)?;
+            (Vec::from([from, to]), RaftCommand::EditMessage { arrival_rank, mutation })
+        }
         // `campaign` or `snapshot`.
         _ => {
             let names = reader.names("node names, such as `n1 n2`")?;
@@ -59,6 +71,19 @@ pub(super) fn parse(
             )
         }
     })
+}
+
+pub(super) fn kind(command: &RaftCommand) -> CommandKind {
+    match command {
+        RaftCommand::AddLearners => CommandKind::AddNodes,
+        RaftCommand::EditMessage { arrival_rank, .. } => {
+            CommandKind::EditMessage { arrival_rank: *arrival_rank }
+        }
+        RaftCommand::ChangeMembers { .. }
+        | RaftCommand::Transfer(_)
+        | RaftCommand::Campaign
+        | RaftCommand::Compact => CommandKind::Request,
+    }
 }
 
 /// The request to deliver to `node`. The scenario does not know the leader, so leader commands go
@@ -75,6 +100,7 @@ pub(super) fn command_request(
         }
         RaftCommand::Campaign => Request::Campaign,
         RaftCommand::Compact => Request::Compact,
+        RaftCommand::AddLearners | RaftCommand::EditMessage { .. } => return None,
     })
 }
 
@@ -112,7 +138,10 @@ pub(super) fn resolve(
             .first()
             .copied()
             .map(LeaderCommand::Transfer),
-        RaftCommand::Campaign | RaftCommand::Compact => None,
+        RaftCommand::Campaign
+        | RaftCommand::Compact
+        | RaftCommand::AddLearners
+        | RaftCommand::EditMessage { .. } => None,
     }
 }
 
@@ -124,7 +153,10 @@ pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
             (voters.iter().chain(learners).map(String::as_str).collect(), false)
         }
         RaftCommand::Transfer(name) => (Vec::from([name.as_str()]), true),
-        RaftCommand::Campaign | RaftCommand::Compact => (Vec::new(), false),
+        RaftCommand::Campaign
+        | RaftCommand::Compact
+        | RaftCommand::AddLearners
+        | RaftCommand::EditMessage { .. } => (Vec::new(), false),
     }
 }
 

@@ -23,12 +23,10 @@ use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::ScenarioActivity;
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
 };
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, JoiningNode, Setup, TopologyChange};
-use shardlab_runtime::lab::{
-    Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, MessageMutation, TraceView,
-};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
+use shardlab_runtime::lab::{Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, TraceView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
@@ -132,7 +130,9 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         match change {
-            TopologyChange::Join(joining) => join(self, state, joining, builder),
+            TopologyChange::Join(joining) => {
+                join(self, state, &joining.short_name, /* as_voter */ true, builder)
+            }
             // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
             // request, which `admin_request` builds.
             TopologyChange::Leave(_)
@@ -199,6 +199,26 @@ impl CommandHooks for Spec {
         admin::parse(keyword, reader)
     }
 
+    fn kind(command: &admin::RaftCommand) -> CommandKind {
+        admin::kind(command)
+    }
+
+    /// `learner` is the only command that adds nodes.
+    fn add_node(
+        &self,
+        _: &admin::RaftCommand,
+        short_name: &str,
+        state: &RaftCluster,
+        builder: &mut Builder<'_, Process>,
+    ) {
+        join(self, state, short_name, /* as_voter */ false, builder);
+    }
+
+    fn edit_message(command: &admin::RaftCommand, message: &Message) -> Option<Message> {
+        let admin::RaftCommand::EditMessage { mutation, .. } = command else { return None };
+        mutation::mutate(message, mutation)
+    }
+
     fn command_request(
         command: &admin::RaftCommand,
         _: &mut Self::Built,
@@ -222,12 +242,6 @@ impl CommandHooks for Spec {
         expand_name: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool> {
         admin::restores_initial_members(command, common, expand_name)
-    }
-}
-
-impl RequestHooks for Spec {
-    fn mutate_message(message: &Message, mutation: &MessageMutation) -> Option<Message> {
-        mutation::mutate(message, mutation)
     }
 }
 
@@ -274,18 +288,18 @@ fn replica_config(
 fn join(
     spec: &Spec,
     state: &RaftCluster,
-    joining: &JoiningNode,
+    short_name: &str,
+    as_voter: bool,
     builder: &mut Builder<'_, Process>,
 ) {
-    if let Some(node) = builder.find(&joining.short_name) {
+    if let Some(node) = builder.find(short_name) {
         if builder.world().power(node) == PowerState::Down {
             builder.start(node);
         }
         return;
     }
-    let node = builder.register_node(&joining.short_name, Role::Replica);
-    let config =
-        replica_config(spec, state, Membership::default(), Some(joining.is_voter), builder);
+    let node = builder.register_node(short_name, Role::Replica);
+    let config = replica_config(spec, state, Membership::default(), Some(as_voter), builder);
     builder.install(node, Config::Replica(config));
     builder.start(node);
 }

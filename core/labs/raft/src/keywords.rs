@@ -32,6 +32,12 @@ pub const COMMANDS: &[CommandDoc] = &[
     command_doc!("transfer", "transfer leadership to a node", "transfer leader to n2"),
     command_doc!("campaign", "make a node start an election", "campaign n3"),
     command_doc!("snapshot", "make a node compact its log into a snapshot", "snapshot n1"),
+    command_doc!("learner", "add non-voting members that replicate the log", "learner n6"),
+    command_doc!(
+        "edit",
+        "change the term or value in an in-flight message",
+        "edit n1 -> n2 term 9"
+    ),
 ];
 
 pub const READ_MODES: &[KeywordDoc] = &[

@@ -3,10 +3,30 @@
 use super::kv::Command;
 use super::message::{ClientRequest, Message, Outcome};
 use alloc::rc::Rc;
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_raft::{self as raft, Body, Entry, EntryData, Term};
 use shardlab_runtime::client::Op;
-use shardlab_runtime::lab::MessageMutation;
 use shardlab_storage::{Item, Value};
+
+/// The change that an `edit` statement makes to a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MessageMutation {
+    /// Replaces the message's Raft term.
+    Term(u32),
+    /// Replaces the value that the message carries.
+    Value(Rc<str>),
+}
+
+impl MessageMutation {
+    /// Parses `term 9` or `value x`.
+    pub(super) fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        match reader.word("`term` or `value`")? {
+            "term" => Ok(Self::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32)),
+            "value" => Ok(Self::Value(reader.text("a value")?.into())),
+            _ => reader.expected("`term` or `value`"),
+        }
+    }
+}
 
 /// Overwrites the message's Raft term, or the stored values in an append, client request or client
 /// reply, and copies all other fields. Returns `None` if the mutation does not apply to it.

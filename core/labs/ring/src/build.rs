@@ -20,9 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::strategy::PlacementCost;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity, Setup, TopologyChange,
 };
@@ -161,11 +159,7 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         let edit = match change {
-            TopologyChange::Join(joining) if joining.is_voter => {
-                return join(state, joining, builder);
-            }
-            // This lab has no learners.
-            TopologyChange::Join(_) => return,
+            TopologyChange::Join(joining) => return join(state, joining, builder),
             // For `Leave` and `Weight`, the runtime sends the node an `admin_request`, and the node
             // asks the controller itself. A node that is down cannot, so queue the task for it.
             TopologyChange::Leave(short_name) => {
@@ -220,8 +214,6 @@ impl ClusterSyntax for Spec {
 
 impl CommandHooks for Spec {}
 
-impl RequestHooks for Spec {}
-
 impl InspectionHooks for Spec {
     fn locate_key(
         cluster: ClusterView<'_, Process>,
@@ -250,7 +242,7 @@ impl MetricHooks for Spec {}
 /// (retired) needs an explicit task, because the controller does not readmit it automatically.
 /// A node that is still asking to leave is told too, since the controller may not know that yet.
 fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Process>) {
-    let JoiningNode { short_name, name, weight, .. } = joining;
+    let JoiningNode { short_name, name, weight } = joining;
     if let Some(node) = builder.find(short_name) {
         if builder.world().power(node) == PowerState::Down {
             builder.start(node);

@@ -24,9 +24,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_raft::host::{self, GroupId};
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
@@ -210,8 +208,6 @@ impl CommandHooks for Spec {
         command.restores_default()
     }
 }
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
     /// The number of data groups that the node leads. In a scenario, the name `leader` means the

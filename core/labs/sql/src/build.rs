@@ -16,7 +16,7 @@ use shardlab_base::text::ReferenceSection;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, RequestHooks};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ScenarioActivity};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
@@ -401,5 +401,3 @@ impl InspectionHooks for Spec {
         Some(server.leader_term(parse_group_or_controller(name)?)?.0)
     }
 }
-
-impl RequestHooks for Spec {}

@@ -13,9 +13,7 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ScenarioActivity;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
 use shardlab_sim::Fault;
@@ -120,8 +118,6 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {}
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {}
 

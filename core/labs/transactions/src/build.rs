@@ -23,9 +23,7 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
 use shardlab_runtime::lab::ClusterView;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -252,8 +250,6 @@ impl CommandHooks for Spec {
         hosts_sessions.then(|| Request::Execute(command.clone()))
     }
 }
-
-impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
     /// A leader's term. In a scenario, `leader` names the node with the highest rank.

@@ -8,7 +8,7 @@
 use super::{
     AnalysisHooks, CheckInput, ClusterSyntax, ClusterView, CommandHooks, DeclarationInfo,
     EventMeta, InspectionHooks, KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector,
-    MonitorResult, Observation, RequestHooks, Setup,
+    MonitorResult, Observation, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -27,12 +27,7 @@ pub trait Lab:
     Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: Copy> + 'static
 {
     /// The parsed cluster statement.
-    type Spec: Setup<Process = Self>
-        + ClusterSyntax
-        + CommandHooks
-        + RequestHooks
-        + InspectionHooks
-        + MetricHooks;
+    type Spec: Setup<Process = Self> + ClusterSyntax + CommandHooks + InspectionHooks + MetricHooks;
     /// Lab-specific trace events.
     type Event: Clone + Debug + Hash;
     /// Metrics of one cluster.

@@ -7,8 +7,8 @@
 //! its nodes. `CommonConfig` holds the options that all labs share, such as the node count.
 
 use super::{
-    ClusterView, CommandGoal, CommonConfig, ExplanationStep, KeyLocation, Lab, MessageMutation,
-    Setup, TraceView,
+    Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, ExplanationStep, KeyLocation,
+    Lab, ScriptEvent, Setup, TraceView,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -68,6 +68,28 @@ pub trait ClusterSyntax: Setup {
     }
 }
 
+/// How the runtime carries out a lab's command, and what the command's target nodes mean.
+#[derive(Clone, Copy, Debug)]
+pub enum CommandKind {
+    /// Sends a request to each target node or, without targets, to every node of the cluster.
+    Request,
+    /// Adds the targets to the cluster. Like the nodes of a `join`, other statements can name them.
+    AddNodes,
+    /// Injects a fault by altering an in-flight message. The two targets are its sender and its
+    /// receiver.
+    EditMessage {
+        /// Which of the link's in-flight messages: 1 is the next to arrive.
+        arrival_rank: u32,
+    },
+    /// Records a trace event about each cluster and changes nothing. The event depends only on the
+    /// cluster's statement, so the command also works on the clusters of other labs.
+    Report {
+        applies_to: fn(&ClusterSpec) -> bool,
+        /// The advice to give if the command applies to none of the clusters that it addresses.
+        advice: &'static str,
+    },
+}
+
 /// Parses, analyzes and dispatches a lab's own scenario commands.
 pub trait CommandHooks: Setup {
     /// Parses a command after its keyword. Also returns its target nodes; empty means all nodes.
@@ -76,6 +98,11 @@ pub trait CommandHooks: Setup {
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, Self::Command)> {
         reader.fail(alloc::format!("unknown command `{keyword}`"))
+    }
+
+    /// Selects which of the next four methods carries the command out.
+    fn kind(_command: &Self::Command) -> CommandKind {
+        CommandKind::Request
     }
 
     /// Translates a command into a request; `None` if it does not apply to the node.
@@ -88,6 +115,31 @@ pub trait CommandHooks: Setup {
         _cluster: ClusterView<'_, Self::Process>,
         _node: NodeId,
     ) -> Option<<Self::Process as Machine>::Request> {
+        None
+    }
+
+    /// Adds the node with this short name, for a command of the kind [`CommandKind::AddNodes`].
+    fn add_node(
+        &self,
+        _command: &Self::Command,
+        _short_name: &str,
+        _built: &Self::Built,
+        _builder: &mut Builder<'_, Self::Process>,
+    ) {
+    }
+
+    /// The message that replaces `message`, for a command of the kind [`CommandKind::EditMessage`].
+    /// Returns `None` if the edit does not apply to it.
+    fn edit_message(
+        _command: &Self::Command,
+        _message: &<Self::Process as Machine>::Message,
+    ) -> Option<<Self::Process as Machine>::Message> {
+        None
+    }
+
+    /// The event to record about `cluster`, for a command of the kind [`CommandKind::Report`].
+    /// Returns `None` if the command does not apply to it.
+    fn report(_command: &Self::Command, _cluster: &ClusterSpec) -> Option<ScriptEvent> {
         None
     }
 
@@ -129,18 +181,6 @@ pub trait CommandHooks: Setup {
         _common: &CommonConfig,
         _resolve_name: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool> {
-        None
-    }
-}
-
-/// Translates the runtime's generic operations into a lab's requests and messages.
-pub trait RequestHooks: Setup {
-    /// Alters the Raft term or the value of an in-flight message, as an injected fault. Returns
-    /// `None` if the mutation does not apply to the message.
-    fn mutate_message(
-        _message: &<Self::Process as Machine>::Message,
-        _mutation: &MessageMutation,
-    ) -> Option<<Self::Process as Machine>::Message> {
         None
     }
 }

@@ -16,7 +16,6 @@ mod invariants;
 mod key_value;
 mod lookahead;
 pub mod metrics;
-mod mutation;
 mod placement_view;
 pub mod read_cost;
 mod registry;
@@ -33,14 +32,13 @@ pub use definition::{
 };
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
-pub use hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks};
+pub use hooks::{ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks};
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
 };
 pub use key_value::{KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
-pub use mutation::MessageMutation;
 pub use placement_view::{KeyLocation, MemberStatus, MemberView, PlacementView, StreamView};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub use registry::{Bug, Registration, Registry};

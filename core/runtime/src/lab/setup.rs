@@ -132,6 +132,7 @@ pub struct ScenarioActivity {
     pub migrates_keys: bool,
 }
 
+/// A node that a `join` statement adds to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoiningNode {
     /// Name within the cluster.
@@ -140,7 +141,6 @@ pub struct JoiningNode {
     pub name: Rc<str>,
     /// Placement weight, in hundredths.
     pub weight: u32,
-    pub is_voter: bool,
 }
 
 /// An operation that a scenario issues through a client.

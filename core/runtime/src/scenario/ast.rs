@@ -14,9 +14,8 @@ use crate::client::Op;
 use crate::client::workload::KeyDistribution;
 use crate::client::workload::WritePattern;
 pub use crate::lab::ClusterSpec;
-use crate::lab::MessageMutation;
 use crate::lab::Registry;
-use crate::lab::{Bug, Declarations, LabCommand, OperationMode};
+use crate::lab::{Bug, CommandKind, Declarations, LabCommand, OperationMode};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,7 +23,6 @@ use core::any::Any;
 use shardlab_base::number::Number;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{DelayDistribution, Duration, Time};
-use shardlab_placement::prune::Condition;
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
 
 /// The statements of a scenario that parsed successfully.
@@ -376,20 +374,11 @@ pub enum Command {
         arrival_rank: u32,
         action: MessageFault,
     },
-    /// Modifies an in-flight message.
-    Mutate {
-        from: String,
-        to: String,
-        /// Which of the link's in-flight messages: 1 is the next to arrive.
-        arrival_rank: u32,
-        mutation: MessageMutation,
-    },
     /// Adds nodes with this weight, in hundredths.
     Join {
         nodes: Vec<String>,
         weight: u32,
     },
-    AddLearner(Vec<String>),
     Leave(Vec<String>),
     /// Sets the weight of nodes, in hundredths.
     Weight {
@@ -412,8 +401,6 @@ pub enum Command {
         key: String,
         destination: String,
     },
-    /// Shows partition pruning for a query.
-    Explain(Subject, Vec<Condition>),
     Get {
         client: String,
         key: String,
@@ -451,8 +438,44 @@ impl Command {
     /// Whether the command is a step of a session, such as `t1: commit`.
     #[must_use]
     pub fn is_session_step(&self) -> bool {
-        matches!(self, Self::Lab(it) if it.command.session().is_some())
+        matches!(self, Self::Lab(targeted) if targeted.command.session().is_some())
     }
+
+    /// Whether the command only reports on clusters, as `explain` does.
+    pub(crate) fn is_report(&self) -> bool {
+        let Self::Lab(targeted) = self else { return false };
+        matches!(targeted.command.kind(), CommandKind::Report { .. })
+    }
+
+    /// The names of the nodes that the command adds; `None` if it is not such a command.
+    pub(crate) fn joining_nodes(&self) -> Option<&[String]> {
+        match self {
+            Self::Join { nodes, .. } => Some(nodes),
+            Self::Lab(targeted) if matches!(targeted.command.kind(), CommandKind::AddNodes) => {
+                Some(&targeted.target_nodes)
+            }
+            _ => None,
+        }
+    }
+
+    /// The in-flight message that a lab's command alters; `None` if it is not such a command.
+    pub(crate) fn edited_message(&self) -> Option<MessageTarget> {
+        let Self::Lab(targeted) = self else { return None };
+        let CommandKind::EditMessage { arrival_rank } = targeted.command.kind() else {
+            return None;
+        };
+        let [from, to] = &targeted.target_nodes[..] else { return None };
+        Some(MessageTarget { from: from.clone(), to: to.clone(), arrival_rank })
+    }
+}
+
+/// An in-flight message as a scenario names it, such as `n1 -> n2 3`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageTarget {
+    pub from: String,
+    pub to: String,
+    /// Which of the link's in-flight messages: 1 is the next to arrive.
+    pub arrival_rank: u32,
 }
 
 /// Changes to a disk profile; `None` leaves a property unchanged.
@@ -513,7 +536,7 @@ pub enum Assertion {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetedCommand {
     pub cluster: Subject,
-    /// Target nodes; all if empty.
+    /// The names of nodes or node sets. Their meaning depends on the [`CommandKind`].
     pub target_nodes: Vec<String>,
     pub keyword: &'static str,
     pub command: LabCommand,

@@ -111,10 +111,6 @@ pub(super) fn warn_about_declarations(scenario: &Scenario, diagnostics: &mut Vec
 }
 
 pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    let has_consensus = scenario
-        .clusters
-        .iter()
-        .any(|cluster| cluster.lab_spec.lab().key_value().is_consensus_group);
     // A mode selects how an operation is served, as in `get x by lease`. A cluster supports an
     // operation if it can translate it into a request.
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
@@ -130,8 +126,8 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
     for statement in &scenario.statements {
         let is_supported = match &statement.command {
             Command::Batch { ops, mode, .. } => supports(ops, mode.clone()),
-            // `Mutate` modifies a consensus message in flight.
-            Command::AddLearner(_) | Command::Mutate { .. } => has_consensus,
+            // A report works on the clusters of any lab.
+            command if command.is_report() => true,
             Command::Lab(targeted) => scenario
                 .clusters
                 .iter()
@@ -230,10 +226,8 @@ fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
 
 /// Warns if the scenario removes every member of a consensus group and adds no nodes.
 pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    let is_join =
-        |command: &Command| matches!(command, Command::Join { .. } | Command::AddLearner(_));
     // A scenario that also adds nodes is not checked, since a new node may remain as a voter.
-    if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
+    if scenario.statements.iter().any(|statement| statement.command.joining_nodes().is_some()) {
         return;
     }
     for cluster in
@@ -622,7 +616,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut unqualified: Vec<String> = Vec::new();
     for statement in &scenario.statements {
         match &statement.command {
-            Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
+            command if let Some(names) = command.joining_nodes() => {
                 let added_nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 unqualified.extend(added_nodes.map(String::from));
             }
@@ -718,18 +712,18 @@ pub(super) fn report_invalid_node_sets(
 
 /// Whether the command needs simulated machines, which a placement analysis does not have.
 pub(super) fn needs_machines(command: &Command) -> bool {
-    !matches!(
-        command,
-        Command::Join { .. }
-            | Command::Leave(..)
-            | Command::Weight { .. }
-            | Command::Split { .. }
-            | Command::Merge { .. }
-            | Command::Move { .. }
-            | Command::Explain(..)
-            | Command::Caption(_)
-            | Command::Stop
-    )
+    !command.is_report()
+        && !matches!(
+            command,
+            Command::Join { .. }
+                | Command::Leave(..)
+                | Command::Weight { .. }
+                | Command::Split { .. }
+                | Command::Merge { .. }
+                | Command::Move { .. }
+                | Command::Caption(_)
+                | Command::Stop
+        )
 }
 
 /// The names that a command uses, excluding those that it declares.
@@ -754,24 +748,21 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
             Box::new(left.iter().chain(right).map(String::as_str))
         }
         Command::Link { from, to, .. } => Box::new(from.iter().chain(to).map(String::as_str)),
-        Command::Intercept { from, to, .. } | Command::Mutate { from, to, .. } => {
-            Box::new([from.as_str(), to.as_str()].into_iter())
-        }
+        Command::Intercept { from, to, .. } => Box::new([from.as_str(), to.as_str()].into_iter()),
         Command::Heal
         | Command::Join { .. }
         | Command::Get { .. }
         | Command::Put { .. }
         | Command::Delete { .. }
         | Command::Batch { .. }
-        | Command::AddLearner(_)
         | Command::Nemesis(_)
         | Command::Traffic(_)
         | Command::StopTraffic(_)
         | Command::Caption(_)
         | Command::Split { .. }
         | Command::Merge { .. }
-        | Command::Explain(..)
         | Command::Stop => Box::new(core::iter::empty()),
+        Command::Lab(_) if command.joining_nodes().is_some() => Box::new(core::iter::empty()),
         Command::Lab(targeted) => {
             let (argument_nodes, _) = targeted.command.referenced_nodes();
             Box::new(targeted.target_nodes.iter().map(String::as_str).chain(argument_nodes))

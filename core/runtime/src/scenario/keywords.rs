@@ -73,19 +73,16 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     ("reorder", "reorder a percentage of messages"),
     ("drop", "drop one in-flight message"),
     ("delay", "delay one in-flight message"),
-    ("edit", "change the term or value in an in-flight message"),
     ("join", "add nodes to the cluster"),
     ("leave", "decommission nodes gracefully"),
     ("weight", "set a node's placement weight"),
     ("split", "split a range at a key"),
     ("merge", "merge a range into its predecessor"),
-    ("learner", "add non-voting members that replicate the log"),
     (
         "move",
         "reassign a slot, range, list value or tenant to a node, or a shard to a replica group: \
          move s3 to g2",
     ),
-    ("explain", "show which partitions a query reads"),
     (
         "nemesis",
         "inject seeded random faults; with `target leader`, about half of the crashes, pauses and \

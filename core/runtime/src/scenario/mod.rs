@@ -45,8 +45,8 @@ pub mod vary;
 
 pub use ast::{
     Assertion, ClusterSpec, Command, Comparison, Expectation, Expected, LoadSource, LoadSpec,
-    LocationSpec, MetricName, Scenario, Statement, Subject, TargetedCommand, TemporalQuantifier,
-    TrafficSpec, When,
+    LocationSpec, MessageTarget, MetricName, Scenario, Statement, Subject, TargetedCommand,
+    TemporalQuantifier, TrafficSpec, When,
 };
 pub use complete::{Completion, complete, highlight};
 pub use cost::MAX_PLACEMENT_COST;

@@ -11,7 +11,7 @@
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
 use super::check::{report, span_of, statement_diagnostic};
 use super::parse_command::DEFAULT_WEIGHT;
-use crate::lab::ClusterSpec;
+use crate::lab::{ClusterSpec, CommandKind};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,7 +48,6 @@ fn check_target_exists(
         Command::Split { cluster: Some(cluster_name), .. }
         | Command::Merge { cluster: Some(cluster_name), .. }
         | Command::Move { cluster: Some(cluster_name), .. }
-        | Command::Explain(Some(cluster_name), _)
         | Command::Lab(TargetedCommand { cluster: Some(cluster_name), .. }) => {
             ("cluster", cluster_name, scenario.cluster_names().any(|it| it == cluster_name))
         }
@@ -159,11 +158,11 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 has_assignment_table,
                 "`move` requires a strategy with an assignment table, such as `slots 4 nodes`",
             ),
-            Command::Explain(cluster_name, _) => (
-                cluster_name,
-                has_composite_partitioning,
-                "`explain` requires composite partitioning, such as `layered 4 nodes, user hash 4`",
-            ),
+            Command::Lab(targeted)
+                if let CommandKind::Report { applies_to, advice } = targeted.command.kind() =>
+            {
+                (&targeted.cluster, applies_to, advice)
+            }
             Command::Lab(TargetedCommand {
                 cluster: cluster_name,
                 target_nodes,
@@ -273,11 +272,6 @@ fn has_ranges(cluster: &ClusterSpec) -> bool {
     let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
     cluster.lab_spec.capabilities().has_ranges()
         || cluster.lab_spec.lab().uses_placement() && uses_range_strategy
-}
-
-fn has_composite_partitioning(cluster: &ClusterSpec) -> bool {
-    cluster.lab_spec.lab().uses_placement()
-        && matches!(cluster.common.strategy, Strategy::Layered { .. })
 }
 
 fn has_explicit_points(cluster: &ClusterSpec) -> bool {

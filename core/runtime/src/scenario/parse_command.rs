@@ -5,7 +5,7 @@
 //! Each lab (simulated system) in the `Registry` may add commands of its own.
 
 use super::aliases;
-use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
+use super::ast::{Command, DiskChange, MessageTarget, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
 use super::parse::{DeclaredCluster, parse_unitless, unknown_keyword};
@@ -14,7 +14,6 @@ use crate::client::OpKind;
 use crate::client::workload::KeyDistribution;
 use crate::client::workload::WritePattern;
 use crate::lab::LabCommand;
-use crate::lab::MessageMutation;
 use crate::lab::{Registration, Registry};
 use alloc::format;
 use alloc::string::String;
@@ -23,7 +22,6 @@ use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_base::{DelayDistribution, Duration};
-use shardlab_placement::prune::parse_conditions;
 use shardlab_sim::clock::MAX_DRIFT_PPM;
 use shardlab_sim::disk::MAX_SYNC_DEPTH;
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
@@ -111,10 +109,6 @@ pub(super) fn parse(
             };
             Ok(Command::Join { nodes: names, weight })
         }
-        "learner" => {
-            reader.next_token();
-            Ok(Command::AddLearner(qualify(reader.names(expected_nodes)?)))
-        }
         "weight" => {
             reader.next_token();
             let names = qualify(reader.names(expected_nodes)?);
@@ -141,19 +135,6 @@ pub(super) fn parse(
             }
             let node = String::from(reader.word("a node name")?);
             Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
-        }
-        "explain" => {
-            // `explain` shows which table partitions a query with these conditions would read.
-            reader.next_token();
-            let mut text = String::new();
-            while let Some(token) = reader.next_token() {
-                text.push_str(token.raw);
-                text.push(' ');
-            }
-            match parse_conditions(&text) {
-                Ok(conditions) => Ok(Command::Explain(subject.map(String::from), conditions)),
-                Err(message) => reader.fail(message),
-            }
         }
         "clock" | "skew" | "drift" => parse_clock(reader, keyword, qualify),
         "disk" => {
@@ -200,7 +181,7 @@ pub(super) fn parse(
             reader.next_token();
             Ok(Command::Heal)
         }
-        "drop" | "delay" | "edit" => parse_message_fault(reader, keyword, &qualify),
+        "drop" | "delay" => parse_message_fault(reader, keyword, &qualify),
         "traffic" => {
             reader.next_token();
             parse_traffic(reader).map(Command::Traffic)
@@ -598,32 +579,28 @@ fn parse_message_position(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     }
 }
 
-/// Parses a fault on one in-flight message: `drop n1 -> n2`, `delay n1 -> n2 by 5ms`, or
-/// `edit n1 -> n2 term 7`, which overwrites a consensus message's term or value.
+/// Parses `n1 -> n2` with an optional position. `keyword` is the command's, for error messages.
+pub fn parse_message_target(
+    reader: &mut Reader<'_, '_>,
+    keyword: &str,
+) -> ParseResult<MessageTarget> {
+    let from = String::from(reader.word("a node name")?);
+    if !reader.accept("->") {
+        return reader.fail(format!("expected `->` after the sender, as in `{keyword} n1 -> n2`"));
+    }
+    let to = String::from(reader.word("a node name")?);
+    Ok(MessageTarget { from, to, arrival_rank: parse_message_position(reader)? })
+}
+
+/// Parses a fault on one in-flight message: `drop n1 -> n2` or `delay n1 -> n2 by 5ms`.
 fn parse_message_fault(
     reader: &mut Reader<'_, '_>,
     keyword: &str,
     qualify: &impl Fn(Vec<String>) -> Vec<String>,
 ) -> ParseResult<Command> {
     reader.next_token();
-    let parse_node = |reader: &mut Reader<'_, '_>| -> ParseResult<String> {
-        let name = String::from(reader.word("a node name")?);
-        Ok(qualify(alloc::vec![name]).remove(0))
-    };
-    let from = parse_node(reader)?;
-    if !reader.accept("->") {
-        return reader.fail(format!("expected `->` after the sender, as in `{keyword} n1 -> n2`"));
-    }
-    let to = parse_node(reader)?;
-    let arrival_rank = parse_message_position(reader)?;
-    if keyword == "edit" {
-        let mutation = match reader.word("`term` or `value`")? {
-            "term" => MessageMutation::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32),
-            "value" => MessageMutation::Value(reader.text("a value")?.into()),
-            _ => return reader.expected("`term` or `value`"),
-        };
-        return Ok(Command::Mutate { from, to, arrival_rank, mutation });
-    }
+    let MessageTarget { from, to, arrival_rank } = parse_message_target(reader, keyword)?;
+    let [from, to] = [from, to].map(|name| qualify(alloc::vec![name]).remove(0));
     let action = if keyword == "drop" {
         MessageFault::Drop
     } else {

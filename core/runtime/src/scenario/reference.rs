@@ -86,7 +86,6 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
             ("reorder", "at 2s    reorder 5%"),
             ("drop", "at 2s    drop n1 -> n2"),
             ("delay", "at 2s    delay n1 -> n2 by 50ms"),
-            ("edit", "at 2s    edit n1 -> n2 term 9"),
             (
                 "nemesis",
                 "nemesis  crash partition slow, every 1s..3s, lasting 500ms..2s, until 15s",
@@ -103,8 +102,6 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
             ("split", "at 1s    split \"m\""),
             ("merge", "at 2s    merge \"m\""),
             ("move", "at 1s    move \"user:7\" to n2"),
-            ("explain", "at 1s    explain region = eu and user = 17"),
-            ("learner", "at 1s    learner n6"),
         ],
     ),
     (

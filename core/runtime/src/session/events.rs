@@ -6,7 +6,8 @@
 //! a *verdict* is the result of a scenario's `expect` line. A *lab* is a kind of simulated system.
 
 use super::{EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe};
-use crate::lab::{ExplanationStep, MessageMutation, TraceView};
+use crate::lab::{ExplanationStep, TraceView};
+use crate::scenario::{self, Command};
 use alloc::vec::Vec;
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
@@ -172,12 +173,15 @@ impl Session {
         lanes
     }
 
-    /// Whether the in-flight message sent by event `send_seq` has the field (Raft term or value)
-    /// that `mutation` would overwrite.
+    /// Whether `statement`, such as `edit n1 -> n2 term 9`, is able to alter the in-flight message
+    /// that event `send_seq` sent. The link that the statement names is not checked.
     #[must_use]
-    pub fn can_mutate(&self, send_seq: u32, mutation: &MessageMutation) -> bool {
+    pub fn can_edit_message(&self, send_seq: u32, statement: &str) -> bool {
+        let (scenario, _diagnostics) = scenario::parse(self.labs(), statement);
+        let command = scenario.statements.first().map(|statement| &statement.command);
+        let Some(Command::Lab(targeted)) = command else { return false };
         let flight = self.view.world.in_flight().find(|(flight, _)| flight.send_seq == send_seq);
-        flight.is_some_and(|(_, message)| message.mutated(mutation).is_some())
+        flight.is_some_and(|(_, message)| targeted.command.edit_message(message).is_some())
     }
 
     /// The latest timeline marker up to the playback position, for screen readers. A marker shows a

@@ -8,6 +8,7 @@
 //! short name matches in every cluster. A *lab* is one kind of simulated system, such as Raft.
 
 mod fault;
+mod lab;
 mod network;
 
 use super::build::{ClusterBuilder, EventBuffer};
@@ -17,20 +18,17 @@ use super::run::Run;
 use super::script::Script;
 use crate::client::workload::{DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
 use crate::lab::{
-    AdminCommand, BuildContext, ClientOperation, JoiningNode, ScriptEvent, TopologyChange,
-    TraceEvent,
+    AdminCommand, BuildContext, ClientOperation, ClusterState, JoiningNode, TopologyChange,
 };
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_of_leader;
-use crate::scenario::{Command, LoadSource, Scenario, TargetedCommand, TrafficSpec};
+use crate::scenario::{Command, LoadSource, Scenario, TrafficSpec};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Role};
-use shardlab_placement::Strategy;
-use shardlab_placement::prune::{Condition, prune};
 use shardlab_storage::{Key, Value};
 
 /// Executes `command` at the current simulation time.
@@ -65,12 +63,11 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::Partition { .. }
         | Command::Heal
         | Command::Link { .. }
-        | Command::Intercept { .. }
-        | Command::Mutate { .. } => network::apply(run, script, &resolver, command, out),
+        | Command::Intercept { .. } => network::apply(run, script, &resolver, command, out),
         Command::Join { nodes: names, weight } => {
             let join = |short_name: Rc<str>, name: &str| {
                 let (weight, name) = (*weight, name.into());
-                TopologyChange::Join(JoiningNode { short_name, name, weight, is_voter: true })
+                TopologyChange::Join(JoiningNode { short_name, name, weight })
             };
             change_topology(run, script, names, join, out);
         }
@@ -101,22 +98,9 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
                 out,
             );
         }
-        Command::AddLearner(names) => {
-            let join_as_learner = |short_name: Rc<str>, name: &str| {
-                TopologyChange::Join(JoiningNode {
-                    short_name,
-                    name: name.into(),
-                    // The default weight of 1, in hundredths.
-                    weight: 100,
-                    is_voter: false,
-                })
-            };
-            change_topology(run, script, names, join_as_learner, out);
-        }
         Command::Split { cluster: cluster_name, .. }
         | Command::Merge { cluster: cluster_name, .. }
-        | Command::Move { cluster: cluster_name, .. }
-        | Command::Explain(cluster_name, _) => {
+        | Command::Move { cluster: cluster_name, .. } => {
             execute_placement_command(run, script, command, cluster_name.as_deref(), out);
         }
         Command::Get { client, key } => {
@@ -139,7 +123,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             let operation = ClientOperation::Batch(ops.as_slice().into(), mode.clone());
             submit_operation(run, script, client, &operation, out);
         }
-        Command::Lab(targeted) => execute_lab_command(run, &resolver, targeted, out),
+        Command::Lab(targeted) => lab::execute(run, script, &resolver, targeted, out),
         Command::Traffic(spec) => start_traffic(run, script, spec, out),
         Command::StopTraffic(name) => stop_traffic(run, name, out),
         // A random fault schedule has already been expanded into individual statements.
@@ -181,30 +165,6 @@ impl NameResolver<'_> {
     }
 }
 
-fn execute_lab_command(
-    run: &mut Run,
-    resolver: &NameResolver<'_>,
-    command: &TargetedCommand,
-    out: EventBuffer<'_>,
-) {
-    let TargetedCommand { cluster, target_nodes, command: lab_command, .. } = command;
-    let nodes = match target_nodes.is_empty() {
-        false => resolver.nodes(run, target_nodes),
-        true => {
-            let clusters = select_clusters(resolver.scenario, cluster.as_deref());
-            let entries = (0..).zip(run.nodes.all());
-            let members = entries.filter(|(_, entry)| clusters.contains(&entry.cluster));
-            members.map(|(number, _)| NodeId(number)).collect()
-        }
-    };
-    for_each_node(run, &nodes, |run, node| {
-        let states = Rc::make_mut(&mut run.clusters).as_mut_slice();
-        if let Some(request) = lab_command.command_request(states, &run.world, &run.nodes, node) {
-            run.world.request(node, request, out);
-        }
-    });
-}
-
 fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
     // The clients of traffic `c` are named `c1`, `c2` and so on.
     let is_match = |short_name: &str| {
@@ -222,7 +182,7 @@ fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
     });
 }
 
-/// Executes `split`, `merge`, `move` or `explain`.
+/// Executes `split`, `merge` or `move`.
 fn execute_placement_command(
     run: &mut Run,
     script: &Script,
@@ -241,38 +201,10 @@ fn execute_placement_command(
             let (_, short_name) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
             TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }
         }
-        Command::Explain(_, predicates) => {
-            return explain(run, scenario, cluster_name, predicates, out);
-        }
         _ => return,
     };
     for cluster in select_clusters(scenario, cluster_name) {
         apply_changes(run, script, cluster, core::slice::from_ref(&change), out);
-    }
-}
-
-/// Records a trace event with the partitions that a query with `predicates` must read. Applies only
-/// to clusters that partition in several levels (`Strategy::Layered`), such as range and then hash.
-fn explain(
-    run: &mut Run,
-    scenario: &Scenario,
-    cluster_name: Option<&str>,
-    predicates: &[Condition],
-    out: EventBuffer<'_>,
-) {
-    for cluster in select_clusters(scenario, cluster_name) {
-        let Strategy::Layered { levels } = &scenario.clusters[cluster].common.strategy else {
-            continue;
-        };
-        let pruned = prune(levels, predicates);
-        let (touched, total, tree) =
-            (pruned.scanned_partitions, pruned.total_partitions, pruned.render().into());
-        let node = run.clusters[cluster].coordinator();
-        run.world.record_event(
-            node,
-            TraceEvent::Script(ScriptEvent::Explained { touched, total, tree }),
-            out,
-        );
     }
 }
 
@@ -348,15 +280,27 @@ fn apply_changes(
     changes: &[TopologyChange],
     out: EventBuffer<'_>,
 ) {
-    let (Some(spec), states) = (script.scenario.cluster(cluster), run.clusters.clone()) else {
-        return;
-    };
+    let Some(spec) = script.scenario.cluster(cluster) else { return };
+    reconfigure(run, script, cluster, out, |state, builder| {
+        spec.lab_spec.apply_topology_changes(state, changes, builder);
+    });
+}
+
+/// Lets `change` alter the topology of a cluster.
+fn reconfigure(
+    run: &mut Run,
+    script: &Script,
+    cluster: usize,
+    out: EventBuffer<'_>,
+    change: impl FnOnce(&ClusterState, &mut dyn BuildContext),
+) {
+    let states = run.clusters.clone();
     // A cluster needs time to settle after a change of its topology, as it does after a fault.
     run.expectation_checker.record_fault(&script.scenario, Some(cluster), run.world.now());
     if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {
-        spec.lab_spec.apply_topology_changes(state, changes, &mut builder);
+        change(state, &mut builder);
     }
 }
 

@@ -7,7 +7,6 @@
 //! Metric values are fixed-point numbers, in millionths of a base unit such as a second or a byte.
 //! Times and latency sums are in microseconds.
 
-use super::metric_source;
 use super::run::Run;
 use super::{MetricView, SeriesView, Session};
 use crate::metric::series::SERIES_BUCKETS;

@@ -1,7 +1,7 @@
 //! Resolves and allocates node names.
 
 use super::Session;
-use crate::scenario::{Command, Scenario};
+use crate::scenario::Scenario;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -41,11 +41,7 @@ impl Session {
             highest = highest.max(spec.lab_spec.capabilities().nodes(&spec.common));
         }
         for statement in &scenario.statements {
-            let (Command::Join { nodes: names, .. } | Command::AddLearner(names)) =
-                &statement.command
-            else {
-                continue;
-            };
+            let Some(names) = statement.command.joining_nodes() else { continue };
             for (clusters, short_name) in names.iter().map(|name| resolve_prefix(scenario, name)) {
                 if clusters.into_iter().any(is_target) {
                     highest = highest.max(number(short_name).unwrap_or(0));

@@ -16,7 +16,9 @@ use super::expectations::ExpectationChecker;
 use super::metric_source::MetricSource;
 use super::script::{MAX_REPEATS, PendingTrigger, ScheduledStatement, Script};
 use crate::lab::metrics::RunMetrics;
-use crate::lab::{ClusterMonitor, ClusterState, Process, Request, ScriptEvent, TraceEvent};
+use crate::lab::{
+    ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent,
+};
 use crate::scenario::{Command, When};
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -289,7 +291,11 @@ impl Run {
         }
         let was_received =
             |event: &Event<Process>| self.world.power(event.node) != PowerState::Down;
+        let has_new_events = out.len() > first_new_event;
         let changed = match command {
+            Command::Lab(targeted) if !matches!(targeted.command.kind(), CommandKind::Request) => {
+                has_new_events || self.is_preparing_request()
+            }
             // A request to a crashed node is traced but has no effect.
             Command::Lab(_)
             | Command::Split { .. }
@@ -300,7 +306,7 @@ impl Run {
             Command::Heal => !was_connected,
             // A nemesis (random faults) acts through the statements that it was expanded into.
             Command::Nemesis(_) => true,
-            _ => out.len() > first_new_event || self.is_preparing_request(),
+            _ => has_new_events || self.is_preparing_request(),
         };
         if !changed && self.no_ops.len() < MAX_RECORDED_NO_OPS {
             self.no_ops.push(execution);

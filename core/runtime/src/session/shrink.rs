@@ -348,18 +348,18 @@ fn run(mut session: Session) -> Session {
 fn without_faults(labs: Registry, lines: &[String]) -> String {
     let (scenario, _) = parse(labs, &join_lines(lines));
     let is_non_fault = |command: &Command| {
-        matches!(
-            command,
-            Command::Get { .. }
-                | Command::Put { .. }
-                | Command::Delete { .. }
-                | Command::Batch { .. }
-                | Command::Traffic(_)
-                | Command::StopTraffic(_)
-                | Command::Explain(..)
-                | Command::Caption(_)
-                | Command::Stop
-        )
+        command.is_report()
+            || matches!(
+                command,
+                Command::Get { .. }
+                    | Command::Put { .. }
+                    | Command::Delete { .. }
+                    | Command::Batch { .. }
+                    | Command::Traffic(_)
+                    | Command::StopTraffic(_)
+                    | Command::Caption(_)
+                    | Command::Stop
+            )
     };
     let timed = scenario.statements.iter().filter(|statement| statement.when != When::Start);
     let removed: Vec<u32> =

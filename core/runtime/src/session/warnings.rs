@@ -13,10 +13,10 @@
 use super::metric_source::DisplayUnit;
 use super::name::resolve_prefix;
 use super::{MarkerView, Session};
-use crate::lab::CommandGoal;
+use crate::lab::{CommandGoal, CommandKind};
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_misuse_warning;
-use crate::scenario::{Assertion, Command, Diagnostic, Expected, Statement, When};
+use crate::scenario::{Assertion, Command, Diagnostic, Expected, MessageTarget, Statement, When};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -36,17 +36,17 @@ struct IssuedCommand<'s> {
 
 /// Whether the command is a fault that a scenario would use to show fault tolerance.
 fn is_disruptive(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Crash(_)
-            | Command::Pause(_)
-            | Command::Wipe(_)
-            | Command::Corrupt(_)
-            | Command::Partition { .. }
-            | Command::Link { .. }
-            | Command::Intercept { .. }
-            | Command::Mutate { .. }
-    )
+    command.edited_message().is_some()
+        || matches!(
+            command,
+            Command::Crash(_)
+                | Command::Pause(_)
+                | Command::Wipe(_)
+                | Command::Corrupt(_)
+                | Command::Partition { .. }
+                | Command::Link { .. }
+                | Command::Intercept { .. }
+        )
 }
 
 impl Session {
@@ -320,7 +320,7 @@ impl Session {
                 }
             };
             match &statement.command {
-                Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
+                command if let Some(names) = command.joining_nodes() => {
                     add_per_node(names, &CommandGoal::Join);
                 }
                 Command::Leave(names) => add_per_node(names, &CommandGoal::Leave),
@@ -361,7 +361,9 @@ impl Session {
                         }
                     }
                 }
-                Command::Lab(targeted) => {
+                Command::Lab(targeted)
+                    if matches!(targeted.command.kind(), CommandKind::Request) =>
+                {
                     for cluster in
                         super::execute::select_clusters(scenario, targeted.cluster.as_deref())
                     {
@@ -460,19 +462,17 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
             MessageFault::Delay(_) => "delay",
             MessageFault::Duplicate => "duplicate",
         },
-        // The statement `edit` changes a field of a message in flight.
-        Command::Mutate { .. } => "edit",
         Command::Crash(_) => "crash",
         Command::Pause(_) => "pause",
         Command::Resume(_) => "resume",
         Command::Corrupt(_) => "corrupt",
-        Command::Join { .. } | Command::AddLearner(_) => "join",
+        Command::Join { .. } => "join",
         Command::Leave(_) => "leave",
         Command::Split { .. } => "split",
         Command::Merge { .. } => "merge",
         Command::Move { .. } => "move",
         Command::StopTraffic(_) => "stop-traffic",
-        Command::Lab(targeted) => targeted.keyword,
+        Command::Lab(targeted) if !command.is_report() => targeted.keyword,
         Command::Heal if !from_nemesis => "heal",
         // These are checked statically or always emit an event.
         Command::Restart(_)
@@ -486,7 +486,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         | Command::Heal
         | Command::Link { .. }
         | Command::Weight { .. }
-        | Command::Explain(..)
+        | Command::Lab(_)
         | Command::Get { .. }
         | Command::Put { .. }
         | Command::Delete { .. }
@@ -499,7 +499,11 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 }
 
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
-    let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
+    if let Some(MessageTarget { from, to, arrival_rank }) = command.edited_message() {
+        let no_message = no_message_reason(&from, &to, arrival_rank);
+        return format!("{no_message}, or the message has no such field");
+    }
+    let targets_message = matches!(command, Command::Intercept { .. });
     // A command may name its target by role, as `leader` or `<qualifier>.leader`.
     if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
         return String::from("there was no leader at that time");
@@ -511,17 +515,14 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Intercept { from, to, arrival_rank, .. } => {
             return no_message_reason(from, to, *arrival_rank);
         }
-        Command::Mutate { from, to, arrival_rank, .. } => {
-            return format!(
-                "{}, or the message has no such field",
-                no_message_reason(from, to, *arrival_rank)
-            );
-        }
         Command::Crash(_) => "the node was already down or had not joined yet",
         Command::Pause(_) => "the node was not running",
         Command::Resume(_) => "the node was not paused",
         Command::Corrupt(_) => "the disk had no data whose corruption is simulated",
         Command::Heal => "the network was not partitioned",
+        _ if command.joining_nodes().is_some() => {
+            "the node had already joined, or the cluster does not support joining"
+        }
         // `.0` holds the node names among the command's arguments.
         Command::Lab(targeted) => match &targeted.command.referenced_nodes().0[..] {
             [] => "the target node was down or does not support the command",
@@ -537,9 +538,6 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Split { .. } | Command::Merge { .. } => "the controller was down",
         Command::Move { destination: to, .. } => {
             return format!("{to} had not joined yet, or the controller was down");
-        }
-        Command::Join { .. } | Command::AddLearner(_) => {
-            "the node had already joined, or the cluster does not support joining"
         }
         _ => "there was nothing to change at that time",
     })

@@ -7,11 +7,12 @@
 //! A lab customizes the runtime by implementing *hooks*: the methods of `Setup`, `CommandHooks` and
 //! similar traits. A `cluster: usize` parameter is an index into the scenario's clusters.
 
-use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
+use super::{Config, Durable, DynEq, LabMetrics, Message, Process, Request, Typed};
 use crate::lab::{
-    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSyntax, ClusterView,
-    CommandGoal, CommandHooks, CommonConfig, ExplanationStep, InspectionHooks, KeyLocation, Lab,
-    LabInfo, PlacementView, Setup, TopologyChange, TraceView,
+    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, ClusterSyntax,
+    ClusterView, CommandGoal, CommandHooks, CommandKind, CommonConfig, ExplanationStep,
+    InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ScriptEvent, Setup, TopologyChange,
+    TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -80,6 +81,14 @@ pub trait DynSpec: DynEq {
         &self,
         state: &ClusterState,
         changes: &[TopologyChange],
+        context: &mut dyn BuildContext,
+    );
+    /// Adds the named nodes on behalf of a command of the kind `CommandKind::AddNodes`.
+    fn add_nodes(
+        &self,
+        command: &LabCommand,
+        short_names: &[&str],
+        state: &ClusterState,
         context: &mut dyn BuildContext,
     );
     fn client_config(
@@ -166,6 +175,20 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     ) {
         if let Some(state) = state.get::<L>() {
             self.0.apply_changes(state, changes, &mut Builder::new(context));
+        }
+    }
+
+    fn add_nodes(
+        &self,
+        command: &LabCommand,
+        short_names: &[&str],
+        state: &ClusterState,
+        context: &mut dyn BuildContext,
+    ) {
+        let (Some(command), Some(state)) = (command.get::<L>(), state.get::<L>()) else { return };
+        let mut builder = Builder::new(context);
+        for short_name in short_names {
+            self.0.add_node(command, short_name, state, &mut builder);
         }
     }
 
@@ -309,6 +332,11 @@ impl DerefMut for LabCommand {
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
+    fn kind(&self) -> CommandKind;
+    /// The altered message; `None` if the edit does not apply to it, or it is of another lab.
+    fn edit_message(&self, message: &Message) -> Option<Message>;
+    /// The event to record about a cluster of any lab; `None` if the command does not apply to it.
+    fn report(&self, cluster: &ClusterSpec) -> Option<ScriptEvent>;
     /// How long the command keeps running, if it says so.
     fn duration(&self) -> Option<Duration>;
     /// The client session that runs the command, such as `t1` in `t1: commit`.
@@ -334,6 +362,18 @@ dyn_clone::clone_trait_object!(DynCommand);
 impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
     fn lab(&self) -> &'static LabInfo {
         L::INFO
+    }
+
+    fn kind(&self) -> CommandKind {
+        L::Spec::kind(&self.0)
+    }
+
+    fn edit_message(&self, message: &Message) -> Option<Message> {
+        L::Spec::edit_message(&self.0, message.get::<L>()?).map(Message::new::<L>)
+    }
+
+    fn report(&self, cluster: &ClusterSpec) -> Option<ScriptEvent> {
+        L::Spec::report(&self.0, cluster)
     }
 
     fn duration(&self) -> Option<Duration> {

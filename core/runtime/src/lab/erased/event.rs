@@ -11,8 +11,8 @@
 use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};
 use crate::lab::{
-    AttemptOutcome, Lab, LeadershipChange, MessageMutation, MessageRole, MetricsCollector,
-    RequestHooks, ScriptEvent, TimerRole, Trigger,
+    AttemptOutcome, Lab, LeadershipChange, MessageRole, MetricsCollector, ScriptEvent, TimerRole,
+    Trigger,
 };
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -62,8 +62,6 @@ pub trait DynMessage: Any + Debug {
     fn text(&self, nodes: &NodeTable) -> String;
     /// How the message counts toward the cost of client reads.
     fn role(&self) -> MessageRole;
-    /// A copy whose term or value a fault has replaced; `None` if the mutation does not apply.
-    fn mutated(&self, mutation: &MessageMutation) -> Option<Message>;
 }
 
 impl<L: Lab> DynMessage for Typed<L, L::Message> {
@@ -97,10 +95,6 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
 
     fn role(&self) -> MessageRole {
         L::KEY_VALUE.map_or(MessageRole::Other, |store| store.message_role(&self.0))
-    }
-
-    fn mutated(&self, mutation: &MessageMutation) -> Option<Message> {
-        L::Spec::mutate_message(&self.0, mutation).map(Message::new::<L>)
     }
 }
 

@@ -124,9 +124,8 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
                     + traffic.scan_ppm
                     < 1_000_000;
             }
-            Command::Join { .. }
-            | Command::AddLearner(_)
-            | Command::Leave(_)
+            command if command.joining_nodes().is_some() => activity.migrates_keys = true,
+            Command::Leave(_)
             | Command::Weight { .. }
             | Command::Split { .. }
             | Command::Merge { .. }

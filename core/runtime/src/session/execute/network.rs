@@ -73,20 +73,6 @@ pub(super) fn apply(
                 }
             }
         }
-        Command::Mutate { from, to, arrival_rank, mutation } => {
-            for from in resolver.nodes_named(run, from) {
-                for to in resolver.nodes_named(run, to) {
-                    let index = arrival_rank.saturating_sub(1) as usize;
-                    run.world.mutate_message(
-                        from,
-                        to,
-                        index,
-                        |message| message.mutated(mutation),
-                        out,
-                    );
-                }
-            }
-        }
         _ => {}
     }
 }

@@ -277,6 +277,9 @@ fn effects(
         Command::Drift { nodes: names, drift_ppm: drift } => {
             node_effects(FaultKind::ClockDrift, names, *drift == 0)
         }
+        Command::Lab(_) if let Some(names) = command.joining_nodes() => {
+            node_effects(FaultKind::Membership, names, RECOVERS)
+        }
         Command::Lab(TargetedCommand { cluster, keyword, command: lab_command, .. }) => {
             let resolve_short_names = |name: &str| -> Vec<String> {
                 let all = scenario.resolve_nodes(name).into_iter();
@@ -306,18 +309,14 @@ fn effects(
             }
         }
         Command::Leave(names) => node_effects(FaultKind::Membership, names, BREAKS),
-        Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
-            node_effects(FaultKind::Membership, names, RECOVERS)
-        }
+        Command::Join { nodes: names, .. } => node_effects(FaultKind::Membership, names, RECOVERS),
         // No statement undoes these commands, so there is nothing to pair.
         Command::EnableTornWrites(_)
         | Command::Intercept { .. }
-        | Command::Mutate { .. }
         | Command::Weight { .. }
         | Command::Split { .. }
         | Command::Merge { .. }
         | Command::Move { .. }
-        | Command::Explain(..)
         | Command::Get { .. }
         | Command::Put { .. }
         | Command::Delete { .. }

@@ -3,7 +3,6 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_runtime::lab::MessageMutation;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, action, crash_buttons};
 use shardlab_ui::views::event::CausalChain;
@@ -50,20 +49,13 @@ pub fn MessagePanel(
             ];
             // Offer to forge only the fields that this message has. 99 is an arbitrary high Raft
             // term.
-            let can_mutate = |mutation| player.read(|session| session.can_mutate(seq, &mutation));
-            if can_mutate(MessageMutation::Term(99)) {
-                actions.push(action(
-                    "Forge a later term",
-                    "wipe",
-                    format!("edit {target} term 99"),
-                ));
-            }
-            if can_mutate(MessageMutation::Value("forged".into())) {
-                actions.push(action(
-                    "Forge the value",
-                    "wipe",
-                    format!("edit {target} value forged"),
-                ));
+            for (label, edit) in
+                [("Forge a later term", "term 99"), ("Forge the value", "value forged")]
+            {
+                let statement = format!("edit {target} {edit}");
+                if player.read(|session| session.can_edit_message(seq, &statement)) {
+                    actions.push(action(label, "wipe", statement));
+                }
             }
             actions
         })
