@@ -1,6 +1,7 @@
 //! A minimal example lab: a token ring.
 //!
-//! A lab is a simulated protocol that plugs into the runtime by implementing `Lab`.
+//! A lab is a simulated protocol that plugs into the runtime by implementing `Lab`. This one
+//! has no key-value clients, so it omits the optional `Lab::KEY_VALUE`.
 //!
 //! The holder waits, durably releases the token and sends it to its successor. Passes carry
 //! sequence numbers, so a duplicated message cannot create a second token. A lost token is not
