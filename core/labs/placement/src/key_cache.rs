@@ -210,7 +210,7 @@ pub(crate) fn placement_input(builder: &Builder<'_, Process>) -> PlacementInput 
 /// The indexes of this lab's clusters in `Scenario::clusters`.
 fn place_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     let indexes = 0..scenario.clusters.len();
-    indexes.filter(|index| scenario.clusters[*index].lab_spec.get::<Process>().is_some())
+    indexes.filter(move |index| scenario.clusters[*index].lab_spec.get::<Process>().is_some())
 }
 
 fn initial_nodes(cluster: &ClusterSpec, weight_of: impl Fn(&str) -> u32) -> WeightedNodes {

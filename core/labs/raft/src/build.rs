@@ -131,7 +131,7 @@ impl Setup for Spec {
     ) {
         match change {
             TopologyChange::Join(joining) => {
-                join(self, state, &joining.short_name, /* as_voter */ true, builder)
+                join(self, state, &joining.short_name, /* as_voter */ true, builder);
             }
             // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
             // request, which `admin_request` builds.

@@ -66,9 +66,9 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
-    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_rows,
         disk: inspect::disk_summary,

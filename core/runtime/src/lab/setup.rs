@@ -21,7 +21,7 @@ use shardlab_placement::failure_domain::FailureDomain;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_sim::World;
-use shardlab_storage::{Batch, Item, Key, Value};
+use shardlab_storage::{Item, Key, Value};
 
 /// A cluster as declared in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]

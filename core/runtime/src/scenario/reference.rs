@@ -122,7 +122,7 @@ const HISTOGRAM_NOTE: &str = "; histogram estimate, up to 3.1% too high";
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let cluster_examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
     let mut sections = CHAPTERS_BEFORE_CLUSTERS.to_vec();
-    sections.push(("Clusters", &cluster_examples));
+    sections.push(("Clusters", cluster_examples.as_slice()));
     sections.extend(labs.declarations().map(|info| (info.title, info.examples)));
     sections.extend_from_slice(CHAPTERS_AFTER_CLUSTERS);
     let mut chapters: Vec<ReferenceSection> =

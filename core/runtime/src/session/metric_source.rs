@@ -2,8 +2,8 @@
 //!
 //! In `moved(a)`, `moved` is the metric's *keyword* and `a` its *subject*: a cluster, node, table
 //! or other named object. Each cluster belongs to a *lab*, a kind of system that may define metrics
-//! of its own. A *placement analysis* is a lab that assigns keys to nodes
-//! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
+//! of its own. A *placement analysis* is a lab that assigns keys to nodes without simulating
+//! machines. A cluster's `ledger` tracks which nodes hold each key.
 
 mod per_cluster;
 mod stalled;
