@@ -46,8 +46,6 @@ pub struct MetricSource<'r> {
     pub now: Time,
 }
 
-}
-
 impl MetricSource<'_> {
     /// The reason an existing metric has no samples. `None` if any targeted cluster has samples.
     #[must_use]
