@@ -13,7 +13,9 @@ use shardlab_sql::operator::Comparison;
 use shardlab_sql::optimizer::{has_subquery, optimize, push_down_filters};
 use shardlab_sql::parse::ast::{self, CteBody, Query, QueryTerm};
 use shardlab_sql::parse::statement::{Insert, Statement};
-use shardlab_sql::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql::plan::{
+    ColumnComparison, ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
+};
 use shardlab_sql::{Cluster, Dialect, SqlError, SqlResult, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -43,10 +45,11 @@ impl Scan {
         {
             return Ok(Shards::new());
         }
-        let no_statistics = (&BTreeMap::new(), &BTreeMap::new());
+        let (no_row_counts, no_statistics) = (BTreeMap::new(), BTreeMap::new());
         let planner = Planner::new(
             shard_count,
-            no_statistics,
+            &no_row_counts,
+            &no_statistics,
             &self.column_info,
             Dialect::Postgres,
             /* explain */ false,
@@ -77,15 +80,15 @@ fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
     }
 }
 
-type Bound<'a> = (&'a ColumnId, Comparison, &'a Value);
+type Bound<'a> = ColumnComparison<'a, ColumnId>;
 
 fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
     use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
-    match (low.1, high.1) {
-        _ if low.0 != high.0 => false,
-        (Equal, NotEqual) => low.2 == high.2,
-        (Equal | GreaterEqual, Equal | LessEqual) => low.2 > high.2,
-        (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.2 >= high.2,
+    match (low.op, high.op) {
+        _ if low.column != high.column => false,
+        (Equal, NotEqual) => low.value == high.value,
+        (Equal | GreaterEqual, Equal | LessEqual) => low.value > high.value,
+        (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.value >= high.value,
         _ => false,
     }
 }
@@ -94,7 +97,10 @@ fn comparisons(condition: &PlanExpr) -> Vec<Bound<'_>> {
     if let Expr::Between { operands, negated: false } = condition
         && let (Expr::Column(id), Expr::Literal(low), Expr::Literal(high)) = &**operands
     {
-        return vec![(id, Comparison::GreaterEqual, low), (id, Comparison::LessEqual, high)];
+        return vec![
+            Bound { column: id, op: Comparison::GreaterEqual, value: low },
+            Bound { column: id, op: Comparison::LessEqual, value: high },
+        ];
     }
     Vec::from_iter(condition.as_column_comparison())
 }
@@ -152,7 +158,7 @@ fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> V
     for condition in conditions {
         match (condition, condition.as_column_comparison()) {
             (Expr::In { list, .. }, _) if list.len() > 1 => listed.extend(list[0].literal()),
-            (_, Some((_, Comparison::Equal, value))) => equated.push(value),
+            (_, Some(ColumnComparison { op: Comparison::Equal, value, .. })) => equated.push(value),
             _ => {}
         }
     }
@@ -176,9 +182,10 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
                 ColumnSet::from_expr(condition).iter().all(|it| scan.columns.contains(&it));
             let is_known = match (pass, condition.as_column_comparison()) {
                 (Pass::Stated, _) => true,
-                (Pass::Implied { except }, Some((_, Comparison::Equal, value))) => {
-                    !except.contains(value)
-                }
+                (
+                    Pass::Implied { except },
+                    Some(ColumnComparison { op: Comparison::Equal, value, .. }),
+                ) => !except.contains(value),
                 _ => false,
             };
             if is_local && is_known && !scan.conditions.contains(condition) {

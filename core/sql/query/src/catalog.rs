@@ -359,8 +359,7 @@ impl Table {
             if key.iter().any(Value::is_null) {
                 continue;
             }
-            let (_, is_new) = keys.intern(&key);
-            if !is_new {
+            if !keys.intern(&key).is_new {
                 return Err(self.index_build_violation(index, &key));
             }
         }

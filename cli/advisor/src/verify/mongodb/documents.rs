@@ -6,7 +6,7 @@ use bson::{Binary, Bson, DateTime, Document, Uuid, doc};
 use shardlab_advisor::export::mongodb::name;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::operator::Comparison;
-use shardlab_sql::plan::{Expr, PlanExpr};
+use shardlab_sql::plan::{ColumnComparison, Expr, PlanExpr};
 use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, Value};
 
@@ -92,8 +92,9 @@ fn translate(scan: &Scan, condition: &PlanExpr) -> Option<Document> {
             )
         }
         _ => {
-            let (id, comparison, value) =
-                condition.as_column_comparison().filter(|it| !it.2.is_null())?;
+            let ColumnComparison { column: id, op: comparison, value } = condition
+                .as_column_comparison()
+                .filter(|comparison| !comparison.value.is_null())?;
             let operand = &Expr::Column(*id);
             test(operand, doc! { operator(comparison): convert(operand, value)? })
         }

@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use shardlab_sql::parse::ast::FrameUnit;
 use shardlab_sql::plan::{
     Aggregate, AggregateCall, Aggregation, ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan,
-    PlanExpr, WindowCall, WindowFunction,
+    PlanExpr, WindowAggregate, WindowCall, WindowFunction,
 };
 use shardlab_sql::value::{Row, Type};
 use shardlab_sql::{Cluster, SqlResult, Value};
@@ -175,7 +175,7 @@ impl<'c> Analysis<'c> {
         let input = &aggregation.input;
         let arguments: Vec<_> =
             call.argument.iter().chain(&call.second_argument).cloned().collect();
-        let order = call.order_by.iter().map(|(expr, ..)| expr);
+        let order = call.order_by.iter().map(|key| &key.expr);
         let mut exprs = arguments.iter().chain(&call.filter).chain(order.clone());
         if !exprs.all(|expr| self.reads_exact_values(expr)) {
             Variation::Arbitrary
@@ -195,14 +195,16 @@ impl<'c> Analysis<'c> {
         input: &LogicalPlan,
         call: &WindowCall,
     ) -> Variation {
-        let order = call.order_by.iter().map(|(expr, ..)| expr);
+        let order = call.order_by.iter().map(|key| &key.expr);
         let keys = call.partition_by.iter().chain(order).cloned().collect();
         if !call.exprs().all(|expr| self.reads_exact_values(expr))
             || depends_on_peer_order(call) && self.has_ties(input, keys, all_columns(input))
         {
             return Variation::Arbitrary;
         }
-        let Some((function, distinct)) = call.aggregate else { return Variation::Exact };
+        let Some(WindowAggregate { function, distinct }) = call.aggregate else {
+            return Variation::Exact;
+        };
         let arguments = call.args.clone();
         self.fold_variation(&Fold { plan, column, input, function, distinct, arguments })
     }
@@ -364,7 +366,9 @@ fn collects_in_order(function: Aggregate) -> bool {
 fn depends_on_peer_order(call: &WindowCall) -> bool {
     use WindowFunction::{CumeDist, DenseRank, PercentRank, Rank};
     match call.aggregate {
-        Some((function, _)) => collects_in_order(function) || call.frame.unit == FrameUnit::Rows,
+        Some(aggregate) => {
+            collects_in_order(aggregate.function) || call.frame.unit == FrameUnit::Rows
+        }
         None => !matches!(call.function, Rank | DenseRank | PercentRank | CumeDist),
     }
 }

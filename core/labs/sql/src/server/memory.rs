@@ -42,7 +42,7 @@ impl Memory {
         rows: &[ScannedRow],
         ctx: &mut ProcessContext<'_>,
     ) -> Option<PendingCall> {
-        let located = rows.iter().map(|(table, row)| locate(table, row));
+        let located = rows.iter().map(|ScannedRow { table, row }| locate(table, row));
         let misses: Misses = located.filter(|(addr, _)| self.rows.get(*addr).is_none()).collect();
         pending.memory_hit = Some(misses.is_empty());
         if misses.is_empty() {

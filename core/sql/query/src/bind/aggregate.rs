@@ -10,7 +10,7 @@ use super::domain::array_of_domain;
 use super::expression::{CallCollector, CollectedCall, ScalarContext, argument_count_error};
 use super::json::reject_json_comparison;
 use super::{Binder, CteScope, Scope};
-use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, PlanExpr};
+use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, OrderKey, PlanExpr};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_syntax::ast::FunctionCall;
@@ -75,7 +75,7 @@ impl Binder<'_> {
             let message = format!("WITHIN GROUP is {rule} for aggregate {name}");
             return Err(SqlError::at(SqlState::WrongObjectType, span, message));
         }
-        let (min_args, max_args) = function.arity(self.dialect);
+        let (min_args, max_args) = function.arity(self.dialect).into_inner();
         // The key of WITHIN GROUP counts as an argument.
         let found = call.arguments.len() + if call.within_group { call.order_by.len() } else { 0 };
         if !(min_args..=max_args).contains(&found) || call.within_group && call.order_by.len() > 1 {
@@ -112,18 +112,18 @@ impl Binder<'_> {
         let mut order_by = Vec::new();
         for key in &call.order_by {
             let sort = self.sort_key(key, /* column */ 0);
-            order_by.push((
-                self.bind_expr(&key.expr, scope, ctes, inner)?,
-                sort.descending,
-                sort.nulls_first,
-            ));
+            order_by.push(OrderKey {
+                expr: self.bind_expr(&key.expr, scope, ctes, inner)?,
+                descending: sort.descending,
+                nulls_first: sort.nulls_first,
+            });
         }
         // The key of WITHIN GROUP is the aggregated value, so it becomes the first argument.
         if call.within_group {
             if args.iter().any(|arg| ColumnSet::from_expr(arg) != ColumnSet::default()) {
                 return Err(unsupported("a percentile that is not a constant").with_span(span));
             }
-            args.insert(0, order_by[0].0.clone());
+            args.insert(0, order_by[0].expr.clone());
         }
         if call.distinct && !self.dialect.is_sqlite() {
             args.iter().try_for_each(|arg| reject_json_comparison(self.infer_type(arg)))?;
@@ -245,15 +245,16 @@ fn accepts(function: Aggregate, input: Type) -> bool {
 
 /// PostgreSQL implements DISTINCT by sorting, which shows in the result of `array_agg`.
 fn sort_by_arguments(
-    order_by: &mut Vec<(PlanExpr, bool, bool)>,
+    order_by: &mut Vec<OrderKey<PlanExpr>>,
     args: &[PlanExpr],
     span: Span,
 ) -> SqlResult<()> {
-    if !order_by.iter().all(|(key, ..)| args.contains(key)) {
+    if !order_by.iter().all(|key| args.contains(&key.expr)) {
         let message =
             "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
         return Err(SqlError::at(SqlState::InvalidColumnReference, span, message));
     }
-    order_by.extend(args.iter().map(|arg| (arg.clone(), false, false)));
+    let ascending = |expr| OrderKey { expr, descending: false, nulls_first: false };
+    order_by.extend(args.iter().cloned().map(ascending));
     Ok(())
 }

@@ -6,7 +6,7 @@
 //! by CREATE TABLE AS enforces.
 
 use super::Binder;
-use crate::plan::{ColumnId, CompositeOp, Expr, Function, PlanExpr};
+use crate::plan::{ColumnId, ColumnSource, CompositeOp, Expr, Function, PlanExpr};
 use crate::types::{DeclaredType, Refinement};
 
 pub(super) fn is_domain(declared: &DeclaredType) -> bool {
@@ -64,7 +64,8 @@ impl Binder<'_> {
     }
 
     fn domain_of_column(&self, id: ColumnId) -> Option<DeclaredType> {
-        let Some((table, position, _)) = &self.columns.get(id as usize)?.source else {
+        let Some(ColumnSource { table, position, .. }) = &self.columns.get(id as usize)?.source
+        else {
             return self.column_domains.get(&id).cloned();
         };
         Some(table.columns.get(*position)?.declared_type()).filter(is_domain)

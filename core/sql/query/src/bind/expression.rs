@@ -16,8 +16,8 @@ use super::subquery::{as_row, select_columns};
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
 use crate::plan::{
-    Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, WindowCall,
-    WindowFunction,
+    Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, Signature,
+    WindowCall, WindowFunction,
 };
 use crate::types::padding::observes_padding;
 use alloc::boxed::Box;
@@ -592,7 +592,7 @@ impl Binder<'_> {
         }
         let native = Function::from_name(name, arg_count, self.dialect);
         let native = native.filter(|_| !self.has_overload(name, &args));
-        let Some((function, min_args, max_args)) = native else {
+        let Some(Signature { function, min_args, max_args }) = native else {
             return self.bind_builtin(name, args, span);
         };
         if arg_count < min_args || arg_count > max_args || call.star {

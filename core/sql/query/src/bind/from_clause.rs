@@ -301,7 +301,7 @@ impl Binder<'_> {
         };
         self.catalog.check_visible(name)?;
         let is_same_table = |info: &ColumnInfo| {
-            info.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
+            info.source.as_ref().is_some_and(|source| source.table.name == table.name)
         };
         let is_repeated = self.columns.iter().any(is_same_table);
         let plan = self.bind_scan(&table)?;

@@ -12,8 +12,8 @@ use super::Binder;
 use super::expression::CollectedCall;
 use super::select::Output;
 use crate::plan::{
-    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp,
-    LogicalPlan, PlanExpr,
+    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, ColumnSource, Expr, ExprRewriter,
+    LogicalOp, LogicalPlan, PlanExpr,
 };
 use alloc::boxed::Box;
 use alloc::format;
@@ -159,7 +159,8 @@ impl Binder<'_> {
 
     /// Whether `keys` include the primary key of the column's table.
     pub(super) fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
-        let Some((table, _, first_column_id)) = &self.columns[id as usize].source else {
+        let Some(ColumnSource { table, first_column_id, .. }) = &self.columns[id as usize].source
+        else {
             return false;
         };
         // A table scan's columns have consecutive IDs, starting at `first_column_id`.

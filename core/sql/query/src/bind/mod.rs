@@ -72,7 +72,9 @@ use crate::catalog::{Catalog, Table, TableColumn};
 use crate::clock::readings;
 use crate::executor::evaluate_constant;
 use crate::optimizer::compile_scalar;
-use crate::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{
+    ColumnId, ColumnInfo, ColumnSet, ColumnSource, LogicalOp, LogicalPlan, PlanExpr,
+};
 use crate::system_names::catalog_refusal;
 use crate::types::DeclaredType;
 use alloc::boxed::Box;
@@ -253,7 +255,7 @@ impl<'c> Binder<'c> {
         let types = table.columns.iter().map(|column| (column.name.as_str(), column.data_type));
         for (position, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
             // `first_column_id` tells apart several scans of the same table.
-            let source = Some((Rc::clone(table), position, first_column_id));
+            let source = Some(ColumnSource { table: Rc::clone(table), position, first_column_id });
             let name = format!("{}.{name}", table.name);
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
@@ -299,7 +301,7 @@ impl<'c> Binder<'c> {
 
     /// A reference to a column that the statement names, which is recorded in `named_columns`.
     fn bind_named_column(&mut self, id: ColumnId) -> PlanExpr {
-        if let Some(ColumnInfo { source: Some((table, position, _)), .. }) =
+        if let Some(ColumnInfo { source: Some(ColumnSource { table, position, .. }), .. }) =
             self.columns.get(id as usize)
         {
             self.named_columns.push(TableColumn { table: Rc::clone(table), position: *position });

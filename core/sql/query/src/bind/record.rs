@@ -11,7 +11,7 @@ use super::expression::CallCollector;
 use super::scope::{ColumnVisibility, ScopeColumn};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};
-use crate::plan::{CompositeOp, Expr, Function, PlanExpr};
+use crate::plan::{ColumnSource, CompositeOp, Expr, Function, PlanExpr};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -144,7 +144,7 @@ impl Binder<'_> {
     fn is_declared_not_null(&self, column: &ScopeColumn) -> bool {
         let source = self.columns[column.id as usize].source.as_ref();
         // The position after the table's columns is that of the row ID.
-        source.is_some_and(|(table, position, _)| {
+        source.is_some_and(|ColumnSource { table, position, .. }| {
             table.columns.get(*position).is_none_or(|definition| definition.not_null)
         })
     }

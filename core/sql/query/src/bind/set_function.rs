@@ -19,6 +19,7 @@ use crate::functions::{Body, OutputColumn};
 use crate::optimizer::compile_scalar;
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr,
+    SetReturningCall,
 };
 use alloc::string::String;
 use alloc::vec;
@@ -126,7 +127,7 @@ fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPl
 /// alone, because their arguments are far smaller than their results.
 fn constant_rows(calls: &[PlanExpr], with_ordinality: bool) -> Option<Vec<Row>> {
     let compile = |call: &PlanExpr| {
-        let (builtin, args) = call.as_set_call()?;
+        let SetReturningCall { builtin, args } = call.as_set_call()?;
         let is_constant = args.iter().all(|arg| literal_value(arg).is_some());
         if !is_constant || !matches!(builtin.body, Body::Set { .. }) {
             return None;
@@ -153,7 +154,7 @@ impl Binder<'_> {
         {
             reject_set_calls(&expr, set_calls, "CASE or COALESCE", span)?;
         }
-        let Some((builtin, args)) = expr.as_set_call() else { return Ok(expr) };
+        let Some(SetReturningCall { builtin, args }) = expr.as_set_call() else { return Ok(expr) };
         let Some(set_calls) = &mut calls.set_calls else {
             return Err(unsupported("a set-returning function in this context").with_span(span));
         };

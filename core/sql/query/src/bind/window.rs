@@ -12,7 +12,10 @@
 use super::aggregate::AggregateOverload;
 use super::expression::{CallCollector, CollectedCall, argument_count_error};
 use super::{Binder, CteScope, Scope};
-use crate::plan::{Aggregate, ColumnInfo, Expr, PlanExpr, WindowCall, WindowFrame, WindowFunction};
+use crate::plan::{
+    Aggregate, ColumnInfo, Expr, OrderKey, PlanExpr, Signature, WindowAggregate, WindowCall,
+    WindowFrame, WindowFunction,
+};
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::vec::Vec;
@@ -46,7 +49,7 @@ impl Binder<'_> {
         // Find the function. Any aggregate can also be used over a window.
         let arg_count = call.arguments.len();
         let (function, mut aggregate) = match WindowFunction::from_name(name) {
-            Some((function, min_args, max_args)) => {
+            Some(Signature { function, min_args, max_args }) => {
                 if arg_count < min_args || arg_count > max_args || call.star {
                     return Err(argument_count_error(name, min_args, max_args, arg_count, span));
                 }
@@ -61,7 +64,10 @@ impl Binder<'_> {
                     ));
                 };
                 self.check_aggregate_syntax(function, call, span)?;
-                (WindowFunction::Aggregate, Some((function, call.distinct)))
+                (
+                    WindowFunction::Aggregate,
+                    Some(WindowAggregate { function, distinct: call.distinct }),
+                )
             }
         };
         if !call.order_by.is_empty() {
@@ -103,7 +109,11 @@ impl Binder<'_> {
             let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
             // Only the direction and NULL order are used, so the column ID is a placeholder.
             let sort = self.sort_key(key, /* column */ 0);
-            order_by.push((sort_expr, sort.descending, sort.nulls_first));
+            order_by.push(OrderKey {
+                expr: sort_expr,
+                descending: sort.descending,
+                nulls_first: sort.nulls_first,
+            });
         }
         let frame = match &over.frame {
             Some(frame) => self.bind_frame(frame, &order_by)?,
@@ -112,7 +122,7 @@ impl Binder<'_> {
 
         // Add the column of the result.
         let data_type = match (function, &mut aggregate) {
-            (_, Some((aggregate, _))) => {
+            (_, Some(WindowAggregate { function: aggregate, .. })) => {
                 let AggregateOverload { function: overload, result_type } =
                     self.resolve_aggregate(*aggregate, &mut args, span)?;
                 *aggregate = overload;
@@ -169,11 +179,10 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// `order` holds each sort key as `(expression, descending, nulls_first)`.
     fn bind_frame(
         &mut self,
         frame: &ast::Frame,
-        order: &[(PlanExpr, bool, bool)],
+        order: &[OrderKey<PlanExpr>],
     ) -> SqlResult<WindowFrame> {
         let error =
             |message: &str| Err(SqlError::at(SqlState::WindowingError, frame.span, message));
@@ -198,7 +207,7 @@ impl Binder<'_> {
         }
         let mut offset_type = Some(Type::BigInt);
         if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
-            let [(sort_expr, ..)] = order else {
+            let [OrderKey { expr: sort_expr, .. }] = order else {
                 return error(
                     "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
                 );

@@ -1,18 +1,26 @@
-//! Distributed aggregation: shard-local if the GROUP BY keys cover the shard key, otherwise partial
-//! on shards and final at the gateway. Aggregates that are not *decomposable* into those two phases
-//! run entirely at the gateway.
+//! Plans GROUP BY and aggregates, so that as few rows as possible leave the shards.
 //!
-//! The gateway is the coordinator, to which `gather` sends rows. A `Fragment` is a physical subplan
-//! together with the location of its output.
+//! The rows of one group may be spread over several shards. The planner takes the first of three
+//! strategies that applies:
+//!
+//! 1. **On the shards.** If the grouping keys include the shard key, each group is on one shard,
+//!    which computes its final result.
+//! 2. **In two phases.** If every aggregate is *decomposable*, each shard sends one partial state
+//!    per group, and the gateway merges them. For `avg(x)`, the state is a count and a sum: the
+//!    states (2, 10) and (3, 20) give the average 30 / 5.
+//! 3. **At the gateway.** Otherwise, as for `count(DISTINCT x)` or `array_agg(x)`, the shards send
+//!    their input rows.
+//!
+//! The parent module defines *fragment* and *gather*.
 
-use super::cost::DEFAULT_ROWS_PER_VALUE;
+use super::cost::{DEFAULT_ROWS_PER_VALUE, NO_ROW_CAP};
 use super::{Fragment, Location, Planner};
 use crate::executor::{
     self, AggregateMode, ColumnSlot, PhysicalAggregate, PhysicalExpr, PhysicalPlan,
 };
 use crate::plan::{
-    Aggregate, AggregateCall, Aggregation, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
-    SortKey, format_expr,
+    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan,
+    PlanExpr, SortKey, format_expr,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,12 +28,22 @@ use alloc::{format, vec};
 use shardlab_sql_value::SqlResult;
 
 /// If `plan` is a scan, possibly under filters, its last column, which is the hidden row ID.
-fn row_id_column(plan: &LogicalPlan) -> Option<u32> {
+fn row_id_column(plan: &LogicalPlan) -> Option<ColumnId> {
     match &plan.operation {
         LogicalOp::Scan(_) => plan.columns.last().copied(),
         LogicalOp::Filter(input, _) => row_id_column(input),
         _ => None,
     }
+}
+
+/// Whether the aggregates can be computed in two phases. With DISTINCT they cannot, because two
+/// shards may have seen the same value.
+fn is_decomposable(aggregation: &Aggregation) -> bool {
+    aggregation.calls.iter().all(|call| call.function.is_decomposable() && !call.distinct)
+}
+
+fn depends_on_input_order(aggregation: &Aggregation) -> bool {
+    aggregation.calls.iter().any(|call| call.function.is_buffered())
 }
 
 impl Planner<'_> {
@@ -40,13 +58,16 @@ impl Planner<'_> {
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
         // Buffered aggregates default to insertion order. Gathering from several shards loses
         // that order, so keep the row ID to sort by.
-        let needs_order = aggregation.calls.iter().any(|it| it.function.is_buffered());
-        let row_id = if needs_order { row_id_column(&aggregation.input) } else { None };
-        row_id.into_iter().for_each(|id| required.insert(id));
+        let row_id =
+            row_id_column(&aggregation.input).filter(|_| depends_on_input_order(aggregation));
+        if let Some(id) = row_id {
+            required.insert(id);
+        }
         let keys: Vec<String> =
-            aggregation.keys.iter().map(|it| format_expr(it, self.column_info)).collect();
+            aggregation.keys.iter().map(|key| format_expr(key, self.column_info)).collect();
         let group_by_label =
             if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) };
+
         // Eager aggregation pushes a partial aggregate below a join. It is not tried within a
         // correlated subquery, which is when `outer_scopes` is non-empty.
         if self.rewrites.eager_aggregate
@@ -62,31 +83,9 @@ impl Planner<'_> {
                 &group_by_label,
             ));
         }
-        let is_decomposable =
-            aggregation.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
-        // The join planner needs a bound on the rows that will be sent to the gateway. With partial
-        // aggregation, that is shards × groups, where the number of groups is at most the product
-        // of the keys' distinct values. `u64::MAX` means unbounded.
-        let mut max_gathered_rows =
-            if is_decomposable { self.shard_count as u64 } else { u64::MAX };
-        for key in &aggregation.keys {
-            let distinct_values = if let Expr::Column(id) = key {
-                self.estimate_distinct(*id, /* input rows */ u64::MAX)
-            } else {
-                u64::MAX
-            };
-            max_gathered_rows = max_gathered_rows.saturating_mul(distinct_values);
-        }
-        let mut input = match &aggregation.input.operation {
-            LogicalOp::InnerJoin(inputs, on) => {
-                self.plan_inner_join(inputs, on, &required, max_gathered_rows)
-            }
-            LogicalOp::OuterJoin(outer) => {
-                self.plan_outer_join(outer, &required, max_gathered_rows)
-            }
-            _ => self.plan_node(&aggregation.input, &required),
-        }?;
-        if !exprs().all(|it| self.can_evaluate_at(it, &input)) {
+
+        let mut input = self.plan_aggregate_input(aggregation, &required)?;
+        if !exprs().all(|expr| self.can_evaluate_at(expr, &input)) {
             input = self.gather(input, &required);
         }
         let estimated_rows = if aggregation.keys.is_empty() {
@@ -96,23 +95,11 @@ impl Planner<'_> {
         };
         let is_key = |id| aggregation.keys.contains(&Expr::Column(id));
         let groups_are_shard_local = input.is_partitioned_by(&is_key);
-        if !input.is_single_node() && !groups_are_shard_local && !is_decomposable {
-            // Not decomposable: gather the input, deduplicated first if the aggregates allow it.
-            let ignores_duplicates = |call: &AggregateCall| {
-                call.distinct && !needs_order
-                    || matches!(call.function, Aggregate::Min | Aggregate::Max)
-            };
-            if aggregation.calls.iter().all(ignores_duplicates) {
-                let retained: Vec<u32> =
-                    input.columns.iter().copied().filter(|it| required.contains(*it)).collect();
-                input = self.add_distinct(Self::project_columns(input, &retained));
-            }
-            input = self.gather(input, &required);
-            if let Some(column) = row_id {
-                let key = SortKey { column, descending: false, nulls_first: false };
-                input = self.add_sort(input, &[key], /* limit */ None)?;
-            }
+        if !input.is_single_node() && !groups_are_shard_local && !is_decomposable(aggregation) {
+            input = self.gather_aggregate_input(input, aggregation, &required, row_id)?;
         }
+
+        // One phase suffices once each group is on a single node.
         if input.is_single_node() || groups_are_shard_local {
             let label = if groups_are_shard_local && !input.is_single_node() {
                 format!("HashAggregate{group_by_label} (pushed down: grouped by the shard key)")
@@ -132,7 +119,8 @@ impl Planner<'_> {
             }
             return Ok(Fragment { columns: plan.columns.clone(), estimated_rows, ..fragment });
         }
-        // `PartialBlock` computes partial aggregate states, which each shard sends in one batch.
+
+        // Otherwise each shard sends its partial states, and the gateway merges them.
         let mut partial = self.add_aggregate(
             input,
             &aggregation.keys,
@@ -142,7 +130,7 @@ impl Planner<'_> {
         )?;
         let width = aggregation.keys.len() + aggregation.state_width();
         // Placeholder column IDs suffice: the final aggregate reads by position.
-        partial.columns = (0..width as u32).collect();
+        partial.columns = (0..width as ColumnId).collect();
         partial.estimated_rows =
             estimated_rows.saturating_mul(self.shard_count as u64).min(partial.estimated_rows);
         let all_columns = ColumnSet::from_columns(&partial.columns);
@@ -155,6 +143,64 @@ impl Planner<'_> {
         ))
     }
 
+    /// Plans the input. A join is told that partial aggregation will shrink its output, since that
+    /// makes joining on the shards cheaper.
+    fn plan_aggregate_input(
+        &mut self,
+        aggregation: &Aggregation,
+        required: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let max_gathered_rows = self.max_partial_states(aggregation);
+        match &aggregation.input.operation {
+            LogicalOp::InnerJoin(inputs, on) => {
+                self.plan_inner_join(inputs, on, required, max_gathered_rows)
+            }
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, required, max_gathered_rows),
+            _ => self.plan_node(&aggregation.input, required),
+        }
+    }
+
+    /// Bounds the rows that the shards send: one for each shard and group, where the number of
+    /// groups is at most the product of the keys' numbers of distinct values.
+    fn max_partial_states(&self, aggregation: &Aggregation) -> u64 {
+        if !is_decomposable(aggregation) {
+            return NO_ROW_CAP;
+        }
+        let distinct_values = aggregation.keys.iter().map(|key| match key {
+            Expr::Column(id) => self.estimate_distinct(*id, NO_ROW_CAP),
+            _ => NO_ROW_CAP,
+        });
+        distinct_values.fold(self.shard_count as u64, u64::saturating_mul)
+    }
+
+    /// Brings the input of aggregates that are not decomposable to the gateway. With `row_id`, the
+    /// rows are then put back into insertion order.
+    fn gather_aggregate_input(
+        &mut self,
+        mut input: Fragment,
+        aggregation: &Aggregation,
+        required: &ColumnSet,
+        row_id: Option<ColumnId>,
+    ) -> SqlResult<Fragment> {
+        // If duplicates cannot affect any result, each shard drops its own before sending.
+        let needs_order = depends_on_input_order(aggregation);
+        let ignores_duplicates = |call: &AggregateCall| {
+            (call.distinct && !needs_order)
+                || matches!(call.function, Aggregate::Min | Aggregate::Max)
+        };
+        if aggregation.calls.iter().all(ignores_duplicates) {
+            let retained: Vec<ColumnId> =
+                input.columns.iter().copied().filter(|id| required.contains(*id)).collect();
+            input = self.add_distinct(Self::project_columns(input, &retained));
+        }
+        let input = self.gather(input, required);
+        let Some(column) = row_id else { return Ok(input) };
+        let key = SortKey { column, descending: false, nulls_first: false };
+        self.add_sort(input, &[key], /* limit */ None)
+    }
+
+    /// Adds the phase that merges partial states. Each row of `partial` holds the grouping keys,
+    /// followed by the states.
     fn final_aggregate(
         &self,
         plan: &LogicalPlan,
@@ -162,8 +208,9 @@ impl Planner<'_> {
         partial: Fragment,
         group_by_label: &str,
     ) -> Fragment {
-        let keys: Vec<PhysicalExpr> =
-            (0..aggregation.keys.len()).map(|pos| Expr::Column(ColumnSlot::Local(pos))).collect();
+        let keys: Vec<PhysicalExpr> = (0..aggregation.keys.len())
+            .map(|position| Expr::Column(ColumnSlot::Local(position)))
+            .collect();
         let to_merge_call = |logical: &AggregateCall| PhysicalAggregate {
             function: logical.function,
             argument: None,
@@ -191,6 +238,8 @@ impl Planner<'_> {
         }
     }
 
+    /// Adds an aggregation at the input's location. The caller must update the fragment's columns
+    /// and row estimate.
     pub(super) fn add_aggregate(
         &mut self,
         mut input: Fragment,
@@ -199,22 +248,12 @@ impl Planner<'_> {
         mode: AggregateMode,
         label: String,
     ) -> SqlResult<Fragment> {
-        let mut keys = Vec::with_capacity(group_keys.len());
-        for key in group_keys {
-            keys.push(self.compile_for_fragment(key, &mut input)?);
-        }
+        let keys = self.compile_all_for_fragment(group_keys, &mut input)?;
         let mut calls = Vec::with_capacity(aggregates.len());
         for call in aggregates {
-            let mut order_by = Vec::new();
-            for (key, descending, nulls_first) in &call.order_by {
-                order_by.push((
-                    self.compile_for_fragment(key, &mut input)?,
-                    *descending,
-                    *nulls_first,
-                ));
-            }
+            let order_by = self.compile_order_keys(&call.order_by, &mut input)?;
             let mut compile = |expr: &Option<PlanExpr>| {
-                expr.as_ref().map(|it| self.compile_for_fragment(it, &mut input)).transpose()
+                expr.as_ref().map(|expr| self.compile_for_fragment(expr, &mut input)).transpose()
             };
             calls.push(PhysicalAggregate {
                 function: call.function,

@@ -1,29 +1,38 @@
-//! Compiles logical expressions: resolves column IDs to row offsets and plans subqueries.
+//! Compiles logical expressions for the executor: resolves column IDs to positions in a row, and
+//! plans the subqueries in them.
 //!
-//! A `Fragment` is a physical subplan with the location of its output: the gateway (the
-//! coordinating node), some shards, every shard (`Replicated`), or `Anywhere` if not yet decided. A
-//! `Stage` is a plan step whose output later steps read, and an `Exchange` sends that output to
-//! shards. A subquery is *co-located* if the outer row's shard holds all the rows that it reads.
-//! `gather` moves a fragment's output to the gateway. `in_shard_subquery` is set while planning a
-//! correlated subquery that runs entirely on a shard.
+//! An uncorrelated subquery becomes an earlier stage, which runs once. A correlated subquery runs
+//! once for each outer row, on the node that has that row. A shard can run it only if it is
+//! *co-located*, which means that the shard also has every row that the subquery reads for it.
+//!
+//! For example, if `users` is sharded by `id`, and `orders` in the same way by `user_id`, then
+//! `EXISTS (SELECT FROM orders WHERE user_id = users.id)` is co-located with `users`. With any
+//! other condition, `can_evaluate_at` refuses, and the caller first gathers the users at the
+//! gateway. The parent module defines *stage*, *fragment* and *gather*.
 
+use super::partitioning::EquiKey;
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
-use crate::optimizer::{has_volatile_call, is_volatile_plan};
-use crate::plan::{ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
+use crate::optimizer::{has_subquery, has_volatile_call, is_volatile_plan};
+use crate::plan::{
+    ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, OrderKey, PlanExpr,
+};
+use crate::storage::{Sharding, ShardingRule};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// Compiles one expression.
 struct ExprCompiler<'a, 'p> {
     planner: &'a mut Planner<'p>,
     /// The layout of the input row.
     columns: &'a [ColumnId],
     /// Whether the expression is evaluated on the shards rather than at the gateway.
     on_shards: bool,
+    /// Receives the exchanges that bring the results of subqueries to the shards.
     exchanges: &'a mut Vec<Exchange>,
     /// Whether the next subquery is the operand of IN, so that its result should be hashed.
     builds_hash_set: bool,
@@ -31,17 +40,17 @@ struct ExprCompiler<'a, 'p> {
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompiler<'_, '_> {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
-        if let Some(pos) = self.columns.iter().position(|it| it == column) {
+        if let Some(position) = self.columns.iter().position(|id| id == column) {
             // `Local` means a column of the current row, as opposed to an enclosing query's.
-            return Ok(Expr::Column(ColumnSlot::Local(pos)));
+            return Ok(Expr::Column(ColumnSlot::Local(position)));
         }
         for (depth, scope) in self.planner.outer_scopes.iter().rev().enumerate() {
-            if let Some(pos) = scope.columns.iter().position(|it| it == column) {
-                return Ok(Expr::Column(ColumnSlot::Outer { depth, offset: pos }));
+            if let Some(offset) = scope.columns.iter().position(|id| id == column) {
+                return Ok(Expr::Column(ColumnSlot::Outer { depth, offset }));
             }
         }
         let name =
-            self.planner.column_info.get(*column as usize).map_or("?", |it| it.name.as_str());
+            self.planner.column_info.get(*column as usize).map_or("?", |info| info.name.as_str());
         Err(SqlError::new(
             SqlState::InternalError,
             format!("column \"{name}\" not found in subplan output"),
@@ -52,10 +61,9 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
         let builds_hash_set = core::mem::take(&mut self.builds_hash_set);
         let planner = &mut *self.planner;
         let referenced = ColumnSet::from_plan(query);
-        let is_correlated = referenced.contains_any(self.columns);
-        if !is_correlated
-            && !planner.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
-        {
+        let is_correlated =
+            referenced.contains_any(self.columns) || planner.has_outer_column(&referenced);
+        if !is_correlated {
             // Uncorrelated: run once, as an earlier stage.
             let source_stage = planner.plan_uncorrelated(query, builds_hash_set)?;
             if self.on_shards {
@@ -64,13 +72,12 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             }
             return Ok(SubPlan::Materialized(source_stage));
         }
+
+        // Correlated: plan the subquery with the current row as its innermost outer row.
         planner.outer_scopes.push(OuterScope { columns: self.columns.to_vec() });
         let was_in_shard_subquery =
             core::mem::replace(&mut planner.in_shard_subquery, self.on_shards);
-        let needed = ColumnSet::from_columns(&query.columns);
-        let fragment = planner.plan_node(query, &needed)?;
-        let mut fragment =
-            planner.gather(Planner::project_columns(fragment, &query.columns), &needed);
+        let mut fragment = planner.plan_at_gateway(query)?;
         planner.in_shard_subquery = was_in_shard_subquery;
         planner.outer_scopes.pop();
         self.exchanges.append(&mut fragment.exchanges);
@@ -80,7 +87,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
         );
         planner.subquery_explains.push(explain);
         let outer_columns =
-            (0..self.columns.len()).filter(|pos| referenced.contains(self.columns[*pos]));
+            (0..self.columns.len()).filter(|position| referenced.contains(self.columns[*position]));
         Ok(SubPlan::Correlated {
             plan: fragment.physical_plan.into(),
             outer_columns: outer_columns.collect(),
@@ -109,6 +116,8 @@ impl Planner<'_> {
         Ok(compiled)
     }
 
+    /// Compiles `expr` for rows that consist of `columns`. If it runs `on_shards`, the results of
+    /// its subqueries must be sent there, and the exchanges for that are added to `exchanges`.
     pub(super) fn compile_expr(
         &mut self,
         expr: &PlanExpr,
@@ -125,6 +134,7 @@ impl Planner<'_> {
         })
     }
 
+    /// Compiles `expr` for the rows of `fragment`, at the fragment's location.
     pub(super) fn compile_for_fragment(
         &mut self,
         expr: &PlanExpr,
@@ -139,18 +149,37 @@ impl Planner<'_> {
         {
             fragment.location = Location::Gateway;
         }
-        let columns = core::mem::take(&mut fragment.columns);
-        let compiled = self.compile_expr(expr, &columns, on_shards, &mut fragment.exchanges);
-        fragment.columns = columns;
-        compiled
+        self.compile_expr(expr, &fragment.columns, on_shards, &mut fragment.exchanges)
+    }
+
+    pub(super) fn compile_all_for_fragment<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e PlanExpr>,
+        fragment: &mut Fragment,
+    ) -> SqlResult<Vec<PhysicalExpr>> {
+        exprs.into_iter().map(|expr| self.compile_for_fragment(expr, fragment)).collect()
+    }
+
+    pub(super) fn compile_order_keys(
+        &mut self,
+        keys: &[OrderKey<PlanExpr>],
+        fragment: &mut Fragment,
+    ) -> SqlResult<Vec<OrderKey<PhysicalExpr>>> {
+        let compile = |key: &OrderKey<PlanExpr>| {
+            let expr = self.compile_for_fragment(&key.expr, fragment)?;
+            Ok(OrderKey { expr, descending: key.descending, nulls_first: key.nulls_first })
+        };
+        keys.iter().map(compile).collect()
+    }
+
+    /// Whether any of `columns` belongs to a query that encloses the one being planned.
+    fn has_outer_column(&self, columns: &ColumnSet) -> bool {
+        self.outer_scopes.iter().any(|scope| columns.contains_any(&scope.columns))
     }
 
     pub(super) fn has_subquery_or_outer_ref(&self, expr: &PlanExpr) -> bool {
-        let has_outer_ref = || {
-            let referenced = ColumnSet::from_expr(expr);
-            self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
-        };
-        crate::optimizer::has_subquery(expr) || !self.outer_scopes.is_empty() && has_outer_ref()
+        has_subquery(expr)
+            || (!self.outer_scopes.is_empty() && self.has_outer_column(&ColumnSet::from_expr(expr)))
     }
 
     /// Adds a stage that runs `query` at the gateway (`StageKind::Local`), and returns its index.
@@ -159,11 +188,10 @@ impl Planner<'_> {
         query: &LogicalPlan,
         builds_hash_set: bool,
     ) -> SqlResult<usize> {
+        // Plan it as a top-level query, wherever it appears.
         let outer_scopes = core::mem::take(&mut self.outer_scopes);
         let was_in_shard_subquery = core::mem::replace(&mut self.in_shard_subquery, false);
-        let needed = ColumnSet::from_columns(&query.columns);
-        let fragment = self.plan_node(query, &needed)?;
-        let fragment = self.gather(Self::project_columns(fragment, &query.columns), &needed);
+        let fragment = self.plan_at_gateway(query)?;
         self.outer_scopes = outer_scopes;
         self.in_shard_subquery = was_in_shard_subquery;
         let explain =
@@ -181,13 +209,13 @@ impl Planner<'_> {
             return true;
         }
         // The enclosing query's rows are at the gateway, so shards cannot read their columns.
-        let referenced = ColumnSet::from_expr(expr);
-        if self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns)) {
+        if self.has_outer_column(&ColumnSet::from_expr(expr)) {
             return false;
         }
         !has_volatile_call(expr) && self.are_correlated_subqueries_colocated(expr, fragment)
     }
 
+    /// Uncorrelated subqueries do not matter here, because their results are broadcast.
     fn are_correlated_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         let mut is_colocated = true;
         if let Some(query) = expr.subquery()
@@ -214,32 +242,7 @@ impl Planner<'_> {
         let mut is_colocated = true;
         match &query.operation {
             LogicalOp::Scan(table) => {
-                let rule = &table.sharding.rule;
-                if self.shard_count == 1 || *rule == crate::storage::ShardingRule::Reference {
-                    return true;
-                }
-                let Location::Shards(shards, partitioning) = &fragment.location else {
-                    return false;
-                };
-                let key = table.sharding.key_column_ids(&query.columns);
-                // If all outer rows are on one shard, the scan may be pruned to that same shard.
-                if shards.len() == 1
-                    && prune_shards(rule, &key, self.shard_count, conditions)
-                        .is_some_and(|pruned| pruned == *shards)
-                {
-                    return true;
-                }
-                // Otherwise, the conditions must equate the scan's shard key with the outer rows'.
-                let mut equi_keys = Vec::new();
-                for condition in conditions {
-                    if let Expr::Compare(Comparison::Equal, operands) = condition {
-                        equi_keys.push((&operands.0, &operands.1));
-                        equi_keys.push((&operands.1, &operands.0));
-                    }
-                }
-                return partitioning.as_ref().is_some_and(|partitioning| {
-                    partitioning.is_colocated_with(&Partitioning::new(rule, key), &equi_keys)
-                });
+                return self.is_scan_colocated(&table.sharding, query, conditions, fragment);
             }
             LogicalOp::Filter(input, conditions) => {
                 is_colocated = self.is_subquery_colocated(input, conditions, fragment);
@@ -255,6 +258,41 @@ impl Planner<'_> {
             is_colocated = is_colocated && self.are_all_subqueries_colocated(expr, fragment);
         });
         is_colocated
+    }
+
+    fn is_scan_colocated(
+        &self,
+        sharding: &Sharding,
+        scan: &LogicalPlan,
+        conditions: &[PlanExpr],
+        outer: &Fragment,
+    ) -> bool {
+        let rule = &sharding.rule;
+        if self.shard_count == 1 || *rule == ShardingRule::Reference {
+            return true;
+        }
+        let Location::Shards(shards, partitioning) = &outer.location else { return false };
+        let key = sharding.key_column_ids(&scan.columns);
+        // If all outer rows are on one shard, the scan may be pruned to that same shard.
+        if shards.len() == 1
+            && prune_shards(rule, &key, self.shard_count, conditions)
+                .is_some_and(|pruned| pruned == *shards)
+        {
+            return true;
+        }
+        // Otherwise, the conditions must equate the scan's shard key with that of the outer rows.
+        // Either may be written first, so try each equality both ways.
+        let mut equi_keys = Vec::new();
+        for condition in conditions {
+            if let Expr::Compare(Comparison::Equal, operands) = condition {
+                let (left, right) = &**operands;
+                let equi_key = EquiKey { left, right };
+                equi_keys.extend([equi_key, equi_key.swapped()]);
+            }
+        }
+        partitioning.as_ref().is_some_and(|partitioning| {
+            partitioning.is_colocated_with(&Partitioning::new(rule, key), &equi_keys)
+        })
     }
 
     fn are_all_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {

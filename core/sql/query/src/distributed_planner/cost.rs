@@ -1,4 +1,10 @@
-//! Network cost model.
+//! The cost model by which the planner chooses how to move the inputs of a join.
+//!
+//! Only network traffic counts, because it outweighs the work on each node. The bytes of a transfer
+//! are the estimated number of rows times a width that is guessed from the column types. For
+//! example, 1,000 rows of an integer and a text cost 1,000 × (4 + 8 + 20) bytes, and broadcasting
+//! them to four shards costs four times as much. The plan with the fewest bytes wins, and round
+//! trips break ties.
 
 use super::Planner;
 use crate::plan::{ColumnId, ColumnSet};
@@ -10,7 +16,25 @@ use shardlab_sql_value::Type;
 pub(super) const DEFAULT_ROWS_PER_VALUE: u64 = 10;
 /// An inequality is assumed to keep one row in this many, as in System R.
 pub(super) const INEQUALITY_REDUCTION: u64 = 3;
+/// The value of `max_gathered_rows` when no later operator shrinks a join's output on the shards.
+pub(super) const NO_ROW_CAP: u64 = u64::MAX;
+
+// The assumed sizes of a row's parts on the network.
 const ROW_HEADER_BYTES: u64 = 4;
+const FIXED_WIDTH_BYTES: u64 = 8;
+const VARIABLE_WIDTH_BYTES: u64 = 20;
+/// A UUID is held as text, of 36 characters.
+const UUID_BYTES: u64 = 40;
+
+fn estimated_bytes(data_type: Option<Type>) -> u64 {
+    match data_type {
+        Some(
+            Type::Text | Type::Varchar(_) | Type::Char(_) | Type::Bytes | Type::Json | Type::Jsonb,
+        ) => VARIABLE_WIDTH_BYTES,
+        Some(Type::Uuid) => UUID_BYTES,
+        _ => FIXED_WIDTH_BYTES,
+    }
+}
 
 /// Estimated traffic between gateway and shards. `bytes` counts row data only.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,15 +53,16 @@ impl Cost {
 
     /// Multiplies the data volume, leaving messages and round trips unchanged.
     pub(super) fn scale_volume(self, copies: usize) -> Self {
-        let times = |it: u64| it.saturating_mul(copies as u64);
+        let times = |amount: u64| amount.saturating_mul(copies as u64);
         Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
     }
 
+    /// The cost of both transfers at once: their volumes add up, but their round trips overlap.
     pub(super) fn in_parallel(self, other: Self) -> Self {
         Self { round_trips: self.round_trips.max(other.round_trips), ..self.then(other) }
     }
 
-    /// Sequential composition.
+    /// The cost of this transfer followed by `other`.
     pub(super) fn then(self, other: Self) -> Self {
         Self {
             rows: self.rows.saturating_add(other.rows),
@@ -61,22 +86,11 @@ impl Planner<'_> {
         columns: &[ColumnId],
         required: &ColumnSet,
     ) -> Cost {
-        let estimated_column_bytes =
-            |id: &ColumnId| match self.column_info.get(*id as usize).and_then(|it| it.data_type) {
-                _ if !required.contains(*id) => 0,
-                Some(
-                    Type::Text
-                    | Type::Varchar(_)
-                    | Type::Char(_)
-                    | Type::Bytes
-                    | Type::Json
-                    | Type::Jsonb,
-                ) => 20,
-                // A UUID is held as text.
-                Some(Type::Uuid) => 40,
-                _ => 8,
-            };
-        let width = ROW_HEADER_BYTES + columns.iter().map(estimated_column_bytes).sum::<u64>();
+        let column_bytes = |id: &ColumnId| {
+            estimated_bytes(self.column_info.get(*id as usize).and_then(|info| info.data_type))
+        };
+        let sent_columns = columns.iter().filter(|id| required.contains(**id));
+        let width = ROW_HEADER_BYTES + sent_columns.map(column_bytes).sum::<u64>();
         Cost { rows, bytes: rows.saturating_mul(width), ..Cost::default() }
     }
 }

@@ -1,10 +1,17 @@
-//! Eager aggregation (Yan and Larson, 1995): `SET eager_aggregate = on`.
+//! Eager aggregation (Yan and Larson, 1995), enabled by `SET eager_aggregate = on`.
 //!
-//! If all aggregates read one join input, that input is partially aggregated by its join and
-//! grouping columns before the join. If a partial state joins with two rows, the final aggregation
+//! A join that is followed by GROUP BY may move many rows only to collapse them afterwards. If all
+//! aggregates read one join input, that input can be partially aggregated before the join, grouped
+//! by the columns that the join and the GROUP BY use.
+//!
+//! For example, to sum `orders.total` by `customers.region`, each shard first sums its orders by
+//! customer. The join then moves one row per customer and shard, instead of one per order.
+//!
+//! The result is the same even if a partial state joins with two rows. The final aggregation then
 //! merges it twice, just as it would have counted each of the original rows twice.
 
-use super::cost::DEFAULT_ROWS_PER_VALUE;
+use super::cost::{DEFAULT_ROWS_PER_VALUE, NO_ROW_CAP};
+use super::join_order::JoinInput;
 use super::{Fragment, Location, Planner};
 use crate::executor::AggregateMode;
 use crate::plan::{
@@ -17,10 +24,16 @@ fn as_column(expr: &PlanExpr) -> Option<ColumnId> {
     if let Expr::Column(id) = expr { Some(*id) } else { None }
 }
 
-/// Arguments must be plain columns: an expression could fail on a row that the join discards.
+fn compares_two_columns(condition: &PlanExpr) -> bool {
+    let Expr::Compare(_, operands) = condition else { return false };
+    matches!(**operands, (Expr::Column(_), Expr::Column(_)))
+}
+
+/// Whether all aggregates can be computed partially from `source` alone. Their arguments must be
+/// plain columns, because an expression could fail on a row that the join discards.
 fn can_preaggregate(aggregation: &Aggregation, source: &LogicalPlan) -> bool {
     let is_source_column =
-        |it: &PlanExpr| as_column(it).is_some_and(|id| source.columns.contains(&id));
+        |expr: &PlanExpr| as_column(expr).is_some_and(|id| source.columns.contains(&id));
     aggregation.calls.iter().all(|call| {
         let is_simple_call =
             !call.distinct && call.filter.is_none() && call.function != Aggregate::First;
@@ -32,7 +45,7 @@ fn can_preaggregate(aggregation: &Aggregation, source: &LogicalPlan) -> bool {
 
 impl Planner<'_> {
     /// Plans the join so that it delivers the grouping keys and partial aggregate states to the
-    /// gateway (the coordinating node). Returns `None` if no join input qualifies.
+    /// gateway. Returns `None` if no join input qualifies.
     pub(super) fn plan_eager_aggregate(
         &mut self,
         aggregation: &Aggregation,
@@ -43,24 +56,26 @@ impl Planner<'_> {
         };
         let mut output_columns: Vec<ColumnId> =
             aggregation.keys.iter().filter_map(as_column).collect();
-        let compares_two_columns = |condition: &PlanExpr| matches!(condition, Expr::Compare(_, operands) if as_column(&operands.0).and(as_column(&operands.1)).is_some());
         let join_and_group_columns =
             Self::required_columns(&ColumnSet::from_columns(&output_columns), on);
         let is_candidate = |source: &LogicalPlan| {
             join_and_group_columns.contains_any(&source.columns)
                 && can_preaggregate(aggregation, source)
         };
-        if output_columns.len() < aggregation.keys.len()
+        let groups_by_columns = output_columns.len() == aggregation.keys.len();
+        if !groups_by_columns
             || !on.iter().all(compares_two_columns)
             || !inputs.iter().any(is_candidate)
         {
             return Ok(None);
         }
-        // Each source pairs a one-bit mask that identifies the join input with its physical plan.
-        let mut sources = self.plan_join_inputs(inputs, &Self::required_columns(required, on))?;
+
+        // Aggregate the largest input that qualifies, since it has the most to gain.
+        let mut planned = self.plan_join_inputs(inputs, &Self::required_columns(required, on))?;
         let largest_candidate = (0..inputs.len())
-            .max_by_key(|pos| (is_candidate(&inputs[*pos]), sources[*pos].1.estimated_rows));
-        let (input_bit, source) = sources.remove(largest_candidate.unwrap_or(0));
+            .filter(|index| is_candidate(&inputs[*index]))
+            .max_by_key(|index| planned[*index].fragment.estimated_rows);
+        let JoinInput { bit, fragment: source } = planned.remove(largest_candidate.unwrap_or(0));
         let mut partial_columns = source.columns.clone();
         partial_columns.retain(|id| join_and_group_columns.contains(*id));
         let keys: Vec<PlanExpr> = partial_columns.iter().map(|id| Expr::Column(*id)).collect();
@@ -76,19 +91,14 @@ impl Planner<'_> {
             partial_columns.push(id);
             output_columns.push(id);
         }
-        sources.push((
-            input_bit,
-            Fragment {
-                // Each group is assumed to collapse the default number of rows per distinct key.
-                columns: partial_columns,
-                estimated_rows: (partial.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1),
-                ..partial
-            },
-        ));
+        // Each group is assumed to collapse the default number of rows per distinct key.
+        let estimated_rows = (partial.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1);
+        let fragment = Fragment { columns: partial_columns, estimated_rows, ..partial };
+        planned.push(JoinInput { bit, fragment });
+
+        // Join as usual, with the partial states in place of that input's rows.
         let output_column_set = ColumnSet::from_columns(&output_columns);
-        let max_output_rows = u64::MAX;
-        let joined =
-            self.join_greedily(sources, inputs, on, &output_column_set, max_output_rows)?;
+        let joined = self.join_greedily(planned, inputs, on, &output_column_set, NO_ROW_CAP)?;
         Ok(Some(self.gather(Self::project_columns(joined, &output_columns), &output_column_set)))
     }
 }

@@ -1,12 +1,18 @@
-//! Greedy left-deep join ordering, starting from the smallest input.
+//! Chooses the order in which the inputs of an inner join are joined.
 //!
-//! A `Fragment` is a physical subplan with the location of its output (the shards or the gateway).
-//! `needed` holds the columns that the parent operator reads; `needed_with_conditions` adds those
-//! of the join conditions. `sources` pairs each planned input with a one-bit mask that identifies
-//! it. `max_output_rows` caps the cost model's estimate of the rows that the final join sends to
-//! the gateway; it does not limit the result.
+//! The order decides the size of the intermediate results, but the number of orders grows too fast
+//! to try them all. So the search is greedy. It starts from the smallest input, and repeatedly
+//! joins the input that gives the smallest estimated result. Inputs that an equality connects to
+//! the result so far come first, since any other would compare all pairs of rows.
+//!
+//! For example, with 25 nations, 1,000 customers and 10,000 orders, it starts from the nations.
+//! Only the customers have an equality with them, so they are next, and the orders are last.
+//!
+//! Sets of inputs are bit masks, in which bit `i` stands for input `i`. The parent module defines
+//! *fragment*, `needed` and `required`, and `plan_join` explains `max_gathered_rows`.
 
-use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
+use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION, NO_ROW_CAP};
+use super::join::JoinSides;
 use super::{Fragment, Planner};
 use crate::executor::JoinType;
 use crate::plan::{ColumnSet, Expr, LogicalPlan, PlanExpr};
@@ -14,12 +20,43 @@ use alloc::vec::Vec;
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::operator::Comparison;
 
+/// A planned input that is waiting to be joined.
+pub(super) struct JoinInput {
+    /// The mask that contains only this input.
+    pub(super) bit: u128,
+    pub(super) fragment: Fragment,
+}
+
+/// A join condition, with the inputs that must be joined before it can be applied.
 struct JoinPredicate<'e> {
     condition: &'e PlanExpr,
-    /// Bit `i` is set if the condition references join input `i`.
+    /// The inputs that the condition references.
     input_mask: u128,
     /// Whether the condition is an equality that references at least two inputs.
     is_equality: bool,
+}
+
+impl JoinPredicate<'_> {
+    /// Whether the condition references some input, and none outside `joined_mask`.
+    fn applies_to(&self, joined_mask: u128) -> bool {
+        self.input_mask != 0 && self.input_mask & !joined_mask == 0
+    }
+
+    /// Whether this equality could be a key for joining `input` to the inputs in `joined_mask`.
+    fn connects(&self, joined_mask: u128, input: &JoinInput) -> bool {
+        self.is_equality
+            && self.input_mask & input.bit != 0
+            && self.input_mask & joined_mask != 0
+            && self.applies_to(joined_mask | input.bit)
+    }
+}
+
+/// How attractive an input is as the next one to join. The fields compare in order, and the lowest
+/// rank wins.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    lacks_equality: bool,
+    estimated_rows: u64,
 }
 
 impl Planner<'_> {
@@ -28,105 +65,85 @@ impl Planner<'_> {
         inputs: &[LogicalPlan],
         on: &[PlanExpr],
         needed: &ColumnSet,
-        max_output_rows: u64,
+        max_gathered_rows: u64,
     ) -> SqlResult<Fragment> {
-        let sources = self.plan_join_inputs(inputs, &Self::required_columns(needed, on))?;
-        self.join_greedily(sources, inputs, on, needed, max_output_rows)
+        let planned = self.plan_join_inputs(inputs, &Self::required_columns(needed, on))?;
+        self.join_greedily(planned, inputs, on, needed, max_gathered_rows)
     }
 
-    /// Pairs each planned input with its bit in `input_mask`.
     pub(super) fn plan_join_inputs(
         &mut self,
         inputs: &[LogicalPlan],
-        needed_with_conditions: &ColumnSet,
-    ) -> SqlResult<Vec<(u128, Fragment)>> {
-        let mut sources = Vec::with_capacity(inputs.len());
-        for (pos, input) in inputs.iter().enumerate() {
-            sources.push((1_u128 << pos, self.plan_node(input, needed_with_conditions)?));
+        required: &ColumnSet,
+    ) -> SqlResult<Vec<JoinInput>> {
+        let mut planned = Vec::with_capacity(inputs.len());
+        for (index, input) in inputs.iter().enumerate() {
+            planned.push(JoinInput { bit: 1 << index, fragment: self.plan_node(input, required)? });
         }
-        Ok(sources)
+        Ok(planned)
     }
 
+    /// Joins `remaining`, which holds the planned form of each of `inputs`, in any order.
     pub(super) fn join_greedily(
         &mut self,
-        mut sources: Vec<(u128, Fragment)>,
+        mut remaining: Vec<JoinInput>,
         inputs: &[LogicalPlan],
         on: &[PlanExpr],
         needed: &ColumnSet,
-        max_output_rows: u64,
+        max_gathered_rows: u64,
     ) -> SqlResult<Fragment> {
-        let needed_with_conditions = Self::required_columns(needed, on);
-        let mut predicates: Vec<JoinPredicate<'_>> =
-            on.iter().map(|it| join_predicate(it, inputs)).collect();
+        let mut pending: Vec<JoinPredicate<'_>> =
+            on.iter().map(|condition| join_predicate(condition, inputs)).collect();
         let smallest =
-            (0..sources.len()).min_by_key(|pos| sources[*pos].1.estimated_rows).unwrap_or(0);
-        let (mut joined_mask, mut result) = sources.remove(smallest);
-        while !sources.is_empty() {
-            let next =
-                self.choose_next_input(&sources, joined_mask, result.estimated_rows, &predicates);
-            let (input_bit, source) = sources.remove(next);
-            joined_mask |= input_bit;
-            let (applicable, pending): (Vec<_>, Vec<_>) = predicates
-                .into_iter()
-                .partition(|it| it.input_mask & !joined_mask == 0 && it.input_mask != 0);
-            predicates = pending;
-            let conditions: Vec<&PlanExpr> = applicable.iter().map(|it| it.condition).collect();
-            // Keep the columns of pending predicates.
-            let mut retained = needed.clone();
-            predicates.iter().for_each(|it| retained.add_expr(it.condition));
-            let max_output_rows = if sources.is_empty() { max_output_rows } else { u64::MAX };
-            result = self.plan_join(
-                result,
-                source,
-                &conditions,
-                JoinType::Inner,
-                &retained,
-                max_output_rows,
-            )?;
+            (0..remaining.len()).min_by_key(|index| remaining[*index].fragment.estimated_rows);
+        let JoinInput { bit: mut joined_mask, fragment: mut joined } =
+            remaining.remove(smallest.unwrap_or(0));
+        while !remaining.is_empty() {
+            let best = (0..remaining.len()).min_by_key(|index| {
+                self.rank(&remaining[*index], joined_mask, joined.estimated_rows, &pending)
+            });
+            let next = remaining.remove(best.unwrap_or(0));
+            joined_mask |= next.bit;
+
+            // Apply each condition at the first join that has all its inputs.
+            let conditions: Vec<&PlanExpr> = pending
+                .extract_if(.., |predicate| predicate.applies_to(joined_mask))
+                .map(|predicate| predicate.condition)
+                .collect();
+            let pending_conditions = pending.iter().map(|predicate| predicate.condition);
+            let needed_later = Self::required_columns(needed, pending_conditions);
+            // The cap describes only the output of the last join.
+            let row_cap = if remaining.is_empty() { max_gathered_rows } else { NO_ROW_CAP };
+            let sides = JoinSides { left: joined, right: next.fragment };
+            joined = self.plan_join(sides, &conditions, JoinType::Inner, &needed_later, row_cap)?;
         }
-        // Predicates that no join applied, such as those that reference no input, become a filter.
-        if predicates.is_empty() {
-            return Ok(result);
+        // Conditions that no join applied, such as those that reference no input, become a filter.
+        if pending.is_empty() {
+            return Ok(joined);
         }
-        self.add_filter(
-            result,
-            predicates.iter().map(|it| it.condition).collect(),
-            &needed_with_conditions,
-        )
+        let conditions = pending.iter().map(|predicate| predicate.condition).collect();
+        self.add_filter(joined, conditions, &Self::required_columns(needed, on))
     }
 
-    /// Prefers inputs connected by an equality, then the smallest estimated result.
-    fn choose_next_input(
+    fn rank(
         &self,
-        sources: &[(u128, Fragment)],
+        input: &JoinInput,
         joined_mask: u128,
         joined_rows: u64,
         predicates: &[JoinPredicate<'_>],
-    ) -> usize {
-        let rank = |pos: &usize| {
-            let (input_bit, source) = &sources[*pos];
-            let connecting = predicates.iter().filter(|predicate| {
-                predicate.is_equality
-                    && predicate.input_mask & input_bit != 0
-                    && predicate.input_mask & joined_mask != 0
-                    && predicate.input_mask & !(joined_mask | input_bit) == 0
-            });
-            // The rank is `(lacks a connecting equality, estimated rows)`; the lowest wins.
-            match connecting
-                .map(|join_predicate| {
-                    self.estimate_join_rows(
-                        joined_rows,
-                        source.estimated_rows,
-                        join_predicate.condition,
-                    )
-                })
-                .min()
-            {
-                Some(rows) => (false, rows),
-                None => (true, joined_rows.saturating_mul(source.estimated_rows)),
-            }
-        };
-        (0..sources.len()).min_by_key(rank).unwrap_or(0)
+    ) -> Rank {
+        let input_rows = input.fragment.estimated_rows;
+        let connecting =
+            predicates.iter().filter(|predicate| predicate.connects(joined_mask, input));
+        let estimates = connecting
+            .map(|predicate| self.estimate_join_rows(joined_rows, input_rows, predicate.condition));
+        match estimates.min() {
+            Some(estimated_rows) => Rank { lacks_equality: false, estimated_rows },
+            None => Rank {
+                lacks_equality: true,
+                estimated_rows: joined_rows.saturating_mul(input_rows),
+            },
+        }
     }
 
     /// Divides the cross product by the larger distinct count of an equality's operands, as in
@@ -145,48 +162,21 @@ impl Planner<'_> {
             Expr::Column(id) => self.estimate_distinct(*id, rows),
             _ => (rows / DEFAULT_ROWS_PER_VALUE).max(1),
         };
-        pairs
-            / distinct_count(&operands.0, left_rows)
-                .max(distinct_count(&operands.1, right_rows))
-                .max(1)
+        let (left, right) = &**operands;
+        let key_count = distinct_count(left, left_rows).max(distinct_count(right, right_rows));
+        pairs / key_count.max(1)
     }
 }
 
 fn join_predicate<'e>(condition: &'e PlanExpr, inputs: &[LogicalPlan]) -> JoinPredicate<'e> {
     let referenced = ColumnSet::from_expr(condition);
     let mut input_mask = 0_u128;
-    for (pos, input) in inputs.iter().enumerate() {
+    for (index, input) in inputs.iter().enumerate() {
         if referenced.contains_any(&input.columns) {
-            input_mask |= 1 << pos;
+            input_mask |= 1 << index;
         }
     }
     let is_equality =
         matches!(condition, Expr::Compare(Comparison::Equal, _)) && input_mask.count_ones() > 1;
     JoinPredicate { condition, input_mask, is_equality }
-}
-
-/// Splits an equi-join predicate into its left and right key.
-pub(super) fn equi_key<'e>(
-    condition: &'e PlanExpr,
-    left: &Fragment,
-    right: &Fragment,
-) -> Option<(&'e PlanExpr, &'e PlanExpr)> {
-    let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
-    if crate::optimizer::has_subquery(condition) {
-        return None;
-    }
-    let (lhs_columns, rhs_columns) =
-        (ColumnSet::from_expr(&operands.0), ColumnSet::from_expr(&operands.1));
-    let references_only = |ids: &ColumnSet, side: &Fragment, opposite: &Fragment| {
-        ids.contains_any(&side.columns) && !ids.contains_any(&opposite.columns)
-    };
-    if references_only(&lhs_columns, left, right) && references_only(&rhs_columns, right, left) {
-        Some((&operands.0, &operands.1))
-    } else if references_only(&lhs_columns, right, left)
-        && references_only(&rhs_columns, left, right)
-    {
-        Some((&operands.1, &operands.0))
-    } else {
-        None
-    }
 }

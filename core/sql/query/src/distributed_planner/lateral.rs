@@ -1,13 +1,13 @@
-//! Planning of LATERAL, DISTINCT ON and function scans.
+//! Plans three operators that need little machinery of their own: LATERAL joins, DISTINCT ON, and
+//! scans of set-returning functions such as `generate_series`.
 //!
-//! A `Fragment` is a physical subplan with the location of its output. `gather` moves that output
-//! to the gateway, the coordinating node. `needed` holds the columns that the parent operator
-//! reads; `required` adds those that this operator reads.
+//! Each runs where its input already is if that gives the right result, and otherwise at the
+//! gateway. The parent module defines *fragment*, *gather*, `needed` and `required`.
 
 use super::{Fragment, Location, Planner};
 use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
 use crate::plan::{
-    ColumnId, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan, PlanExpr, format_expr,
+    ColumnId, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan, PlanExpr, SortKey, format_expr,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -54,6 +54,8 @@ impl Planner<'_> {
         Ok(fragment)
     }
 
+    /// Keeps the first row for each value of `keys`. The first row overall is also the first on its
+    /// own shard, so each shard can drop its other rows before the gateway decides.
     pub(super) fn plan_distinct_on(
         &mut self,
         input: &LogicalPlan,
@@ -62,36 +64,38 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         let mut required = needed.clone();
         keys.iter().for_each(|id| required.insert(*id));
+        // ORDER BY defines which row is first, so the sort is repeated wherever rows are dropped.
         let (input, order) = match &input.operation {
             LogicalOp::Sort(inner, order) => (&**inner, &**order),
             _ => (input, &[][..]),
         };
         order.iter().for_each(|key| required.insert(key.column));
         let mut fragment = self.plan_node(input, &required)?;
-        let is_single_node = fragment.is_single_node();
-        for is_final_pass in [false, true] {
-            // The first pass deduplicates on each shard, to reduce traffic.
-            if is_single_node && !is_final_pass {
-                continue;
-            }
-            if !order.is_empty() {
-                fragment = self.add_sort(fragment, order, /* limit */ None)?;
-            }
-            let pos = |id: &ColumnId| fragment.columns.iter().position(|it| it == id);
-            let Some(positions) = keys.iter().map(pos).collect::<Option<Vec<usize>>>() else {
-                return Err(SqlError::new(
-                    SqlState::InternalError,
-                    "DISTINCT ON column not found in subplan output",
-                ));
-            };
-            let child = core::mem::take(&mut fragment.explain);
-            fragment.explain = self.explain_node(|| "Unique (DISTINCT ON)".into(), vec![child]);
-            fragment.physical_plan =
-                PhysicalPlan::DistinctOn(fragment.physical_plan.into(), positions);
-            if !is_final_pass {
-                fragment = self.gather(fragment, &required);
-            }
+        if !fragment.is_single_node() {
+            fragment = self.add_distinct_on(fragment, keys, order)?;
+            fragment = self.gather(fragment, &required);
         }
+        self.add_distinct_on(fragment, keys, order)
+    }
+
+    fn add_distinct_on(
+        &self,
+        mut fragment: Fragment,
+        keys: &[ColumnId],
+        order: &[SortKey],
+    ) -> SqlResult<Fragment> {
+        if !order.is_empty() {
+            fragment = self.add_sort(fragment, order, /* limit */ None)?;
+        }
+        let positions: Option<Vec<usize>> =
+            keys.iter().map(|id| fragment.position_of(*id)).collect();
+        let Some(positions) = positions else {
+            let message = "DISTINCT ON column not found in subplan output";
+            return Err(SqlError::new(SqlState::InternalError, message));
+        };
+        fragment.explain =
+            self.explain_node(|| "Unique (DISTINCT ON)".into(), vec![fragment.explain]);
+        fragment.physical_plan = PhysicalPlan::DistinctOn(fragment.physical_plan.into(), positions);
         Ok(fragment)
     }
 
@@ -101,9 +105,10 @@ impl Planner<'_> {
         calls: &[PlanExpr],
         with_ordinality: bool,
     ) -> SqlResult<Fragment> {
-        let is_constant = !calls.iter().any(|it| self.has_subquery_or_outer_ref(it));
+        let is_constant = !calls.iter().any(|call| self.has_subquery_or_outer_ref(call));
         let label = || {
-            let calls: Vec<_> = calls.iter().map(|it| format_expr(it, self.column_info)).collect();
+            let calls: Vec<_> =
+                calls.iter().map(|call| format_expr(call, self.column_info)).collect();
             format!("Function Scan on {}", calls.join(", "))
         };
         let explain = self.explain_node(label, Vec::new());
@@ -114,7 +119,8 @@ impl Planner<'_> {
             self.in_shard_subquery,
             &mut exchanges,
         )?;
-        let meter = ResourceMeter::new(0);
+        // Constant arguments may tell the number of rows. Asking for it generates none of them.
+        let meter = ResourceMeter::new(/* max_rows */ 0);
         let row_count = |call| Executor::scalar(self.dialect, &meter).known_row_count(call);
         let estimated_rows =
             calls.iter().filter_map(row_count).max().unwrap_or(DEFAULT_FUNCTION_ROWS);

@@ -1,12 +1,21 @@
-//! Batched index lookups, sent only to shards that own a key. Keys come from a global index or the
-//! small side of a join.
+//! Batched index lookups, in which an earlier stage supplies the keys that the shards look up.
 //!
-//! A distributed plan runs as a sequence of stages. An `Exchange` sends one stage's output to the
-//! shards of a later one, where `AccessPath::BatchedIndexLookup` uses those rows as lookup keys. A `Fragment` is
-//! a physical subplan together with the location of its output.
+//! They replace a scan of every shard in two cases:
+//!
+//! - **Global indexes.** If `users` is sharded by `id`, then `email = 'a@b'` says nothing about the
+//!   shard. A global index on `email` is a hidden table, sharded by `email`, whose entries include
+//!   the `id`. A first stage reads the entry from one shard, and a second fetches the row from the
+//!   shard of that `id`.
+//! - **Lookup joins.** The small side of a join is sent to the shards of the large side, which look
+//!   up its keys in an index.
+//!
+//! When the keys are repartitioned, a shard that receives none usually has nothing to return, and
+//! the gateway skips it. The parent module defines *stage*, *exchange* and *fragment*.
 
 use super::scan::implies_index_predicate;
-use super::{DistributedPlan, Exchange, Fragment, Location, Planner, StageKind};
+use super::{
+    DistributedPlan, Exchange, ExplainNode, Fragment, Location, Planner, Repartition, StageKind,
+};
 use crate::catalog::{Index, Table};
 use crate::executor::{JoinType, PhysicalPlan};
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
@@ -14,6 +23,15 @@ use crate::storage::{AccessPath, Sharding};
 use alloc::{format, vec};
 use shardlab_sql_syntax::statement::IndexScope;
 use shardlab_sql_value::SqlResult;
+
+/// How one input of a join finds its matches through an index.
+#[derive(Clone, Copy)]
+pub(super) struct IndexLookup {
+    /// The position of the index among those of its table.
+    index: usize,
+    /// The column of the other input whose values are looked up.
+    key: ColumnId,
+}
 
 /// Whether `plan` yields nothing on a shard that receives no rows of stage `key_stage`.
 fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
@@ -38,7 +56,7 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
             let is_empty_if_right_is = join.join_type == JoinType::Inner
                 || join.left == PhysicalPlan::StageOutput(key_stage);
             is_empty_without_keys(&join.left, key_stage)
-                || is_empty_if_right_is && is_empty_without_keys(&join.right, key_stage)
+                || (is_empty_if_right_is && is_empty_without_keys(&join.right, key_stage))
         }
         _ => false,
     }
@@ -48,11 +66,15 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
 /// qualify; an asynchronous one may be stale. For writes and locking reads, `needed` includes the
 /// row ID column, which no index covers.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
-    let is_in_index =
-        |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
+    let is_in_index = |position: usize| {
+        index.references_column(position) || table.sharding.columns.contains(&position)
+    };
     index.scope == IndexScope::Global
         && !index.included.is_empty()
-        && columns.iter().enumerate().all(|(pos, id)| is_in_index(pos) || !needed.contains(*id))
+        && columns
+            .iter()
+            .enumerate()
+            .all(|(position, id)| is_in_index(position) || !needed.contains(*id))
 }
 
 impl Exchange {
@@ -64,14 +86,14 @@ impl Exchange {
 }
 
 impl DistributedPlan {
-    /// Whether any stage is an unconditional scatter to all of several shards.
+    /// Whether some stage is sent to every shard, whatever the data. A single shard does not count.
     #[must_use]
     pub fn scatters(&self, shard_count: usize) -> bool {
         self.stages.iter().any(|stage| match &stage.kind {
             StageKind::Remote { physical_plan: plan, shards, exchanges, .. } => {
                 shard_count > 1
                     && shards.len() == shard_count
-                    && !exchanges.iter().any(|it| it.prunes_shards(plan))
+                    && !exchanges.iter().any(|exchange| exchange.prunes_shards(plan))
             }
             StageKind::Local(_) | StageKind::Iterate { .. } => false,
         })
@@ -89,13 +111,16 @@ impl Planner<'_> {
         scan: &mut Fragment,
     ) -> SqlResult<()> {
         let Location::Shards(shards, _) = &scan.location else { return Ok(()) };
-        for (pos, index) in table.indexes.iter().enumerate().filter(|_| shards.len() > 1) {
+        if shards.len() <= 1 {
+            return Ok(());
+        }
+        for (index_position, index) in table.indexes.iter().enumerate() {
             let Some(index_table) = &index.backing_table else { continue };
-            let key = scan.columns[index.columns[0]];
-            if index.scope == IndexScope::GlobalAsync && !self.allows_stale_indexes
-                || !self.has_equality_bounds(key, conditions)
-                || !implies_index_predicate(index, &scan.columns, conditions)
-            {
+            let is_async = index.scope == IndexScope::GlobalAsync;
+            let is_usable = (!is_async || self.allows_stale_indexes)
+                && self.has_equality_bounds(scan.columns[index.columns[0]], conditions)
+                && implies_index_predicate(index, &scan.columns, conditions);
+            if !is_usable {
                 continue;
             }
             let mut index_scan = self.plan_scan(index_table, &scan.columns, conditions, needed)?;
@@ -103,7 +128,7 @@ impl Planner<'_> {
             if index_scan.location == Location::Anywhere {
                 continue;
             }
-            if index.scope == IndexScope::GlobalAsync {
+            if is_async {
                 self.async_indexes.push(index.name.clone());
             }
             index_scan.estimated_rows =
@@ -113,59 +138,70 @@ impl Planner<'_> {
             if is_covering(table, index, &scan.columns, needed) {
                 index_scan.explain.text += " (index only)";
                 *scan = index_scan;
-                break;
+            } else {
+                self.fetch_indexed_rows(table, index_position, index_scan, scan);
             }
-            // Collect the index entries at the gateway. Column 0 is the indexed value to look up;
-            // the rest is the table's shard key, which selects the shard that receives it.
-            let mut required = table.sharding.key_column_ids(&scan.columns);
-            required.insert(0, key);
-            let index_scan = self.gather(
-                Self::project_columns(index_scan, &required),
-                &ColumnSet::from_columns(&required),
-            );
-            // `gather` has just added the stage that outputs these entries.
-            let source_stage = self.stages.len() - 1;
-            let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
-            let repartition = Some((Sharding { columns, rule }, self.shard_count));
-            scan.exchanges.push(Exchange { source_stage, repartition });
-            scan.physical_plan = PhysicalPlan::Scan(
-                table.name.clone(),
-                AccessPath::BatchedIndexLookup {
-                    index: pos,
-                    stage: source_stage,
-                    key_positions: vec![0],
-                },
-                self.scan_role(&scan.columns),
-            );
-            let label =
-                || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
-            scan.explain = self.explain_node(label, vec![index_scan.explain]);
             break;
         }
         Ok(())
     }
 
+    /// Rewrites `scan` to fetch only the rows whose index entries `index_scan` finds.
+    fn fetch_indexed_rows(
+        &mut self,
+        table: &Table,
+        index_position: usize,
+        index_scan: Fragment,
+        scan: &mut Fragment,
+    ) {
+        let index = &table.indexes[index_position];
+        // Collect the index entries at the gateway. Column 0 is the indexed value to look up; the
+        // rest is the table's shard key, which selects the shard that receives it.
+        let mut entry_columns = table.sharding.key_column_ids(&scan.columns);
+        entry_columns.insert(0, scan.columns[index.columns[0]]);
+        let entries = Self::project_columns(index_scan, &entry_columns);
+        let entries = self.gather(entries, &ColumnSet::from_columns(&entry_columns));
+        // `gather` has just added the stage that outputs these entries.
+        let source_stage = self.stages.len() - 1;
+
+        let columns = (1..entry_columns.len()).collect();
+        let sharding = Sharding { columns, rule: table.sharding.rule.clone() };
+        let repartition = Some(Repartition { sharding, shard_count: self.shard_count });
+        scan.exchanges.push(Exchange { source_stage, repartition });
+        let access = AccessPath::BatchedIndexLookup {
+            index: index_position,
+            stage: source_stage,
+            key_positions: vec![0],
+        };
+        scan.physical_plan =
+            PhysicalPlan::Scan(table.name.clone(), access, self.scan_role(&scan.columns));
+        let label = || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
+        scan.explain = self.explain_node(label, vec![entries.explain]);
+    }
+
     /// For the join condition `indexed = key`, finds an index that can replace the full scan of the
-    /// join input `side`. Returns the index's position in its table and the column of `key`.
+    /// join input `side`.
     pub(super) fn find_lookup_index(
         &self,
         side: &Fragment,
         indexed: &PlanExpr,
         key: &PlanExpr,
-    ) -> Option<(usize, ColumnId)> {
-        let (Expr::Column(indexed), Expr::Column(key)) = (indexed, key) else { return None };
-        let (table, column, _) = self.column_info.get(*indexed as usize)?.source.as_ref()?;
-        let plan = if let PhysicalPlan::Filter(input, _) = &side.physical_plan {
-            input
-        } else {
-            &side.physical_plan
+    ) -> Option<IndexLookup> {
+        let (&Expr::Column(indexed), &Expr::Column(key)) = (indexed, key) else { return None };
+        let source = self.column_info.get(indexed as usize)?.source.as_ref()?;
+        let plan = match &side.physical_plan {
+            PhysicalPlan::Filter(input, _) => input,
+            plan => plan,
         };
-        let is_scan = matches!(plan, PhysicalPlan::Scan(name, AccessPath::FullScan, _) if *name == table.name);
-        let index = table
-            .indexes
-            .iter()
-            .position(|it| it.predicate.is_none() && it.columns.first() == Some(column))?;
-        (is_scan && side.columns.get(*column) == Some(indexed)).then_some((index, *key))
+        let PhysicalPlan::Scan(table_name, AccessPath::FullScan, _) = plan else { return None };
+        if *table_name != source.table.name || side.columns.get(source.position) != Some(&indexed) {
+            return None;
+        }
+        // A partial index could lack some of the matches.
+        let index = source.table.indexes.iter().position(|index| {
+            index.predicate.is_none() && index.columns.first() == Some(&source.position)
+        })?;
+        Some(IndexLookup { index, key })
     }
 
     /// Replaces the full scan of the join input `side` by lookups of the keys from `key_source`.
@@ -173,30 +209,26 @@ impl Planner<'_> {
         &self,
         side: &mut Fragment,
         key_source: &Fragment,
-        (index, key): (usize, ColumnId),
+        IndexLookup { index, key }: IndexLookup,
     ) {
         let plan = match &mut side.physical_plan {
             PhysicalPlan::Filter(input, _) => input,
             plan => plan,
         };
-        let position = key_source.columns.iter().position(|it| *it == key);
-        if let (
-            PhysicalPlan::Scan(table, access, _),
-            PhysicalPlan::StageOutput(stage),
-            Some(position),
-        ) = (plan, &key_source.physical_plan, position)
-        {
-            *access = AccessPath::BatchedIndexLookup {
-                index,
-                stage: *stage,
-                key_positions: vec![position],
-            };
-            let mut explain = &mut side.explain;
-            while !explain.children.is_empty() {
-                explain = &mut explain.children[0];
-            }
-            *explain = self
-                .explain_node(|| format!("Index Lookup on {table} (batched join keys)"), vec![]);
-        }
+        let PhysicalPlan::Scan(table, access, _) = plan else { return };
+        let PhysicalPlan::StageOutput(stage) = key_source.physical_plan else { return };
+        let Some(key_position) = key_source.position_of(key) else { return };
+        *access =
+            AccessPath::BatchedIndexLookup { index, stage, key_positions: vec![key_position] };
+        let label = || format!("Index Lookup on {table} (batched join keys)");
+        *first_leaf(&mut side.explain) = self.explain_node(label, vec![]);
     }
+}
+
+/// The node of the scan, below those of any filters.
+fn first_leaf(mut node: &mut ExplainNode) -> &mut ExplainNode {
+    while !node.children.is_empty() {
+        node = &mut node.children[0];
+    }
+    node
 }

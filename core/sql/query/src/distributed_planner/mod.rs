@@ -1,10 +1,30 @@
-//! Turns a logical plan into stages that run on shards and the gateway.
+//! Turns a logical plan into stages that run on the shards and at the gateway.
 //!
-//! Operators run where their input is for as long as that is correct; then rows are gathered. The
-//! root operator runs at the gateway.
+//! Moving rows over the network is the dominant cost of a distributed query. The planner therefore
+//! works from the scans upwards, and runs each operator where its input already is, for as long as
+//! that is correct. When an operator needs rows from several shards at once, the planner ends the
+//! shards' part of the plan and continues at the gateway.
 //!
-//! The gateway is the node that coordinates a query. A stage is identified by its index in
-//! `DistributedPlan::stages`.
+//! For example, `SELECT sum(total) FROM orders WHERE total > 900` becomes one stage and a root:
+//!
+//! ```text
+//! stage 0, on every shard:   Scan orders -> Filter total > 900 -> partial sum
+//! root, at the gateway:      output of stage 0 -> final sum
+//! ```
+//!
+//! # Terms
+//!
+//! The crate root defines *gateway* and *stage*. A stage's output is collected at the gateway, and
+//! later stages refer to it by its index in [`DistributedPlan::stages`].
+//!
+//! - A *fragment* is the physical plan under construction for one operator and its inputs, together
+//!   with the *location* of its output: the gateway, some shards, every shard, or anywhere.
+//! - To *gather* a fragment is to make it a stage, so that its rows arrive at the gateway.
+//! - An *exchange* sends a stage's output from the gateway to shards. It either *broadcasts* all
+//!   rows to each shard, or *repartitions* them by a key. Shards never send rows to each other.
+//! - Rows are *co-located* if those that an operator must combine are already on the same shard.
+//! - In the planning methods, `needed` holds the columns that the parent operator reads, and
+//!   `required` adds those that the operator itself reads. Gathering drops all other columns.
 
 mod aggregate;
 mod compile;
@@ -12,6 +32,7 @@ mod cost;
 mod eager_aggregate;
 mod explain;
 mod join;
+mod join_movement;
 mod join_order;
 mod lateral;
 mod lookup;
@@ -29,8 +50,10 @@ pub use join::JoinStrategy;
 pub use scan::SEQ_SCAN_MAX_ROWS;
 
 use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
-use crate::optimizer::has_volatile_call;
-use crate::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::optimizer::{has_subquery, has_volatile_call};
+use crate::plan::{
+    ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, format_expr,
+};
 use crate::statistics::{Statistics, row_count};
 use crate::storage::Sharding;
 use alloc::collections::BTreeMap;
@@ -38,9 +61,11 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use cost::NO_ROW_CAP;
 use partitioning::Partitioning;
 use shardlab_sql_value::{Dialect, SqlResult};
 
+/// Everything that the gateway needs in order to run a query.
 #[derive(Clone, Debug)]
 pub struct DistributedPlan {
     /// Stages in dependency order.
@@ -52,6 +77,7 @@ pub struct DistributedPlan {
     pub async_indexes: Vec<String>,
 }
 
+/// One step of a distributed plan, whose output later steps can read.
 #[derive(Clone, Debug)]
 pub struct Stage {
     pub kind: StageKind,
@@ -59,12 +85,14 @@ pub struct Stage {
     pub builds_hash_set: bool,
 }
 
+/// Where a stage runs, and what it computes.
 #[derive(Clone, Debug)]
 pub enum StageKind {
     /// Runs on shards and gathers the results.
     Remote {
         physical_plan: Rc<PhysicalPlan>,
         shards: Vec<usize>,
+        /// The outputs of earlier stages that the shards receive along with the plan.
         exchanges: Vec<Exchange>,
         /// The stage reads only reference tables, so any one shard can stand in for `shards`.
         any_shard: bool,
@@ -89,10 +117,18 @@ pub enum StageKind {
 #[derive(Clone, Debug)]
 pub struct Exchange {
     pub source_stage: usize,
-    /// The sharding and shard count that route each row; `None` sends all rows to every shard.
-    pub repartition: Option<(Sharding, usize)>,
+    /// `None` sends all rows to every shard.
+    pub repartition: Option<Repartition>,
 }
 
+/// Routes each row of an exchange to the shard that would store it in a table with this sharding.
+#[derive(Clone, Debug)]
+pub struct Repartition {
+    pub sharding: Sharding,
+    pub shard_count: usize,
+}
+
+/// Where the rows of a fragment are.
 #[derive(Clone, Debug, PartialEq)]
 enum Location {
     /// Computable on whichever node consumes it: reads no table, or is part of a subquery that runs
@@ -109,6 +145,7 @@ enum Location {
 #[derive(Clone, Debug)]
 struct Fragment {
     physical_plan: PhysicalPlan,
+    /// The column at each position of the output rows.
     columns: Vec<ColumnId>,
     location: Location,
     estimated_rows: u64,
@@ -117,7 +154,7 @@ struct Fragment {
     explain: ExplainNode,
 }
 
-/// Layout of a correlated subquery's outer row.
+/// The columns of the outer row that a correlated subquery can reference, in row order.
 #[derive(Clone, Debug)]
 struct OuterScope {
     columns: Vec<ColumnId>,
@@ -132,12 +169,15 @@ pub struct Rewrites {
     pub eager_aggregate: bool,
 }
 
+/// Plans one query. Set the public fields, and then call [`Planner::build_plan`].
 #[derive(Debug)]
 pub struct Planner<'p> {
     pub shard_count: usize,
     /// Row counts by table and shard.
     pub row_counts: &'p BTreeMap<String, Vec<u64>>,
+    /// Column statistics by table.
     pub statistics: &'p BTreeMap<String, Statistics>,
+    /// The statement's columns, by ID.
     pub column_info: &'p [ColumnInfo],
     pub dialect: Dialect,
     /// Whether to build EXPLAIN output.
@@ -168,10 +208,8 @@ impl<'p> Planner<'p> {
     #[must_use]
     pub fn new(
         shard_count: usize,
-        (row_counts, statistics): (
-            &'p BTreeMap<String, Vec<u64>>,
-            &'p BTreeMap<String, Statistics>,
-        ),
+        row_counts: &'p BTreeMap<String, Vec<u64>>,
+        statistics: &'p BTreeMap<String, Statistics>,
         column_info: &'p [ColumnInfo],
         dialect: Dialect,
         explain_enabled: bool,
@@ -198,9 +236,8 @@ impl<'p> Planner<'p> {
     }
 
     pub fn build_plan(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
-        let fragment = self.plan_node(plan, &ColumnSet::from_columns(&plan.columns))?;
-        let fragment = Self::project_columns(fragment, &plan.columns);
-        let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
+        let fragment = self.plan_at_gateway(plan)?;
+        // EXPLAIN shows the main plan first, and then the subqueries.
         self.subquery_explains.insert(0, fragment.explain);
         let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
         Ok(DistributedPlan {
@@ -211,9 +248,16 @@ impl<'p> Planner<'p> {
         })
     }
 
+    /// Plans a whole query or subquery, so that exactly its columns arrive at the gateway. Within a
+    /// subquery that runs on a shard, they stay on that shard.
+    fn plan_at_gateway(&mut self, plan: &LogicalPlan) -> SqlResult<Fragment> {
+        let needed = ColumnSet::from_columns(&plan.columns);
+        let fragment = self.plan_node(plan, &needed)?;
+        Ok(self.gather(Self::project_columns(fragment, &plan.columns), &needed))
+    }
+
     /// Plans an operator. Columns outside `needed` may be dropped.
     fn plan_node(&mut self, plan: &LogicalPlan, needed: &ColumnSet) -> SqlResult<Fragment> {
-        const NO_ROW_LIMIT: u64 = u64::MAX;
         match &plan.operation {
             LogicalOp::Values(rows) => self.plan_values(plan, rows),
             LogicalOp::Scan(table) => {
@@ -222,9 +266,9 @@ impl<'p> Planner<'p> {
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
             LogicalOp::InnerJoin(inputs, on) => {
-                self.plan_inner_join(inputs, on, needed, NO_ROW_LIMIT)
+                self.plan_inner_join(inputs, on, needed, NO_ROW_CAP)
             }
-            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_LIMIT),
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_CAP),
             LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
             LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
             LogicalOp::FunctionScan { calls, with_ordinality } => {
@@ -244,14 +288,14 @@ impl<'p> Planner<'p> {
     }
 
     fn plan_values(&mut self, plan: &LogicalPlan, rows: &[Vec<PlanExpr>]) -> SqlResult<Fragment> {
-        // Only rows without outer references and subqueries can be evaluated on any node.
-        let mut is_constant = true;
-        for expr in rows.iter().flatten() {
-            is_constant &= expr.literal().is_some()
-                || ColumnSet::from_expr(expr) == ColumnSet::default()
-                    && !crate::optimizer::has_subquery(expr)
-                    && !has_volatile_call(expr);
-        }
+        // Only rows without outer references, subqueries and volatile calls can be evaluated on any
+        // node.
+        let is_constant = rows.iter().flatten().all(|expr| {
+            expr.literal().is_some()
+                || (ColumnSet::from_expr(expr) == ColumnSet::default()
+                    && !has_subquery(expr)
+                    && !has_volatile_call(expr))
+        });
         let mut exchanges = Vec::new();
         let mut compiled = Vec::with_capacity(rows.len());
         for row in rows {
@@ -269,12 +313,11 @@ impl<'p> Planner<'p> {
         };
         let explain =
             self.explain_node(|| format!("Values Scan (rows={})", rows.len()), Vec::new());
-        let (physical_plan, estimated_rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
         Ok(Fragment {
-            physical_plan,
+            physical_plan: PhysicalPlan::Values(compiled),
             columns: plan.columns.clone(),
             location,
-            estimated_rows,
+            estimated_rows: rows.len() as u64,
             exchanges,
             explain,
         })
@@ -286,8 +329,8 @@ impl<'p> Planner<'p> {
         conditions: &[PlanExpr],
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let mut required = needed.clone();
-        conditions.iter().for_each(|it| required.add_expr(it));
+        let required = Self::required_columns(needed, conditions);
+        // A scan uses the conditions directly above it to select shards and indexes.
         let fragment = match &input.operation {
             LogicalOp::Scan(table) if !conditions.iter().any(has_volatile_call) => {
                 self.plan_scan(table, &input.columns, conditions, &required)?
@@ -310,55 +353,53 @@ impl<'p> Planner<'p> {
     /// enabled and applies, or else run after gathering. `required` must include their columns.
     fn add_filter(
         &mut self,
-        mut fragment: Fragment,
+        fragment: Fragment,
         conditions: Vec<&PlanExpr>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let (in_place, at_gateway): (Vec<_>, Vec<_>) =
-            conditions.into_iter().partition(|it| self.can_evaluate_at(it, &fragment));
-        for (mut conditions, needs_gather) in [(in_place, false), (at_gateway, true)] {
-            if needs_gather && self.rewrites.semi_join && self.outer_scopes.is_empty() {
-                for condition in core::mem::take(&mut conditions) {
-                    match semi_join::SemiJoin::from_predicate(condition, &fragment) {
-                        Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
-                        None => conditions.push(condition),
-                    }
+        let (in_place, mut at_gateway): (Vec<_>, Vec<_>) = conditions
+            .into_iter()
+            .partition(|condition| self.can_evaluate_at(condition, &fragment));
+        let mut fragment = self.filter_in_place(fragment, &in_place)?;
+        if self.rewrites.semi_join && self.outer_scopes.is_empty() {
+            for condition in core::mem::take(&mut at_gateway) {
+                match semi_join::SemiJoin::from_predicate(condition, &fragment) {
+                    Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
+                    None => at_gateway.push(condition),
                 }
             }
-            if conditions.is_empty() {
-                continue;
-            }
-            if needs_gather {
-                fragment = self.gather(fragment, required);
-            }
-            let mut compiled = Vec::with_capacity(conditions.len());
-            for condition in &conditions {
-                compiled.push(self.compile_for_fragment(condition, &mut fragment)?);
-            }
-            // In a correlated subquery, equalities with the outer row become a hash table lookup
-            // instead of a scan per outer row. The lookup may return extra rows, so the filter
-            // stays.
-            if !compiled.iter().any(has_volatile_call)
-                && let Some(probe) =
-                    SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
-            {
-                fragment.physical_plan = PhysicalPlan::Probe(probe.into());
-                fragment.explain = self.explain_node(
-                    || "Hash Lookup (hash table built once)".into(),
-                    vec![fragment.explain],
-                );
-            }
-            fragment.estimated_rows =
-                self.estimate_filtered_rows(fragment.estimated_rows, conditions.iter().copied());
-            let label = || {
-                let formatted =
-                    conditions.iter().map(|it| crate::plan::format_expr(it, self.column_info));
-                format!("Filter: {}", formatted.collect::<Vec<_>>().join(" AND "))
-            };
-            let child = core::mem::take(&mut fragment.explain);
-            fragment.explain = self.explain_node(label, vec![child]);
-            fragment.physical_plan = PhysicalPlan::Filter(fragment.physical_plan.into(), compiled);
         }
+        if at_gateway.is_empty() {
+            return Ok(fragment);
+        }
+        let fragment = self.gather(fragment, required);
+        self.filter_in_place(fragment, &at_gateway)
+    }
+
+    /// Adds a filter at the fragment's present location.
+    fn filter_in_place(
+        &mut self,
+        mut fragment: Fragment,
+        conditions: &[&PlanExpr],
+    ) -> SqlResult<Fragment> {
+        if conditions.is_empty() {
+            return Ok(fragment);
+        }
+        let compiled = self.compile_all_for_fragment(conditions.iter().copied(), &mut fragment)?;
+        // In a correlated subquery, equalities with the outer row become a hash table lookup
+        // instead of a scan per outer row. The lookup may return extra rows, so the filter stays.
+        if !compiled.iter().any(has_volatile_call)
+            && let Some(probe) = SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
+        {
+            fragment.physical_plan = PhysicalPlan::Probe(probe.into());
+            let label = || "Hash Lookup (hash table built once)".into();
+            fragment.explain = self.explain_node(label, vec![fragment.explain]);
+        }
+        fragment.estimated_rows =
+            self.estimate_filtered_rows(fragment.estimated_rows, conditions.iter().copied());
+        let label = || format!("Filter: {}", self.format_conjunction(conditions));
+        fragment.explain = self.explain_node(label, vec![fragment.explain]);
+        fragment.physical_plan = PhysicalPlan::Filter(fragment.physical_plan.into(), compiled);
         Ok(fragment)
     }
 
@@ -369,6 +410,7 @@ impl<'p> Planner<'p> {
         exprs: &[PlanExpr],
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
+        // Compute only the columns that the parent reads, and each of them once.
         let mut required = ColumnSet::default();
         let (mut columns, mut retained) = (Vec::new(), Vec::new());
         for (id, expr) in plan.columns.iter().zip(exprs) {
@@ -383,13 +425,10 @@ impl<'p> Planner<'p> {
         if columns.iter().zip(&retained).all(|(id, expr)| **expr == Expr::Column(*id)) {
             return Ok(fragment);
         }
-        if !retained.iter().all(|it| self.can_evaluate_at(it, &fragment)) {
+        if !retained.iter().all(|expr| self.can_evaluate_at(expr, &fragment)) {
             fragment = self.gather(fragment, &required);
         }
-        let mut compiled = Vec::with_capacity(retained.len());
-        for expr in &retained {
-            compiled.push(self.compile_for_fragment(expr, &mut fragment)?);
-        }
+        let compiled = self.compile_all_for_fragment(retained.iter().copied(), &mut fragment)?;
         fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
         // Pass-through columns preserve the partitioning.
         if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
@@ -399,72 +438,51 @@ impl<'p> Planner<'p> {
         Ok(fragment)
     }
 
+    /// Makes the fragment's rows consist of exactly `columns`, in that order.
     fn project_columns(mut fragment: Fragment, columns: &[ColumnId]) -> Fragment {
         if fragment.columns == columns {
             return fragment;
         }
-        let pos =
-            |id: &ColumnId| fragment.columns.iter().position(|it| it == id).unwrap_or(usize::MAX);
+        // The executor reads a position beyond the end of the row as NULL.
+        let position = |id: &ColumnId| fragment.position_of(*id).unwrap_or(usize::MAX);
         let compiled: Vec<PhysicalExpr> =
-            columns.iter().map(|id| Expr::Column(ColumnSlot::Local(pos(id)))).collect();
+            columns.iter().map(|id| Expr::Column(ColumnSlot::Local(position(id)))).collect();
         fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
         fragment.columns = columns.to_vec();
         fragment
     }
 
-    /// Moves the `needed` columns to the gateway.
+    /// Moves the `needed` columns to the gateway. If the rows are on shards, the fragment becomes a
+    /// stage, and the returned fragment reads that stage's output.
     fn gather(&mut self, mut fragment: Fragment, needed: &ColumnSet) -> Fragment {
         let shards = match &fragment.location {
+            // Such a subquery finds all its rows on its shard, and returns its result there.
             _ if self.in_shard_subquery => return fragment,
             Location::Gateway => return fragment,
             Location::Anywhere => {
                 fragment.location = Location::Gateway;
                 return fragment;
             }
-
             Location::Replicated => vec![0],
             Location::Shards(shards, _) => shards.clone(),
         };
         let any_shard = fragment.location == Location::Replicated;
         let retained: Vec<ColumnId> =
-            fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
-        let fragment = Self::project_columns(fragment, &retained);
-        let label = || {
-            // In a repartitioned lookup join, shards that receive no keys are skipped at run time.
-            if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.physical_plan)) {
-                return format!(
-                    "Gather (rows={}) from the shards that own a lookup key",
-                    fragment.estimated_rows
-                );
-            }
-            let (target_count, shard_count) = (shards.len(), self.shard_count);
-            let targets = match target_count {
-                0 => "no shards".into(),
-                _ if target_count == shard_count => "all shards".into(),
-                _ if any_shard => "any shard".into(),
-                _ => {
-                    let names: Vec<String> =
-                        shards.iter().map(|shard| format!("s{shard}")).collect();
-                    names.join(", ")
-                }
-            };
-            format!(
-                "Gather (rows={}) from {targets} ({target_count} of {shard_count})",
-                fragment.estimated_rows
-            )
-        };
-        let mut explain = self.explain_node(label, vec![fragment.explain]);
-        explain.stage = Some(self.stages.len());
-        explain.estimated_rows = fragment.estimated_rows;
-        let kind = StageKind::Remote {
+            fragment.columns.iter().copied().filter(|id| needed.contains(*id)).collect();
+        let mut fragment = Self::project_columns(fragment, &retained);
+        let input_explain = core::mem::take(&mut fragment.explain);
+        let mut explain =
+            self.explain_node(|| self.describe_gather(&fragment, &shards), vec![input_explain]);
+        let stage = self.add_stage(StageKind::Remote {
             physical_plan: Rc::new(fragment.physical_plan),
             shards,
             exchanges: fragment.exchanges,
             any_shard,
-        };
-        self.stages.push(Stage { kind, builds_hash_set: false });
+        });
+        explain.stage = Some(stage);
+        explain.estimated_rows = fragment.estimated_rows;
         Fragment {
-            physical_plan: PhysicalPlan::StageOutput(self.stages.len() - 1),
+            physical_plan: PhysicalPlan::StageOutput(stage),
             columns: fragment.columns,
             location: Location::Gateway,
             estimated_rows: fragment.estimated_rows,
@@ -473,6 +491,49 @@ impl<'p> Planner<'p> {
         }
     }
 
+    fn describe_gather(&self, fragment: &Fragment, shards: &[usize]) -> String {
+        let rows = fragment.estimated_rows;
+        // In a repartitioned lookup join, shards that receive no keys are skipped at run time.
+        if fragment.exchanges.iter().any(|exchange| exchange.prunes_shards(&fragment.physical_plan))
+        {
+            return format!("Gather (rows={rows}) from the shards that own a lookup key");
+        }
+        let (target_count, shard_count) = (shards.len(), self.shard_count);
+        let targets = if target_count == 0 {
+            "no shards".into()
+        } else if target_count == shard_count {
+            "all shards".into()
+        } else if fragment.location == Location::Replicated {
+            "any shard".into()
+        } else {
+            let names: Vec<String> = shards.iter().map(|shard| format!("s{shard}")).collect();
+            names.join(", ")
+        };
+        format!("Gather (rows={rows}) from {targets} ({target_count} of {shard_count})")
+    }
+
+    /// Appends a stage whose output is a plain list of rows, and returns its index.
+    fn add_stage(&mut self, kind: StageKind) -> usize {
+        self.stages.push(Stage { kind, builds_hash_set: false });
+        self.stages.len() - 1
+    }
+
+    /// The columns in `needed`, and those that `exprs` reference.
+    fn required_columns<'e>(
+        needed: &ColumnSet,
+        exprs: impl IntoIterator<Item = &'e PlanExpr>,
+    ) -> ColumnSet {
+        let mut required = needed.clone();
+        exprs.into_iter().for_each(|expr| required.add_expr(expr));
+        required
+    }
+
+    fn format_conjunction(&self, conditions: &[&PlanExpr]) -> String {
+        let terms = conditions.iter().map(|condition| format_expr(condition, self.column_info));
+        terms.collect::<Vec<_>>().join(" AND ")
+    }
+
+    /// Builds a node of the EXPLAIN tree. `label` is called only if that tree is wanted.
     fn explain_node(
         &self,
         label: impl FnOnce() -> String,
@@ -487,9 +548,16 @@ impl<'p> Planner<'p> {
 }
 
 impl Fragment {
+    fn position_of(&self, column: ColumnId) -> Option<usize> {
+        self.columns.iter().position(|id| *id == column)
+    }
+
     /// Whether rows that are equal on the columns accepted by `includes_column` share a shard.
     fn is_partitioned_by(&self, includes_column: &dyn Fn(ColumnId) -> bool) -> bool {
-        matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(includes_column))
+        match &self.location {
+            Location::Shards(_, Some(partitioning)) => partitioning.is_covered_by(includes_column),
+            _ => false,
+        }
     }
 
     /// Whether one node has all rows.

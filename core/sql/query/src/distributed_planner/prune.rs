@@ -1,12 +1,21 @@
-//! Shard pruning: finds the shards that may hold rows satisfying a query's predicates.
+//! Shard pruning: finds the shards that may hold rows satisfying a query's conditions, so that the
+//! query need not visit the others.
+//!
+//! Each condition on the shard key yields a set of shards. An equality yields the shard of its
+//! value. An inequality yields the shards of the ranges that it overlaps, which helps only under
+//! range sharding. AND intersects such sets, OR unites them, and a condition that is not understood
+//! yields all shards. The result may therefore contain too many shards, but never too few.
+//!
+//! For example, with the split points 10 and 20 on three shards, `k >= 10 AND k < 20` yields
+//! {s1, s2} ∩ {s0, s1}, which is s1 alone.
 //!
 //! A composite shard key is matched left to right. A *prefix* holds values for its leading columns.
-//! For the key `(a, b)`, `a IN (1, 2)` yields the prefixes `[1]` and `[2]`, and the predicates on
+//! For the key `(a, b)`, `a IN (1, 2)` yields the prefixes `[1]` and `[2]`, and the conditions on
 //! `b` are then examined once for each.
 
 use crate::executor::KeyInterner;
 use crate::plan::{ColumnId, Expr, PlanExpr};
-use crate::storage::ShardingRule;
+use crate::storage::{ShardingRule, Subpartitioning};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use shardlab_sql_value::Value;
@@ -23,6 +32,8 @@ const MAX_PREFIXES: u32 = 256;
 const EXCLUDE_HIGH: bool = true;
 const INCLUDE_HIGH: bool = false;
 
+/// The shards that may hold rows satisfying all `conditions`, for a table whose shard key consists
+/// of the columns `key`.
 pub(super) fn prune_shards(
     rule: &ShardingRule,
     key: &[ColumnId],
@@ -36,36 +47,44 @@ pub(super) fn prune_shards(
     let ShardingRule::Subpartitioned(subpartitioning) = rule.declared() else {
         return pruner.prune_conjunction(&[], conditions);
     };
-    if let ShardingRule::Split(split) = rule {
-        let initial = prune_shards(&split.declared, key, split.layout.initial_shards, conditions);
-        return intersect(
-            initial.map(|it| split.successors(it, None, None)),
-            pruner.prune_conjunction(&[], conditions),
-        );
-    }
-    // The leading (outer) key columns select a partition, which is a run of shards. The remaining
-    // (inner) columns select a shard within it.
-    let prune_level = |rule, key, shard_count| {
-        prune_shards(rule, key, shard_count, conditions)
-            .unwrap_or_else(|| (0..shard_count).collect())
+    let ShardingRule::Split(split) = rule else {
+        return prune_subpartitions(subpartitioning, key, shard_count, conditions);
     };
-    let (outer, inner) = key.split_at(subpartitioning.outer_column_count);
+    // The two levels describe only the initial shards, so follow those through the later splits.
+    // If the conditions fix the whole key, routing it directly is more precise.
+    let initial = prune_shards(&split.declared, key, split.layout.initial_shards, conditions);
+    let successors =
+        initial.map(|shards| split.successors(shards, /* low */ None, /* high */ None));
+    intersect(successors, pruner.prune_conjunction(&[], conditions))
+}
+
+/// The leading (outer) key columns select a partition, which is a run of shards. The remaining
+/// (inner) columns select a shard within it. Each level is pruned on its own.
+fn prune_subpartitions(
+    levels: &Subpartitioning,
+    key: &[ColumnId],
+    shard_count: usize,
+    conditions: &[PlanExpr],
+) -> ShardSet {
+    let prune_level = |rule, key, count| {
+        prune_shards(rule, key, count, conditions).unwrap_or_else(|| (0..count).collect())
+    };
+    let (outer_key, inner_key) = key.split_at(levels.outer_column_count);
     let mut candidates = Vec::new();
-    for partition in
-        prune_level(&subpartitioning.outer, outer, subpartitioning.partition_count(shard_count))
-    {
-        let shard_range = subpartitioning.partition_shards(partition, shard_count);
-        prune_level(&subpartitioning.inner, inner, shard_range.len())
-            .iter()
-            .for_each(|it| candidates.push(shard_range.start + it));
+    for partition in prune_level(&levels.outer, outer_key, levels.partition_count(shard_count)) {
+        let partition_shards = levels.partition_shards(partition, shard_count);
+        let offsets = prune_level(&levels.inner, inner_key, partition_shards.len());
+        candidates.extend(offsets.iter().map(|offset| partition_shards.start + offset));
     }
     (candidates.len() < shard_count).then_some(candidates)
 }
 
+/// The search for one table's shards. Its methods consider only keys that start with `prefix`.
 struct Pruner<'p> {
     rule: &'p ShardingRule,
     key: &'p [ColumnId],
     shard_count: usize,
+    /// How many more prefixes may be refined.
     prefix_budget: Cell<u32>,
 }
 
@@ -78,6 +97,7 @@ impl Pruner<'_> {
         candidates
     }
 
+    /// The shards of the keys that start with `prefix` and satisfy `conditions`.
     fn prune_prefix(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
         if prefix.len() == self.key.len() {
             return Some(alloc::vec![self.rule.shard(prefix, self.shard_count)]);
@@ -92,6 +112,8 @@ impl Pruner<'_> {
         )
     }
 
+    /// Prunes by a list of keys (`Expr::InKeys`), using its values for the key columns that
+    /// directly follow `prefix`.
     fn prune_keys(
         &self,
         prefix: &[Value],
@@ -103,10 +125,16 @@ impl Pruner<'_> {
         if positions.is_empty() {
             return None;
         }
-        keys.project(&positions).keys().try_fold(Vec::new(), |candidates, key| {
-            let shards = self.prune_prefix(&[prefix, key].concat(), conjuncts);
-            union(Some(candidates), shards).filter(|it| it.len() < self.shard_count)
-        })
+        let mut candidates = Vec::new();
+        for values in keys.project(&positions).keys() {
+            let shards = self.prune_prefix(&[prefix, values].concat(), conjuncts);
+            candidates = union(Some(candidates), shards)?;
+            // A long list soon reaches every shard, and the remaining keys cannot change that.
+            if candidates.len() >= self.shard_count {
+                return None;
+            }
+        }
+        Some(candidates)
     }
 
     /// Prunes by `condition` on the key column after `prefix`. If it fixes that column's value,
@@ -148,7 +176,7 @@ impl Pruner<'_> {
                     }
                     // A comparison with NULL never holds.
                     (left, right) => {
-                        let is_null = |it: &PlanExpr| it.literal().is_some_and(Value::is_null);
+                        let is_null = |expr: &PlanExpr| expr.literal().is_some_and(Value::is_null);
                         return (is_null(left) || is_null(right)).then(Vec::new);
                     }
                 };
@@ -164,9 +192,12 @@ impl Pruner<'_> {
                     _ => between(&extend_prefix(value), prefix, INCLUDE_HIGH),
                 }
             }
-            Expr::Between { operands, negated: false } if is_next_key_column(&operands.0) => {
-                // The operands are the tested expression, the lower bound and the upper bound.
-                match (&operands.1, &operands.2) {
+            Expr::Between { operands, negated: false } => {
+                let (tested, low, high) = &**operands;
+                if !is_next_key_column(tested) {
+                    return None;
+                }
+                match (low, high) {
                     (Expr::Literal(low), Expr::Literal(high))
                         if low.is_null() || high.is_null() || low > high =>
                     {
@@ -204,7 +235,9 @@ impl Pruner<'_> {
 
 /// The position among `operands` of each column of `key`, up to the first that is missing.
 pub(super) fn operand_positions(key: &[ColumnId], operands: &[PlanExpr]) -> Vec<usize> {
-    key.iter().map_while(|id| operands.iter().position(|it| *it == Expr::Column(*id))).collect()
+    let position =
+        |id: &ColumnId| operands.iter().position(|operand| *operand == Expr::Column(*id));
+    key.iter().map_while(position).collect()
 }
 
 fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {
@@ -220,8 +253,8 @@ fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {
 fn union(left: ShardSet, right: ShardSet) -> ShardSet {
     let (mut left, right) = (left?, right?);
     for shard in right {
-        if let Err(pos) = left.binary_search(&shard) {
-            left.insert(pos, shard);
+        if let Err(position) = left.binary_search(&shard) {
+            left.insert(position, shard);
         }
     }
     Some(left)

@@ -1,13 +1,23 @@
-//! Recursive CTEs, planned as a loop over stages.
+//! Plans a recursive CTE as a loop over stages.
 //!
-//! A stage is a step of the distributed plan whose rows later stages can read. A `Local` stage runs
-//! at the gateway and a `Remote` one on shards. A `Fragment` is a physical subplan together with
-//! the location of its output. An `Exchange` sends a stage's rows to the shards. `builds_hash_set`
-//! is for stages that serve `IN (subquery)` lookups.
+//! The recursive term may read tables on any shard, so no single shard can iterate on its own. The
+//! gateway instead keeps the rows of the latest iteration, the *work table*, as the output of a
+//! stage. It reruns the stages of the recursive term until they yield no more rows.
+//!
+//! For example, a query for everyone below a manager has these stages, if its join runs on shards:
+//!
+//! ```text
+//! 0  Remote    find the manager
+//! 1  Local     the work table, which starts as the output of stage 0
+//! 2  Remote    join the work table with the employees
+//! 3  Iterate   make the output of stage 2 the work table, and repeat stage 2
+//! ```
+//!
+//! The parent module defines *stage*, *fragment* and *exchange*.
 
-use super::{Exchange, Fragment, Location, Planner, Stage, StageKind};
+use super::{Exchange, Fragment, Location, Planner, StageKind};
 use crate::executor::PhysicalPlan;
-use crate::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, RecursiveCte};
+use crate::plan::{ColumnId, LogicalOp, LogicalPlan, RecursiveCte};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -15,10 +25,12 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// Iterations assumed when estimating the size of a recursive CTE, as in PostgreSQL.
 const ESTIMATED_ITERATIONS: u64 = 10;
 
+/// A CTE whose recursive term is being planned, and whose work table that term may read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveCte {
     id: u32,
     work_table_stage: usize,
+    /// The estimated size of the work table, which is taken to be that of the base term.
     estimated_rows: u64,
 }
 
@@ -28,18 +40,18 @@ impl Planner<'_> {
         plan: &LogicalPlan,
         cte: &RecursiveCte,
     ) -> SqlResult<Fragment> {
-        // The CTE is uncorrelated, so it is computed up front.
-        // Plan it as a top-level query, even if it appears in a subquery that runs on the shards.
+        // The CTE is uncorrelated, so it is computed up front. Plan it as a top-level query, even
+        // if it appears in a subquery that runs on the shards.
         let outer_scopes = core::mem::take(&mut self.outer_scopes);
         let was_in_shard_subquery = core::mem::replace(&mut self.in_shard_subquery, false);
+
         let mut base = self.plan_at_gateway(&cte.base_term)?;
         if !cte.union_all {
             base = self.add_distinct(base);
         }
         let (estimated_rows, base_explain) = (base.estimated_rows, base.explain);
-        self.stages
-            .push(Stage { kind: StageKind::Local(base.physical_plan), builds_hash_set: false });
-        let work_table_stage = self.stages.len() - 1;
+        let work_table_stage = self.add_stage(StageKind::Local(base.physical_plan));
+
         self.active_ctes.push(ActiveCte { id: cte.id, work_table_stage, estimated_rows });
         let recursive_term = self.plan_at_gateway(&cte.recursive_term)?;
         self.active_ctes.pop();
@@ -52,7 +64,8 @@ impl Planner<'_> {
             union_all,
             limit,
         };
-        self.stages.push(Stage { kind, builds_hash_set: false });
+        let iterate_stage = self.add_stage(kind);
+
         self.outer_scopes = outer_scopes;
         self.in_shard_subquery = was_in_shard_subquery;
         let iteration = self.explain_node(
@@ -61,7 +74,7 @@ impl Planner<'_> {
         );
         let explain = self.explain_node(|| "Recursive Union".into(), vec![base_explain, iteration]);
         Ok(self.stage_fragment(
-            self.stages.len() - 1,
+            iterate_stage,
             &plan.columns,
             estimated_rows.saturating_mul(ESTIMATED_ITERATIONS),
             explain,
@@ -69,7 +82,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn plan_work_table(&mut self, plan: &LogicalPlan, id: u32) -> SqlResult<Fragment> {
-        let Some(cte) = self.active_ctes.iter().rev().find(|it| it.id == id).copied() else {
+        let Some(cte) = self.active_ctes.iter().rev().find(|cte| cte.id == id).copied() else {
             return Err(SqlError::new(
                 SqlState::InternalError,
                 "work table referenced outside its recursive CTE",
@@ -79,6 +92,7 @@ impl Planner<'_> {
         Ok(self.stage_fragment(cte.work_table_stage, &plan.columns, cte.estimated_rows, explain))
     }
 
+    /// A fragment that reads the output of `source_stage`.
     fn stage_fragment(
         &self,
         source_stage: usize,
@@ -102,22 +116,17 @@ impl Planner<'_> {
         }
     }
 
-    fn plan_at_gateway(&mut self, plan: &LogicalPlan) -> SqlResult<Fragment> {
-        let needed = ColumnSet::from_columns(&plan.columns);
-        let fragment = self.plan_node(plan, &needed)?;
-        Ok(self.gather(Self::project_columns(fragment, &plan.columns), &needed))
-    }
-
-    /// Remote stages after the stage `work_table` that do not depend on it.
+    /// The remote stages after `work_table` that do not depend on it, and so need to run only once.
     fn loop_invariant_stages(&self, work_table: usize) -> Vec<usize> {
         let mut loop_invariant = Vec::new();
-        for (pos, stage) in self.stages.iter().enumerate().skip(work_table + 1) {
-            if let StageKind::Remote { exchanges, .. } = &stage.kind
-                && exchanges.iter().all(|it| {
-                    it.source_stage < work_table || loop_invariant.contains(&it.source_stage)
-                })
-            {
-                loop_invariant.push(pos);
+        for (index, stage) in self.stages.iter().enumerate().skip(work_table + 1) {
+            let StageKind::Remote { exchanges, .. } = &stage.kind else { continue };
+            let is_invariant = |exchange: &Exchange| {
+                exchange.source_stage < work_table
+                    || loop_invariant.contains(&exchange.source_stage)
+            };
+            if exchanges.iter().all(is_invariant) {
+                loop_invariant.push(index);
             }
         }
         loop_invariant
@@ -132,7 +141,7 @@ pub(super) fn push_limit_into_cte(plan: &LogicalPlan, limit: u64) -> Option<Logi
             LogicalOp::Project(push_limit_into_cte(input, limit)?.into(), exprs.clone())
         }
         LogicalOp::Recursive(recursive) => {
-            let limit = recursive.limit.map_or(limit, |it| it.min(limit));
+            let limit = recursive.limit.map_or(limit, |existing| existing.min(limit));
             LogicalOp::Recursive(
                 RecursiveCte { limit: Some(limit), ..(**recursive).clone() }.into(),
             )

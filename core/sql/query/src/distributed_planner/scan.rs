@@ -1,17 +1,26 @@
-//! Scan planning: shard pruning and index selection.
+//! Plans a table scan: on which shards it runs, and how each of them finds the rows.
 //!
-//! A `Fragment` is a physical subplan with the `Location` of its output. `Location::Anywhere` runs
-//! wherever its parent does, as in a correlated subquery that runs entirely on a shard
-//! (`in_shard_subquery`). A reference table has a full copy on every shard.
+//! `prune` selects the shards. This module then matches the conditions against each index, column
+//! by column from the left. A column that is fixed to one value extends the *equality prefix*. The
+//! first column that is not may still add a list of values or a range, and ends the match. Each
+//! match earns a score, and the index with the highest score is used.
+//!
+//! For example, with an index on `(a, b, c)`, the conditions `a = 1 AND b > 5 AND c = 2` scan the
+//! entries with the prefix `[1]` from `b = 5` onwards. The scan may return too many rows, as it
+//! does here, so the caller keeps all conditions as a filter.
+//!
+//! Finally, `lookup` may replace a scan of several shards by a lookup in a global index. The parent
+//! module defines *fragment* and *location*.
 
 use super::prune::{operand_positions, prune_shards};
-use super::{Fragment, Location, Partitioning, Planner};
+use super::{ExplainNode, Fragment, Location, Partitioning, Planner};
 use crate::catalog::{Index, Table};
 use crate::executor::{KeyInterner, PhysicalExpr, PhysicalPlan};
 use crate::optimizer::{MAX_UNHASHED_KEYS, compile_scalar};
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use crate::storage::{AccessPath, IndexRange, ScanRole, ShardingRule};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::SqlResult;
@@ -32,14 +41,50 @@ const IN_LIST_SCORE: u32 = 3;
 /// A long key list is matched by a sequential scan unless the table has this many rows per key.
 const MIN_ROWS_PER_LOOKUP: u64 = 4;
 
-/// An index range as (equality prefix, low, high).
-type KeyRange = (Vec<PlanExpr>, Vec<PlanExpr>, Vec<PlanExpr>);
+/// An index range before its expressions are compiled. The fields are those of [`IndexRange`].
+#[derive(Default)]
+struct KeyRange {
+    prefix: Vec<PlanExpr>,
+    low: Vec<PlanExpr>,
+    high: Vec<PlanExpr>,
+}
 
+impl KeyRange {
+    /// All entries that start with `prefix`, followed by `rest`.
+    fn starting_with(prefix: &[PlanExpr], rest: impl IntoIterator<Item = PlanExpr>) -> Self {
+        Self { prefix: prefix.iter().cloned().chain(rest).collect(), ..Self::default() }
+    }
+}
+
+/// The ranges of one index that cover a scan's conditions.
+#[derive(Default)]
+struct IndexMatch {
+    /// Higher for narrower ranges; 0 if the conditions do not restrict the index at all.
+    score: u32,
+    ranges: Vec<KeyRange>,
+}
+
+/// What one condition says about a column.
 enum Bounds {
     /// The column equals one of these values.
     Equal(Vec<PlanExpr>),
     /// Each bound holds one expression, or none if that end is unbounded.
     Between { low: Vec<PlanExpr>, high: Vec<PlanExpr> },
+}
+
+/// What all conditions together say about a column.
+#[derive(Default)]
+struct CombinedBounds {
+    /// The shortest list of values that the column must be in.
+    values: Option<Vec<PlanExpr>>,
+    low: Vec<PlanExpr>,
+    high: Vec<PlanExpr>,
+}
+
+/// The values that a key list allows for some consecutive columns of an index.
+struct ListedPrefixes {
+    column_count: usize,
+    prefixes: KeyInterner,
 }
 
 /// Whether the index has all rows that satisfy `conditions`. Always true unless it is partial.
@@ -48,25 +93,48 @@ pub(super) fn implies_index_predicate(
     columns: &[ColumnId],
     conditions: &[PlanExpr],
 ) -> bool {
+    let Some(predicate) = &index.predicate else { return true };
+    // A condition that does not compile, such as one with a subquery, simply proves nothing.
     let conjuncts =
-        || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
-    index.predicate.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(conjuncts())))
+        conditions.iter().filter_map(|condition| compile_scalar(condition, columns).ok());
+    predicate.is_implied_by(&Expr::And(conjuncts.collect()))
 }
 
-fn point_range(prefix: &[PlanExpr], rest: impl IntoIterator<Item = PlanExpr>) -> KeyRange {
-    (prefix.iter().cloned().chain(rest).collect(), Vec::new(), Vec::new())
-}
-
-/// The values that a key list allows for the longest possible prefix of `key`, with its length.
+/// If `condition` is a key list (`Expr::InKeys`), its values for as many leading columns of `key`
+/// as possible. `None` if it covers none of them, or has too many keys to look up one by one.
 fn listed_prefixes(
     key: &[ColumnId],
     condition: &PlanExpr,
     max_lookups: u64,
-) -> Option<(usize, KeyInterner)> {
+) -> Option<ListedPrefixes> {
     let Expr::InKeys(operands, keys) = condition else { return None };
     let positions = operand_positions(key, operands);
     let is_selective = keys.len() as u64 <= max_lookups.max(MAX_UNHASHED_KEYS as u64);
-    (is_selective && !positions.is_empty()).then(|| (positions.len(), keys.project(&positions)))
+    (is_selective && !positions.is_empty()).then(|| ListedPrefixes {
+        column_count: positions.len(),
+        prefixes: keys.project(&positions),
+    })
+}
+
+fn describe_scan(
+    table: &Table,
+    columns: &[ColumnId],
+    conditions: &[PlanExpr],
+    access: &AccessPath,
+    estimated_rows: u64,
+) -> String {
+    let method = match access {
+        AccessPath::FullScan => "Seq Scan".into(),
+        AccessPath::Index { index, .. } | AccessPath::BatchedIndexLookup { index, .. } => {
+            format!("Index Scan using {}", table.indexes[*index].name)
+        }
+    };
+    let mut sharding = table.describe_sharding();
+    if let Some(partitions) = &table.time_partitions {
+        let visited = partitions.prune(&columns[partitions.column], conditions);
+        sharding = format!("{sharding}, {}", partitions.describe(&visited));
+    }
+    format!("{method} on {} (rows={estimated_rows}), sharded by {sharding}", table.name)
 }
 
 /// Whether one column is equated with two different constants.
@@ -101,70 +169,37 @@ impl Planner<'_> {
         let row_counts = self.row_counts.get(&table.name);
         let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
-        let shard_key = table.sharding.key_column_ids(columns);
+        // A subquery that runs on a shard reads that shard's rows, wherever its parent is placed.
         let (location, estimated_rows) = if *rule == ShardingRule::Reference {
             let rows = total_rows / self.shard_count as u64;
             (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)
         } else if self.in_shard_subquery {
             (Location::Anywhere, total_rows)
         } else {
-            let pruned = prune_shards(rule, &shard_key, self.shard_count, conditions);
-            let pruned = if is_contradictory(conditions) { Some(Vec::new()) } else { pruned };
-            let mut shards = pruned.unwrap_or_else(|| (0..self.shard_count).collect());
-            shards.retain(|shard| self.target_shard.is_none_or(|target| target == *shard));
-            let rows = shards.iter().filter_map(|it| row_counts?.get(*it)).sum();
+            let shard_key = table.sharding.key_column_ids(columns);
+            let shards = self.select_shards(rule, &shard_key, conditions);
+            if shards.is_empty() {
+                let label = || format!("Empty Result (all shards of {} pruned)", table.name);
+                return Ok(Fragment::empty(columns, self.explain_node(label, Vec::new())));
+            }
+            let rows = shards.iter().filter_map(|shard| row_counts?.get(*shard)).sum();
             (Location::Shards(shards, Some(Partitioning::new(rule, shard_key))), rows)
         };
-        if let Location::Shards(shards, _) = &location
-            && shards.is_empty()
-        {
-            let explain = self.explain_node(
-                || format!("Empty Result (all shards of {} pruned)", table.name),
-                Vec::new(),
-            );
-            let (physical_plan, columns) = (PhysicalPlan::Values(Vec::new()), columns.to_vec());
-            return Ok(Fragment {
-                physical_plan,
-                columns,
-                location: Location::Anywhere,
-                estimated_rows: 0,
-                exchanges: Vec::new(),
-                explain,
-            });
-        }
-        // Row counts are not kept for the hidden table that stores a global index, so such a table
-        // must not be mistaken for a small one. Nor do they include uncommitted rows, which the key
-        // list of a foreign key check often refers to.
+
+        // A small table is scanned sequentially, but it may only seem small. Row counts are not
+        // kept for the hidden table that stores a global index. Nor do they include uncommitted
+        // rows, which the key list of a foreign key check often refers to.
+        let has_key_list = conditions.iter().any(|condition| matches!(condition, Expr::InKeys(..)));
         let access = if total_rows > SEQ_SCAN_MAX_ROWS {
-            self.choose_access_path(
-                table,
-                columns,
-                conditions,
-                estimated_rows / MIN_ROWS_PER_LOOKUP,
-            )?
-        } else if row_counts.is_none() || conditions.iter().any(|it| matches!(it, Expr::InKeys(..)))
-        {
+            let max_lookups = estimated_rows / MIN_ROWS_PER_LOOKUP;
+            self.choose_access_path(table, columns, conditions, max_lookups)?
+        } else if row_counts.is_none() || has_key_list {
             self.choose_access_path(table, columns, conditions, /* max_lookups */ u64::MAX)?
         } else {
             AccessPath::FullScan
         };
-        let label = || {
-            let method = match &access {
-                AccessPath::FullScan => "Seq Scan".into(),
-                AccessPath::Index { index: pos, .. }
-                | AccessPath::BatchedIndexLookup { index: pos, .. } => {
-                    format!("Index Scan using {}", table.indexes[*pos].name)
-                }
-            };
-            let mut sharding = table.describe_sharding();
-            if let Some(it) = &table.time_partitions {
-                sharding = format!(
-                    "{sharding}, {}",
-                    it.describe(&it.prune(&columns[it.column], conditions))
-                );
-            }
-            format!("{method} on {} (rows={estimated_rows}), sharded by {sharding}", table.name)
-        };
+
+        let label = || describe_scan(table, columns, conditions, &access, estimated_rows);
         let explain = self.explain_node(label, Vec::new());
         let physical_plan = PhysicalPlan::Scan(table.name.clone(), access, self.scan_role(columns));
         let mut scan = Fragment {
@@ -179,18 +214,37 @@ impl Planner<'_> {
         Ok(scan)
     }
 
+    fn select_shards(
+        &self,
+        rule: &ShardingRule,
+        shard_key: &[ColumnId],
+        conditions: &[PlanExpr],
+    ) -> Vec<usize> {
+        if is_contradictory(conditions) {
+            return Vec::new();
+        }
+        let mut shards = prune_shards(rule, shard_key, self.shard_count, conditions)
+            .unwrap_or_else(|| (0..self.shard_count).collect());
+        shards.retain(|shard| self.target_shard.is_none_or(|target| target == *shard));
+        shards
+    }
+
+    /// The role of the scan that produces `columns`.
     pub(super) fn scan_role(&self, columns: &[ColumnId]) -> ScanRole {
         if self.locked_scans.contains(&columns[0]) { ScanRole::Locked } else { ScanRole::Unlocked }
     }
 
+    /// Whether some condition restricts `column` to a list of values.
     pub(super) fn has_equality_bounds(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
         let scanned_columns = &[];
-        conditions.iter().any(|it| match it {
+        conditions.iter().any(|condition| match condition {
             Expr::InKeys(operands, _) => operands.contains(&Expr::Column(column)),
-            _ => matches!(self.bounds(column, scanned_columns, it), Some(Bounds::Equal(_))),
+            _ => matches!(self.bounds(column, scanned_columns, condition), Some(Bounds::Equal(_))),
         })
     }
 
+    /// Chooses the index with the highest score, or a full scan if no index helps. A key list with
+    /// more than `max_lookups` keys is not worth looking up.
     fn choose_access_path(
         &mut self,
         table: &Table,
@@ -198,29 +252,31 @@ impl Planner<'_> {
         conditions: &[PlanExpr],
         max_lookups: u64,
     ) -> SqlResult<AccessPath> {
-        let (mut best_score, mut best_index, mut best_ranges) = (0, 0, Vec::new());
-        for (pos, index) in
-            table.indexes.iter().enumerate().filter(|(_, it)| it.key_exprs.is_empty())
-        {
-            let (score, ranges) = self.index_ranges(index, columns, conditions, max_lookups);
+        let (mut best, mut best_index) = (IndexMatch::default(), 0);
+        for (position, index) in table.indexes.iter().enumerate() {
+            // Conditions are matched only against bare columns, not against indexed expressions.
+            if !index.key_exprs.is_empty() {
+                continue;
+            }
+            let mut candidate = self.match_index(index, columns, conditions, max_lookups);
             // A partial index is selective even without key bounds.
-            let score = score + u32::from(index.predicate.is_some());
-            if score > best_score && implies_index_predicate(index, columns, conditions) {
-                (best_score, best_index, best_ranges) = (score, pos, ranges);
+            candidate.score += u32::from(index.predicate.is_some());
+            if candidate.score > best.score && implies_index_predicate(index, columns, conditions) {
+                (best, best_index) = (candidate, position);
             }
         }
-        if best_score == 0 {
+        if best.score == 0 {
             return Ok(AccessPath::FullScan);
         }
-        let mut compiled = Vec::with_capacity(best_ranges.len());
-        for (equality_prefix, low, high) in best_ranges {
+        let mut compiled = Vec::with_capacity(best.ranges.len());
+        for KeyRange { prefix, low, high } in best.ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 // Bounds are constant during the scan: they read no input row and move no data.
                 let (input_columns, mut exchanges) = (&[], Vec::new());
                 self.compile_exprs(exprs, input_columns, self.in_shard_subquery, &mut exchanges)
             };
             compiled.push(IndexRange {
-                prefix: compile(&equality_prefix)?,
+                prefix: compile(&prefix)?,
                 low: compile(&low)?,
                 high: compile(&high)?,
             });
@@ -228,64 +284,78 @@ impl Planner<'_> {
         Ok(AccessPath::Index { index: best_index, ranges: compiled })
     }
 
-    /// Returns a score (0 is useless) and the ranges to scan.
-    fn index_ranges(
+    fn match_index(
         &self,
         index: &Index,
         columns: &[ColumnId],
         conditions: &[PlanExpr],
         max_lookups: u64,
-    ) -> (u32, Vec<KeyRange>) {
-        let key: Vec<ColumnId> = index.columns.iter().map(|it| columns[*it]).collect();
-        let mut equality_prefix = Vec::new();
-        for (pos, column) in key.iter().enumerate() {
-            let column_bounds =
-                conditions.iter().filter_map(|it| self.bounds(*column, columns, it));
-            let (mut lower_bound, mut upper_bound) = (Vec::new(), Vec::new());
-            let mut values: Option<Vec<PlanExpr>> = None;
-            for bounds in column_bounds {
-                match bounds {
-                    Bounds::Equal(list) => {
-                        values = values.filter(|it| it.len() < list.len()).or(Some(list));
-                    }
-                    Bounds::Between { low, high } => {
-                        lower_bound = if low.is_empty() { lower_bound } else { low };
-                        upper_bound = if high.is_empty() { upper_bound } else { high };
-                    }
-                }
-            }
-            let prefix_score = EQUALITY_SCORE * pos as u32;
-            let listed = |it| listed_prefixes(&key[pos..], it, max_lookups);
-            if values.as_ref().is_none_or(|it| it.len() > 1)
-                && let Some((width, keys)) = conditions.iter().find_map(listed)
+    ) -> IndexMatch {
+        let key: Vec<ColumnId> = index.columns.iter().map(|position| columns[*position]).collect();
+        let mut prefix = Vec::new();
+        for (position, column) in key.iter().enumerate() {
+            let CombinedBounds { values, low, high } =
+                self.combined_bounds(*column, columns, conditions);
+            let prefix_score = EQUALITY_SCORE * position as u32;
+
+            // A key list can cover several columns at once, so it beats anything but one value.
+            let key_list = |condition| listed_prefixes(&key[position..], condition, max_lookups);
+            if values.as_ref().is_none_or(|values| values.len() > 1)
+                && let Some(listed) = conditions.iter().find_map(key_list)
             {
-                let ranges = keys.keys().map(|key| {
-                    point_range(&equality_prefix, key.iter().cloned().map(Expr::Literal))
+                let ranges = listed.prefixes.keys().map(|values| {
+                    KeyRange::starting_with(&prefix, values.iter().cloned().map(Expr::Literal))
                 });
-                return (prefix_score + IN_LIST_SCORE * width as u32, ranges.collect());
+                let score = prefix_score + IN_LIST_SCORE * listed.column_count as u32;
+                return IndexMatch { score, ranges: ranges.collect() };
             }
             match values {
-                Some(mut list) if list.len() == 1 => equality_prefix.append(&mut list),
-                Some(list) => {
-                    let ranges = list.into_iter().map(|it| point_range(&equality_prefix, [it]));
-                    return (prefix_score + IN_LIST_SCORE, ranges.collect());
-                }
-                None if lower_bound.is_empty() && upper_bound.is_empty() => {
-                    return (prefix_score, vec![(equality_prefix, Vec::new(), Vec::new())]);
+                Some(mut values) if values.len() == 1 => prefix.append(&mut values),
+                Some(values) => {
+                    let ranges =
+                        values.into_iter().map(|value| KeyRange::starting_with(&prefix, [value]));
+                    let score = prefix_score + IN_LIST_SCORE;
+                    return IndexMatch { score, ranges: ranges.collect() };
                 }
                 None => {
-                    let score = prefix_score
-                        + u32::from(!lower_bound.is_empty())
-                        + u32::from(!upper_bound.is_empty());
-                    return (score, vec![(equality_prefix, lower_bound, upper_bound)]);
+                    let score =
+                        prefix_score + u32::from(!low.is_empty()) + u32::from(!high.is_empty());
+                    return IndexMatch { score, ranges: vec![KeyRange { prefix, low, high }] };
                 }
             }
         }
         // Every key column is fixed. A unique index then yields at most one row, so it wins ties.
-        (
-            EQUALITY_SCORE * index.columns.len() as u32 + u32::from(index.unique),
-            vec![(equality_prefix, Vec::new(), Vec::new())],
-        )
+        let score = EQUALITY_SCORE * key.len() as u32 + u32::from(index.unique);
+        IndexMatch { score, ranges: vec![KeyRange { prefix, ..KeyRange::default() }] }
+    }
+
+    /// Of several bounds on one side, the last is kept. Any of them is correct, and bounds that are
+    /// outer references cannot be compared at planning time.
+    fn combined_bounds(
+        &self,
+        column: ColumnId,
+        columns: &[ColumnId],
+        conditions: &[PlanExpr],
+    ) -> CombinedBounds {
+        let mut combined = CombinedBounds::default();
+        for condition in conditions {
+            match self.bounds(column, columns, condition) {
+                Some(Bounds::Equal(list)) => {
+                    let shorter = combined.values.filter(|values| values.len() < list.len());
+                    combined.values = shorter.or(Some(list));
+                }
+                Some(Bounds::Between { low, high }) => {
+                    if !low.is_empty() {
+                        combined.low = low;
+                    }
+                    if !high.is_empty() {
+                        combined.high = high;
+                    }
+                }
+                None => {}
+            }
+        }
+        combined
     }
 
     /// Bounds on `column` that can be evaluated before the scan starts, and so refer to none of the
@@ -325,16 +395,10 @@ impl Planner<'_> {
                     _ => Some(Bounds::Between { low: value, high: Vec::new() }),
                 }
             }
-            // The operands are (tested value, low, high).
-            Expr::Between { operands, negated: false }
-                if is_column(&operands.0)
-                    && is_constant(&operands.1)
-                    && is_constant(&operands.2) =>
-            {
-                Some(Bounds::Between {
-                    low: vec![operands.1.clone()],
-                    high: vec![operands.2.clone()],
-                })
+            Expr::Between { operands, negated: false } => {
+                let (tested, low, high) = &**operands;
+                (is_column(tested) && is_constant(low) && is_constant(high))
+                    .then(|| Bounds::Between { low: vec![low.clone()], high: vec![high.clone()] })
             }
             Expr::In { operand, list, negated: false }
                 if is_column(operand) && list.iter().all(is_constant) =>
@@ -358,13 +422,18 @@ impl Planner<'_> {
     fn is_outer(&self, id: ColumnId) -> bool {
         self.outer_scopes.iter().any(|scope| scope.columns.contains(&id))
     }
+}
 
-    pub(super) fn required_columns<'e>(
-        needed: &ColumnSet,
-        exprs: impl IntoIterator<Item = &'e PlanExpr>,
-    ) -> ColumnSet {
-        let mut required = needed.clone();
-        exprs.into_iter().for_each(|it| required.add_expr(it));
-        required
+impl Fragment {
+    /// A fragment without rows, which any node can produce.
+    fn empty(columns: &[ColumnId], explain: ExplainNode) -> Self {
+        Self {
+            physical_plan: PhysicalPlan::Values(Vec::new()),
+            columns: columns.to_vec(),
+            location: Location::Anywhere,
+            estimated_rows: 0,
+            exchanges: Vec::new(),
+            explain,
+        }
     }
 }

@@ -1,10 +1,19 @@
-//! Decorrelates EXISTS and NOT EXISTS into semi and anti joins: `SET semi_join = on`.
+//! Turns EXISTS and NOT EXISTS into semi and anti joins, if `SET semi_join = on`.
 //!
-//! Subquery keys are deduplicated, so the join repeats no row. An anti join is a left join that
-//! keeps only unmatched rows.
+//! A correlated subquery that is not co-located with its outer rows runs at the gateway, so both
+//! tables must be sent there. As a join, it can instead use a broadcast or a repartitioning. For
+//! example:
 //!
-//! A `Fragment` is a physical subplan together with the location of its output.
+//! ```text
+//! FROM users WHERE EXISTS (SELECT FROM orders WHERE user_id = users.id AND total > 100)
+//! FROM users JOIN (SELECT DISTINCT user_id FROM orders WHERE total > 100) ON user_id = users.id
+//! ```
+//!
+//! The keys are made distinct, so the join repeats no user. NOT EXISTS becomes a left join that
+//! keeps only the unmatched rows. The parent module defines *fragment* and *co-located*.
 
+use super::cost::NO_ROW_CAP;
+use super::join::JoinSides;
 use super::{Fragment, Location, Planner};
 use crate::executor::{JoinType, PhysicalPlan};
 use crate::plan::{ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
@@ -19,10 +28,12 @@ pub(super) struct SemiJoin<'e> {
     key_plan: LogicalPlan,
     /// The correlating equalities, which become the join condition.
     on: Vec<&'e PlanExpr>,
+    /// Whether the predicate is NOT EXISTS.
     is_anti: bool,
 }
 
 impl<'e> SemiJoin<'e> {
+    /// Matches `[NOT] EXISTS` of a filter that refers to `outer` only by equating columns.
     pub(super) fn from_predicate(condition: &'e PlanExpr, outer: &Fragment) -> Option<Self> {
         let (exists, is_anti) = if let Expr::Not(operand) = condition {
             (&**operand, true)
@@ -30,6 +41,7 @@ impl<'e> SemiJoin<'e> {
             (condition, false)
         };
         let Expr::Exists(query) = exists else { return None };
+        // EXISTS ignores the select list.
         let query = if let LogicalOp::Project(input, _) = &query.operation { input } else { query };
         let LogicalOp::Filter(input, terms) = &query.operation else { return None };
         let (mut on, mut columns, mut uncorrelated) = (Vec::new(), Vec::new(), Vec::new());
@@ -39,8 +51,8 @@ impl<'e> SemiJoin<'e> {
                 continue;
             }
             let Expr::Compare(Comparison::Equal, operands) = term else { return None };
-            let (Expr::Column(lhs), Expr::Column(rhs)) = &**operands else { return None };
-            columns.push(*input.columns.iter().find(|id| *id == lhs || *id == rhs)?);
+            let (Expr::Column(left), Expr::Column(right)) = &**operands else { return None };
+            columns.push(*input.columns.iter().find(|id| *id == left || *id == right)?);
             on.push(term);
         }
         let key_plan =
@@ -58,17 +70,12 @@ impl Planner<'_> {
         semi_join: &SemiJoin<'_>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let (left_estimated_rows, keys) =
-            (left.estimated_rows, self.plan_distinct(&semi_join.key_plan)?);
-        let (join_type, label) = match semi_join.is_anti {
-            true => (JoinType::Left, "Anti Join"),
-            false => (JoinType::Inner, "Semi Join"),
-        };
-        // Leaves the cost model's estimate of the join's output uncapped.
-        let max_output_rows = u64::MAX;
-        let mut fragment =
-            self.plan_join(left, keys, &semi_join.on, join_type, required, max_output_rows)?;
+        let left_estimated_rows = left.estimated_rows;
+        let sides = JoinSides { left, right: self.plan_distinct(&semi_join.key_plan)? };
+        let join_type = if semi_join.is_anti { JoinType::Left } else { JoinType::Inner };
+        let mut fragment = self.plan_join(sides, &semi_join.on, join_type, required, NO_ROW_CAP)?;
         if semi_join.is_anti {
+            // A key that matched is not NULL, so a NULL key marks a row padded by the left join.
             let is_unmatched = Expr::IsNull {
                 operand: Expr::Column(semi_join.key_plan.columns[0]).into(),
                 negated: false,
@@ -77,6 +84,8 @@ impl Planner<'_> {
             fragment.physical_plan =
                 PhysicalPlan::Filter(fragment.physical_plan.into(), vec![predicate]);
         }
+
+        // The subquery's keys are not part of the result.
         let is_left_column = |id| !semi_join.key_plan.columns.contains(&id);
         if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
             partitioning.retain_columns(&is_left_column);
@@ -84,6 +93,7 @@ impl Planner<'_> {
         let mut left_columns = fragment.columns.clone();
         left_columns.retain(|id| is_left_column(*id));
         fragment.estimated_rows = fragment.estimated_rows.min(left_estimated_rows);
+        let label = if semi_join.is_anti { "Anti Join" } else { "Semi Join" };
         fragment.explain = self.explain_node(|| label.into(), vec![fragment.explain]);
         Ok(Self::project_columns(fragment, &left_columns))
     }

@@ -1,10 +1,12 @@
-//! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
+//! Plans ORDER BY, LIMIT, DISTINCT and set operations.
 //!
-//! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output
-//! to the gateway, the node that coordinates the query. `needed` holds the columns that the parent
-//! operator reads.
+//! These operators compare rows from different shards, so they must usually finish at the gateway.
+//! But a shard can often discard rows first, by applying the same operator to its own rows. For
+//! example, in `ORDER BY score LIMIT 10 OFFSET 5`, no row can be among the first 15 overall unless
+//! it is among the first 15 of its shard. Each shard sends those, and the gateway merges them and
+//! applies the offset. In the same way, shards drop their own duplicates for DISTINCT and UNION.
 //!
-//! `Location::Shards` holds the shards and, if known, how the rows are partitioned among them.
+//! The parent module defines *fragment*, *location*, *gather* and `needed`.
 
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Location, Planner};
@@ -23,15 +25,31 @@ impl Planner<'_> {
         keys: &[SortKey],
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let mut needed_with_sort_keys = needed.clone();
-        keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
-        let mut fragment = self.plan_node(input, &needed_with_sort_keys)?;
-        if !fragment.is_single_node() {
-            fragment = self.gather(fragment, &needed_with_sort_keys);
-        }
-        self.add_sort(fragment, keys, /* limit */ None)
+        self.plan_top_k(input, keys, /* limit */ None, needed)
     }
 
+    /// Sorts `input` on one node, and keeps its first `limit` rows, or all of them for `None`.
+    fn plan_top_k(
+        &mut self,
+        input: &LogicalPlan,
+        keys: &[SortKey],
+        limit: Option<u64>,
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = needed.clone();
+        keys.iter().for_each(|key| required.insert(key.column));
+        let mut fragment = self.plan_node(input, &required)?;
+        if !fragment.is_single_node() {
+            // Without a limit, sorting on the shards would not reduce the traffic.
+            if limit.is_some() {
+                fragment = self.add_sort(fragment, keys, limit)?;
+            }
+            fragment = self.gather(fragment, &required);
+        }
+        self.add_sort(fragment, keys, limit)
+    }
+
+    /// Adds a sort at the fragment's present location, so on shards it orders each shard's rows.
     pub(super) fn add_sort(
         &self,
         fragment: Fragment,
@@ -40,7 +58,7 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         let mut sort_columns = Vec::with_capacity(keys.len());
         for key in keys {
-            let Some(position) = fragment.columns.iter().position(|it| *it == key.column) else {
+            let Some(position) = fragment.position_of(key.column) else {
                 return Err(SqlError::new(
                     SqlState::InternalError,
                     "ORDER BY column not found in subplan output",
@@ -55,7 +73,7 @@ impl Planner<'_> {
         let label = || {
             let name = |key: &SortKey| {
                 let info = self.column_info.get(key.column as usize);
-                let name = info.map_or("?", |it| it.name.as_str());
+                let name = info.map_or("?", |info| info.name.as_str());
                 if key.descending { format!("{name} DESC") } else { name.into() }
             };
             let keys: Vec<String> = keys.iter().map(name).collect();
@@ -63,7 +81,7 @@ impl Planner<'_> {
             format!("{top_n}Sort by {}", keys.join(", "))
         };
         let explain = self.explain_node(label, vec![fragment.explain]);
-        let count = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let count = limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX));
         let physical_plan = PhysicalPlan::Sort {
             input: fragment.physical_plan.into(),
             keys: sort_columns,
@@ -82,35 +100,17 @@ impl Planner<'_> {
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
         // No shard contributes more than offset plus count rows.
-        let rows_to_fetch = count.map(|it| it.saturating_add(offset));
+        let rows_to_fetch = count.map(|count| count.saturating_add(offset));
         // If the input is a recursive CTE, it can stop iterating once it has that many rows.
         let limited_cte = rows_to_fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
         let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
-            let mut needed_with_sort_keys = needed.clone();
-            keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
-            let mut fragment = self.plan_node(inner, &needed_with_sort_keys)?;
-            if !fragment.is_single_node() {
-                if rows_to_fetch.is_some() {
-                    fragment = self.add_sort(fragment, keys, rows_to_fetch)?;
-                }
-                fragment = self.gather(fragment, &needed_with_sort_keys);
-            }
-            self.add_sort(fragment, keys, rows_to_fetch)?
+            self.plan_top_k(inner, keys, rows_to_fetch, needed)?
         } else {
             let mut fragment = self.plan_node(input, needed)?;
             if !fragment.is_single_node() {
                 if let Some(fetch) = rows_to_fetch {
-                    fragment.physical_plan = PhysicalPlan::Limit {
-                        input: fragment.physical_plan.into(),
-                        offset: 0,
-                        count: Some(fetch),
-                    };
-                    let shards = self.shard_count as u64;
-                    fragment.estimated_rows =
-                        fragment.estimated_rows.min(fetch.saturating_mul(shards));
-                    let label = || format!("Limit {fetch} per shard");
-                    fragment.explain = self.explain_node(label, vec![fragment.explain]);
+                    fragment = self.limit_each_shard(fragment, fetch);
                 }
                 fragment = self.gather(fragment, needed);
             }
@@ -126,6 +126,18 @@ impl Planner<'_> {
         };
         fragment.explain = self.explain_node(label, vec![fragment.explain]);
         Ok(fragment)
+    }
+
+    fn limit_each_shard(&self, fragment: Fragment, count: u64) -> Fragment {
+        let input = fragment.physical_plan.into();
+        let max_rows = count.saturating_mul(self.shard_count as u64);
+        let label = || format!("Limit {count} per shard");
+        Fragment {
+            physical_plan: PhysicalPlan::Limit { input, offset: 0, count: Some(count) },
+            estimated_rows: fragment.estimated_rows.min(max_rows),
+            explain: self.explain_node(label, vec![fragment.explain]),
+            ..fragment
+        }
     }
 
     pub(super) fn plan_distinct(&mut self, input: &LogicalPlan) -> SqlResult<Fragment> {
@@ -144,6 +156,7 @@ impl Planner<'_> {
         })
     }
 
+    /// Removes duplicates at the fragment's present location, so on shards only within each shard.
     pub(super) fn add_distinct(&self, fragment: Fragment) -> Fragment {
         let explain = self.explain_node(|| "Unique".into(), vec![fragment.explain]);
         Fragment {
@@ -185,10 +198,11 @@ impl Planner<'_> {
         }
         let columns: Vec<ColumnId> = plan.columns.clone();
         let estimated_rows =
-            fragments.iter().map(|it| it.estimated_rows).fold(0, u64::saturating_add);
+            fragments.iter().map(|input| input.estimated_rows).fold(0, u64::saturating_add);
         let exchanges =
-            fragments.iter_mut().flat_map(|it| core::mem::take(&mut it.exchanges)).collect();
-        let children = fragments.iter_mut().map(|it| core::mem::take(&mut it.explain)).collect();
+            fragments.iter_mut().flat_map(|input| core::mem::take(&mut input.exchanges)).collect();
+        let children =
+            fragments.iter_mut().map(|input| core::mem::take(&mut input.explain)).collect();
         let label = || {
             let kind = match operator.kind {
                 SetKind::Union => "Union",
@@ -198,8 +212,10 @@ impl Planner<'_> {
             if operator.all { format!("{kind} All") } else { kind.into() }
         };
         let explain = self.explain_node(label, children);
-        let physical_plan =
-            PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.physical_plan).collect());
+        let physical_plan = PhysicalPlan::Set(
+            operator,
+            fragments.into_iter().map(|input| input.physical_plan).collect(),
+        );
         let fragment =
             Fragment { physical_plan, columns, location, estimated_rows, exchanges, explain };
         if fragment.is_single_node() || operator.all {
@@ -250,5 +266,5 @@ fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
         _ => None,
     };
     let first = shards(fragments.first()?)?;
-    fragments.iter().all(|it| shards(it).as_ref() == Some(&first)).then_some(first)
+    fragments.iter().all(|fragment| shards(fragment).as_ref() == Some(&first)).then_some(first)
 }

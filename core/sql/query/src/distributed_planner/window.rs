@@ -1,6 +1,9 @@
-//! Window functions run on the shards if each window partition is on a single shard, and
-//! otherwise at the gateway (the coordinator). A `Fragment` is a physical subplan together with the
-//! location of its output.
+//! Plans window functions.
+//!
+//! A window function needs all rows of a window partition on one node. That already holds on the
+//! shards if every call's PARTITION BY includes the shard key, as for
+//! `rank() OVER (PARTITION BY user_id ORDER BY total)` on a table sharded by `user_id`. Otherwise
+//! the rows are gathered at the gateway. The parent module defines *fragment* and *gather*.
 
 use super::{Fragment, Planner};
 use crate::executor::{PhysicalAggregate, PhysicalPlan, PhysicalWindow};
@@ -15,64 +18,60 @@ impl Planner<'_> {
         plan: &LogicalPlan,
         input: &LogicalPlan,
         calls: &[WindowCall],
-        needed_by_parent: &ColumnSet,
+        needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let required =
-            Self::required_columns(needed_by_parent, calls.iter().flat_map(WindowCall::exprs));
+        let exprs = || calls.iter().flat_map(WindowCall::exprs);
+        let required = Self::required_columns(needed, exprs());
         let mut fragment = self.plan_node(input, &required)?;
         let is_colocated = calls.iter().all(|call| {
             fragment.is_partitioned_by(&|id| call.partition_by.contains(&Expr::Column(id)))
         });
-        let is_evaluable_in_place =
-            calls.iter().flat_map(WindowCall::exprs).all(|it| self.can_evaluate_at(it, &fragment));
-        if !fragment.is_single_node() && !is_colocated || !is_evaluable_in_place {
+        let has_whole_partitions = fragment.is_single_node() || is_colocated;
+        if !has_whole_partitions || !exprs().all(|expr| self.can_evaluate_at(expr, &fragment)) {
             fragment = self.gather(fragment, &required);
         }
         let mut windows = Vec::with_capacity(calls.len());
         for call in calls {
-            let mut args = Vec::with_capacity(call.args.len());
-            for expr in &call.args {
-                args.push(self.compile_for_fragment(expr, &mut fragment)?);
-            }
-            let mut partition_by = Vec::with_capacity(call.partition_by.len());
-            for expr in &call.partition_by {
-                partition_by.push(self.compile_for_fragment(expr, &mut fragment)?);
-            }
-            let mut order_by = Vec::with_capacity(call.order_by.len());
-            for (expr, descending, nulls_first) in &call.order_by {
-                order_by.push((
-                    self.compile_for_fragment(expr, &mut fragment)?,
-                    *descending,
-                    *nulls_first,
-                ));
-            }
-            let filter = call.filter.as_ref();
-            let filter =
-                filter.map(|it| self.compile_for_fragment(it, &mut fragment)).transpose()?;
-            let aggregate = call.aggregate.map(|(function, distinct)| PhysicalAggregate {
-                function,
-                argument: args.first().cloned(),
-                order_by: Vec::new(),
-                second_argument: args.get(1).cloned(),
-                distinct,
-                filter,
-            });
-            windows.push(PhysicalWindow {
-                function: call.function,
-                args,
-                aggregate,
-                partition_by,
-                order_by,
-                frame: call.frame.clone(),
-            });
+            windows.push(self.compile_window(call, &mut fragment)?);
         }
-        let added_column_count = plan.columns.len() - input.columns.len();
-        fragment.columns.extend(&plan.columns[plan.columns.len() - added_column_count..]);
+        // The operator appends one column per call to those of its input.
+        fragment.columns.extend(&plan.columns[input.columns.len()..]);
         let pushdown_note =
             if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
         let child = core::mem::take(&mut fragment.explain);
         fragment.explain = self.explain_node(|| format!("WindowAgg{pushdown_note}"), vec![child]);
         fragment.physical_plan = PhysicalPlan::Window(fragment.physical_plan.into(), windows);
         Ok(fragment)
+    }
+
+    fn compile_window(
+        &mut self,
+        call: &WindowCall,
+        input: &mut Fragment,
+    ) -> SqlResult<PhysicalWindow> {
+        let args = self.compile_all_for_fragment(&call.args, input)?;
+        let partition_by = self.compile_all_for_fragment(&call.partition_by, input)?;
+        let order_by = self.compile_order_keys(&call.order_by, input)?;
+        let filter = call
+            .filter
+            .as_ref()
+            .map(|filter| self.compile_for_fragment(filter, input))
+            .transpose()?;
+        let aggregate = call.aggregate.map(|aggregate| PhysicalAggregate {
+            function: aggregate.function,
+            argument: args.first().cloned(),
+            order_by: Vec::new(),
+            second_argument: args.get(1).cloned(),
+            distinct: aggregate.distinct,
+            filter,
+        });
+        Ok(PhysicalWindow {
+            function: call.function,
+            args,
+            aggregate,
+            partition_by,
+            order_by,
+            frame: call.frame.clone(),
+        })
     }
 }

@@ -1,14 +1,17 @@
 //! Hash aggregation, in one phase or as partial and final phases.
 //!
-//! In two phases, each shard emits a *partial state* per group and aggregate call, and the final
-//! phase merges them. A state has `state_width` columns: (count, value) for `Avg`, `Total` and
+//! A hash table numbers the distinct grouping keys. Each group has one [`Accumulator`] for each
+//! aggregate call, and every input row updates the accumulators of its group. The results are
+//! emitted once the input has ended.
+//!
+//! In two phases, each shard emits its accumulators as *partial states*, and the gateway merges the
+//! states of equal keys. For `SELECT city, avg(age) … GROUP BY city`, two shards might send
+//! `('Oslo', 2, 70)` and `('Oslo', 1, 50)`. These merge into the count 3 and the sum 120, so the
+//! average is 40. A state has `state_width` columns: a count and a value for `Avg`, `Total` and
 //! `First`, three for a variance, and otherwise only the value.
 //!
-//! `Total` is SQLite's floating-point sum. `BigIntSum` sums BIGINTs into a NUMERIC. `First` keeps
-//! the first value seen, for selected columns that are neither grouped nor aggregated.
-//!
-//! The query's memory limit counts buffered `Value`s rather than bytes, and so does `charge_memory`.
-//! A key column or an accumulator counts as one, and a HyperLogLog sketch adds `MEMORY_CHARGE`.
+//! This module aggregates row by row, and `vectorized_ops` fills the same accumulators from
+//! batches.
 
 use super::buffered_aggregate::{self, BufferedInput};
 use super::sketch::{self, Sketch};
@@ -16,7 +19,7 @@ use super::variance::Moments;
 use super::{
     Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowBlock, RowFlow, RowRef, RowSink,
 };
-use crate::plan::Aggregate;
+use crate::plan::{Aggregate, OrderKey};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
@@ -28,6 +31,8 @@ use shardlab_sql_value::{
     check_float_overflow, coerce_to_number,
 };
 
+/// The operator that groups its input by `keys`. It emits each group's keys, followed by the
+/// results or partial states of `calls`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HashAggregate {
     pub input: PhysicalPlan,
@@ -36,8 +41,10 @@ pub struct HashAggregate {
     pub mode: AggregateMode,
 }
 
+/// Which phase of an aggregation an operator performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AggregateMode {
+    /// Turns input rows into final results.
     Single,
     /// Emits partial states.
     Partial,
@@ -54,25 +61,28 @@ impl AggregateMode {
     }
 }
 
+/// One compiled call of an aggregate function.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PhysicalAggregate {
     pub function: Aggregate,
     /// `None` for `count(*)`.
     pub argument: Option<PhysicalExpr>,
+    /// For example, the delimiter of `string_agg` or the fraction of a percentile.
     pub second_argument: Option<PhysicalExpr>,
     pub distinct: bool,
     pub filter: Option<PhysicalExpr>,
-    /// Expression, descending, nulls first. Empty unless the aggregate is buffered.
-    pub order_by: Vec<(PhysicalExpr, bool, bool)>,
+    /// Empty unless the result depends on the order of the input.
+    pub order_by: Vec<OrderKey<PhysicalExpr>>,
 }
 
 impl PhysicalAggregate {
     pub(crate) fn exprs(&self) -> impl Iterator<Item = &PhysicalExpr> {
-        let order = self.order_by.iter().map(|(expr, ..)| expr);
+        let order = self.order_by.iter().map(|key| &key.expr);
         self.argument.iter().chain(&self.second_argument).chain(&self.filter).chain(order)
     }
 }
 
+/// The running state of one aggregate call for one group.
 #[derive(Clone, Debug)]
 pub(super) enum Accumulator {
     Count(i64),
@@ -104,11 +114,12 @@ pub(super) enum Accumulator {
 /// The memory of one `Accumulator`, with room for the growth of the vector that holds it.
 const ACCUMULATOR_BYTES: u64 = 96;
 
+/// The groups that an aggregation has found so far. A group's ID is its position in these lists.
 pub(super) struct GroupStates {
     /// Concatenated keys of all groups.
     pub(super) keys: Vec<Value>,
     group_count: usize,
-    /// One accumulator per group and call, group-major.
+    /// One accumulator per group and call. Those of one group are adjacent.
     pub(super) states: Vec<Accumulator>,
     /// Per call, the (group, value) pairs seen by DISTINCT.
     pub(super) distinct_values: Vec<KeyInterner>,
@@ -119,6 +130,7 @@ impl GroupStates {
         let distinct_values = aggregate.calls.iter().map(|_| KeyInterner::default()).collect();
         let mut groups =
             Self { keys: Vec::new(), group_count: 0, states: Vec::new(), distinct_values };
+        // Without GROUP BY there is exactly one group, even if the input is empty.
         if aggregate.keys.is_empty() {
             groups.add_groups(aggregate, 1);
         }
@@ -142,7 +154,8 @@ impl GroupStates {
         aggregate: &HashAggregate,
         additional: usize,
     ) -> SqlResult<()> {
-        let sketches = aggregate.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
+        let sketches =
+            aggregate.calls.iter().filter(|call| call.function == Aggregate::ApproxDistinct);
         // The keys are held by the hash table and by `keys`, and both grow by doubling.
         let group_bytes = ROW_BYTES
             + aggregate.keys.len() as u64 * 2 * VALUE_BYTES
@@ -178,10 +191,9 @@ impl Executor<'_> {
         allowance: &MemoryBudget,
     ) -> SqlResult<RowBlock> {
         let groups = self.build_groups(aggregate)?;
-        let width = aggregate
-            .calls
-            .iter()
-            .fold(aggregate.keys.len(), |sum, it| sum + it.function.state_width());
+        let state_width: usize =
+            aggregate.calls.iter().map(|call| call.function.state_width()).sum();
+        let width = aggregate.keys.len() + state_width;
         self.charge_memory(groups.group_count as u64 * width as u64 * VALUE_BYTES)?;
         let mut values = Vec::with_capacity(groups.group_count * width);
         for group_id in 0..groups.group_count {
@@ -203,6 +215,7 @@ impl Executor<'_> {
         self.aggregate_rows(aggregate)
     }
 
+    /// Appends the output row of one group to `row`.
     fn write_group(
         &self,
         aggregate: &HashAggregate,
@@ -210,12 +223,9 @@ impl Executor<'_> {
         group_id: usize,
         row: &mut Vec<Value>,
     ) -> SqlResult<()> {
-        for value in &groups.keys[group_id * aggregate.keys.len()..][..aggregate.keys.len()] {
-            row.push(value.clone());
-        }
-        for (call, state) in
-            aggregate.calls.iter().zip(&groups.states[group_id * aggregate.calls.len()..])
-        {
+        let (key_count, call_count) = (aggregate.keys.len(), aggregate.calls.len());
+        row.extend_from_slice(&groups.keys[group_id * key_count..][..key_count]);
+        for (call, state) in aggregate.calls.iter().zip(&groups.states[group_id * call_count..]) {
             if aggregate.mode.is_partial() {
                 state.write_partial(call.function, row);
             } else {
@@ -229,12 +239,12 @@ impl Executor<'_> {
         let (mut groups, mut keys) = (GroupStates::new(aggregate), KeyInterner::default());
         let mut key = Vec::with_capacity(aggregate.keys.len());
         self.execute(&aggregate.input, &mut |row| {
+            // Find the row's group. In the final phase, the keys are the row's leading values.
             let mut state_offset = 0;
             if !aggregate.keys.is_empty() {
-                let (group_id, is_new) = if aggregate.mode == AggregateMode::Final {
-                    keys.intern(
-                        row.values.get(..aggregate.keys.len()).ok_or_else(truncated_state_error)?,
-                    )
+                let group = if aggregate.mode == AggregateMode::Final {
+                    let key = row.values.get(..aggregate.keys.len());
+                    keys.intern(key.ok_or_else(truncated_state_error)?)
                 } else {
                     key.clear();
                     for expr in &aggregate.keys {
@@ -242,22 +252,21 @@ impl Executor<'_> {
                     }
                     keys.intern(&key)
                 };
-                if is_new {
+                if group.is_new {
                     groups.grow(self, aggregate, 1)?;
                 }
-                state_offset = group_id * aggregate.calls.len();
+                state_offset = group.id * aggregate.calls.len();
             }
+
+            // Merge the row's partial states into the group, or add its values.
             let states = &mut groups.states[state_offset..];
             if aggregate.mode == AggregateMode::Final {
-                let mut pos = aggregate.keys.len();
+                let mut start = aggregate.keys.len();
                 for (call, state) in aggregate.calls.iter().zip(states) {
-                    let width = call.function.state_width();
-                    state.merge(
-                        call.function,
-                        row.values.get(pos..pos + width).unwrap_or_default(),
-                        self.dialect,
-                    )?;
-                    pos += width;
+                    let end = start + call.function.state_width();
+                    let partial = row.values.get(start..end).unwrap_or_default();
+                    state.merge(call.function, partial, self.dialect)?;
+                    start = end;
                 }
                 return Ok(RowFlow::Continue);
             }
@@ -273,6 +282,8 @@ impl Executor<'_> {
         Ok(groups)
     }
 
+    /// Adds one input row to `state`, unless FILTER, DISTINCT or a NULL argument excludes it.
+    /// `distinct_values` is shared by all groups, which `group_id` tells apart.
     pub(super) fn accumulate(
         &self,
         call: &PhysicalAggregate,
@@ -302,11 +313,9 @@ impl Executor<'_> {
         }
         if call.distinct {
             let key = [Value::Integer(group_id as i64), value.clone()];
-            let (_, is_new) = distinct_values.intern(&key);
-            if !is_new {
+            if !self.remember_key(distinct_values, &key)? {
                 return Ok(());
             }
-            self.charge_key(&key)?;
         }
         state.add(call.function, value, self.dialect)
     }
@@ -345,6 +354,11 @@ impl Executor<'_> {
     }
 }
 
+/// Whether the partial state of `function` is a count followed by a value, and not only the value.
+fn sends_count(function: Aggregate) -> bool {
+    function.state_width() == 2
+}
+
 impl Accumulator {
     pub(super) fn new(function: Aggregate) -> Self {
         match function {
@@ -359,6 +373,7 @@ impl Accumulator {
         }
     }
 
+    /// Adds an argument value, which is not NULL unless `function` is `First`.
     pub(super) fn add(
         &mut self,
         function: Aggregate,
@@ -367,6 +382,7 @@ impl Accumulator {
     ) -> SqlResult<()> {
         // Every sum starts as `Sum`, and switches when it sees another type.
         if let Self::Sum { count, int_sum, float_sum: None } = self {
+            // REAL values are summed in single precision, as in PostgreSQL.
             match &value {
                 Value::Float4(_) => *self = Self::Selected(None),
                 Value::Interval(_) if *count == 0 => {
@@ -425,6 +441,7 @@ impl Accumulator {
             Self::Selected(Some(total)) if function == Aggregate::Sum => {
                 *total = binary_op(BinaryOp::Add, total, &value, Dialect::Postgres)?;
             }
+            // Since false < true, `bool_and` is a minimum and `bool_or` a maximum.
             Self::Selected(current) => {
                 let is_better = match (function, current.as_ref()) {
                     (_, None) => true,
@@ -448,7 +465,7 @@ impl Accumulator {
         match self {
             Self::Count(count) => row.push(Value::Integer(*count)),
             Self::Sum { count, int_sum, float_sum } => {
-                if function.state_width() == 2 {
+                if sends_count(function) {
                     row.push(Value::Integer(*count));
                 }
                 row.push(match (float_sum, i64::try_from(*int_sum)) {
@@ -461,19 +478,19 @@ impl Accumulator {
                 });
             }
             Self::DecimalSum { count, total } => {
-                if function.state_width() == 2 {
+                if sends_count(function) {
                     row.push(Value::Integer(*count));
                 }
                 row.push(Value::Numeric(total.clone()));
             }
             Self::IntervalSum { count, total } => {
-                if function.state_width() == 2 {
+                if sends_count(function) {
                     row.push(Value::Integer(*count));
                 }
                 row.push(Value::Interval(*total));
             }
             Self::Selected(current) => {
-                if function.state_width() == 2 {
+                if sends_count(function) {
                     row.push(Value::Integer(current.is_some().into()));
                 }
                 row.push(current.clone().unwrap_or(Value::Null));
@@ -484,21 +501,20 @@ impl Accumulator {
         }
     }
 
+    /// Adds a partial state that `write_partial` has produced.
     fn merge(&mut self, function: Aggregate, partial: &[Value], dialect: Dialect) -> SqlResult<()> {
-        // A two-column state is (count, value). In a one-column state, `first` is also `last`.
-        let (Some(first), Some(last)) = (partial.first(), partial.last()) else {
-            return Err(truncated_state_error());
+        let Some(value) = partial.last() else { return Err(truncated_state_error()) };
+        let partial_count = match partial {
+            [Value::Integer(count), _] => Some(*count),
+            _ => None,
         };
         let is_sum =
             matches!(self, Self::Sum { .. } | Self::IntervalSum { .. } | Self::DecimalSum { .. });
-        if is_sum && matches!(last, Value::Interval(_) | Value::Float4(_) | Value::Numeric(_)) {
+        if is_sum && matches!(value, Value::Interval(_) | Value::Float4(_) | Value::Numeric(_)) {
             // Adding the partial sum as a value also switches the accumulator to its type.
-            self.add(function, last.clone(), Dialect::Postgres)?;
-            if let (
-                Self::IntervalSum { count, .. } | Self::DecimalSum { count, .. },
-                Value::Integer(partial_count),
-                2,
-            ) = (self, first, partial.len())
+            self.add(function, value.clone(), Dialect::Postgres)?;
+            if let Self::IntervalSum { count, .. } | Self::DecimalSum { count, .. } = self
+                && let Some(partial_count) = partial_count
             {
                 // `add` has already counted one row.
                 *count += partial_count - 1;
@@ -508,21 +524,17 @@ impl Accumulator {
         match self {
             // Non-NULL states were handled above; NULL comes from a shard without values.
             Self::IntervalSum { .. } | Self::DecimalSum { .. } => {}
-            Self::Sketch(sketch) => sketch.merge(last),
+            Self::Sketch(sketch) => sketch.merge(value),
             Self::Moments(moments) => moments.merge(partial)?,
             Self::Count(count) => {
-                if let Value::Integer(partial_count) = first {
-                    *count += partial_count;
+                if let Value::Integer(rows) = value {
+                    *count += rows;
                 }
             }
             Self::Sum { count, int_sum, float_sum } => {
-                if let (Value::Integer(partial_count), 2) = (first, partial.len()) {
-                    *count += partial_count;
-                } else {
-                    // A plain sum sends no count, and needs to know only whether it is zero.
-                    *count += i64::from(!last.is_null());
-                }
-                match last {
+                // A plain sum sends no count, and needs to know only whether it is zero.
+                *count += partial_count.unwrap_or(i64::from(!value.is_null()));
+                match value {
                     Value::Integer(number) => *int_sum += i128::from(*number),
                     Value::Real(number) => add_float(float_sum, *number, dialect)?,
                     Value::Text(number) => *int_sum += number.parse::<i128>().unwrap_or(0),
@@ -530,10 +542,9 @@ impl Accumulator {
                 }
             }
             Self::Selected(_) => {
-                let has_value = partial.len() == 2 && *first == Value::Integer(1);
-                if has_value || partial.len() == 1 && !last.is_null() {
-                    // The dialect has no effect on this accumulator.
-                    return self.add(function, last.clone(), Dialect::Sqlite);
+                let has_value = partial_count.map_or(!value.is_null(), |count| count == 1);
+                if has_value {
+                    return self.add(function, value.clone(), dialect);
                 }
             }
             Self::Buffered(_) => {}
@@ -578,7 +589,7 @@ impl Accumulator {
             Self::DecimalSum { count, total } if function == Aggregate::Avg => mean(total, *count)?,
             Self::DecimalSum { total, .. } => Value::Numeric(total.clone()),
             Self::IntervalSum { count, total } if function == Aggregate::Avg => {
-                let mean = total.scaled(&|it| it / *count as f64);
+                let mean = total.scaled(&|part| part / *count as f64);
                 mean.map_or(Value::Null, Value::Interval)
             }
             Self::IntervalSum { total, .. } => Value::Interval(*total),

@@ -1,13 +1,21 @@
-//! Vectorized execution over column chunks with selection vectors.
+//! Vectorized execution, which runs operators on batches of rows instead of on one row at a time.
 //!
-//! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. After
-//! a failure the operator reruns row by row, so errors raised here never reach the user.
+//! Interpreting an expression costs far more than the addition or comparison that it performs. A
+//! vectorized operator interprets it once per batch, and then runs a tight loop over the column
+//! vectors of a chunk (see `storage::chunk`).
 //!
-//! A `Chunk` is a block of rows, stored as whole rows, as column vectors or both. The *required*
-//! columns of a plan are those that its consumer reads; a batch may omit the others.
+//! Filters and joins copy no values. They produce *selection vectors*, which list the positions of
+//! the chosen rows. For example, on a chunk with the prices `[5, 20, 7, 30]`, `price > 10` gives
+//! the selection `[1, 3]`. A column is read through the selection only when an operator needs it.
+//! The *required* columns of a plan are those that its consumer reads; a batch may omit the others.
+//!
+//! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. It may
+//! fail needlessly, by evaluating an expression for a row that the other path would skip. After a
+//! failure the operator reruns row by row, so errors raised here never reach the user.
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
 use super::vectorized_expr::TRUE;
+use super::vectorized_join::SideColumns;
 use super::{
     ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
 };
@@ -17,10 +25,12 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_value::{SqlResult, Value};
+use shardlab_sql_value::{Row, SqlResult, Value};
 
+/// The rows per batch when the output of a row-at-a-time operator is fed to a vectorized one.
 const BATCH_SIZE: usize = 1024;
 
+/// Some rows of one chunk.
 #[derive(Clone, Debug)]
 pub(super) struct ChunkSelection<'b> {
     pub(super) chunk: &'b Chunk,
@@ -39,24 +49,28 @@ pub(super) struct Batch<'b> {
 }
 
 impl ChunkSelection<'_> {
+    /// The position in the chunk of the selected row number `pos`.
     pub(super) fn row_index(&self, pos: usize) -> usize {
         self.selection.as_ref().map_or(pos, |selection| selection[pos] as usize)
     }
 
     fn value(&self, column: usize, pos: usize) -> Value {
+        let row_index = self.row_index(pos);
         match self.chunk.column(column) {
-            Some(vector) => vector.value(self.row_index(pos)),
-            None => self
-                .chunk
-                .rows
-                .get(self.row_index(pos))
-                .map_or(Value::Null, |row| row[column].clone()),
+            Some(vector) => vector.value(row_index),
+            None => self.chunk.rows.get(row_index).map_or(Value::Null, |row| row[column].clone()),
         }
     }
 }
 
-/// Positions of the items that differ from `excluded`. Branch-free, because matches are
-/// unpredictable.
+/// A column of a batch, as a column of one of its inputs.
+struct InputColumn<'i, 'b> {
+    input: &'i ChunkSelection<'b>,
+    position: usize,
+}
+
+/// The positions of the items that differ from `excluded`. Matches are unpredictable, so the loop
+/// avoids a branch: it writes every position, but keeps it only by advancing `count`.
 pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
     let (mut selection, mut count) = (vec![0; items.len()], 0);
     let out = &mut selection[..];
@@ -95,25 +109,25 @@ impl<'b> Batch<'b> {
         RowRef::transient(scratch)
     }
 
-    /// Maps a column of the batch to the input that holds it and its position in that input.
-    fn locate_column(&self, mut column: usize) -> Option<(&ChunkSelection<'b>, usize)> {
+    fn locate_column(&self, mut column: usize) -> Option<InputColumn<'_, 'b>> {
         for input in &self.inputs {
             if column < input.width {
-                return Some((input, column));
+                return Some(InputColumn { input, position: column });
             }
             column -= input.width;
         }
         None
     }
 
+    /// The values of a column in the selected rows.
     pub(super) fn column(&self, batch_column: usize) -> ColumnVector<'_> {
-        let Some((input, input_column)) = self.locate_column(batch_column) else {
+        let Some(InputColumn { input, position }) = self.locate_column(batch_column) else {
             return ColumnVector::from_values(vec![Value::Null; self.len]);
         };
-        match input.chunk.column(input_column) {
+        match input.chunk.column(position) {
             Some(vector) => vector.select(input.selection.as_deref()),
             None => ColumnVector::from_values(
-                (0..self.len).map(|row| input.value(input_column, row)).collect(),
+                (0..self.len).map(|row| input.value(position, row)).collect(),
             ),
         }
     }
@@ -121,8 +135,8 @@ impl<'b> Batch<'b> {
     /// The column as a vector of primitive values; `None` if it has another representation. A
     /// dictionary column is rejected first, which saves applying the selection to it.
     pub(super) fn primitives(&self, batch_column: usize) -> Option<PrimitiveVector<'_>> {
-        let (input, column) = self.locate_column(batch_column)?;
-        if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
+        let InputColumn { input, position } = self.locate_column(batch_column)?;
+        if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(position) {
             return None;
         }
         if let ColumnVector::Primitive(primitives) = self.column(batch_column) {
@@ -135,12 +149,11 @@ impl<'b> Batch<'b> {
     /// The rows at the batch positions in `selection`, which may repeat.
     pub(super) fn select(&self, selection: &[u32]) -> Self {
         let inputs = self.inputs.iter().map(|input| {
-            let existing = input.selection.as_deref();
-            // Compose the two selections: the result is `existing[selection[i]]`, or `selection`
-            // itself if there is no `existing`. `gather(items, positions)` picks `items` at
-            // `positions`, or all of them for `None`.
-            let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
-            ChunkSelection { selection: Some(selection.into_owned()), ..*input }
+            let composed = match &input.selection {
+                Some(existing) => gather(existing, Some(selection)).into_owned(),
+                None => selection.to_vec(),
+            };
+            ChunkSelection { selection: Some(composed), ..*input }
         });
         Self { inputs: inputs.collect(), len: selection.len() }
     }
@@ -169,10 +182,11 @@ pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
 
 fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
     let mut required = required.to_vec();
-    exprs.iter().for_each(|it| collect_columns(it, &mut required));
+    exprs.iter().for_each(|expr| collect_columns(expr, &mut required));
     required
 }
 
+/// The input columns that an aggregation reads.
 pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
     let mut required = with_referenced_columns(&[], &aggregate.keys);
     for call in &aggregate.calls {
@@ -193,6 +207,7 @@ pub(super) fn columns_for_whole_rows(plan: &PhysicalPlan) -> Vec<usize> {
     }
 }
 
+/// Whether `plan` is a join, possibly under filters and projections.
 pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
     match plan {
         PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
@@ -202,6 +217,8 @@ pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
 
 type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
 
+/// Finds the column vectors that a shard should build before it runs `plan`.
+///
 /// Calls `visit` with the table of each full scan and the columns worth caching as vectors.
 /// `required` lists the columns that the parent operator reads in batches; it is `None` if the
 /// parent consumes one row at a time.
@@ -212,64 +229,63 @@ pub fn visit_scanned_columns(
 ) {
     match plan {
         PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
-            required.iter().for_each(|required| visit(table, required));
+            if let Some(required) = required {
+                visit(table, required);
+            }
         }
         PhysicalPlan::Filter(input, exprs) => {
             // A filter reads batches even if its parent does not, except from an index scan.
             if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. }, _)) {
-                visit_scanned_columns(
-                    input,
-                    Some(&with_referenced_columns(required.unwrap_or_default(), exprs)),
-                    visit,
-                );
+                let required = with_referenced_columns(required.unwrap_or_default(), exprs);
+                visit_scanned_columns(input, Some(&required), visit);
             }
-            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+            exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
         }
         PhysicalPlan::Project(input, exprs) => {
             let required = (required.is_some() || has_join(input))
                 .then(|| with_referenced_columns(&[], exprs));
             visit_scanned_columns(input, required.as_deref(), visit);
-            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+            exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
         }
         PhysicalPlan::Aggregate(aggregate) => {
             visit_scanned_columns(&aggregate.input, Some(&aggregate_columns(aggregate)), visit);
         }
         PhysicalPlan::Join(join) => {
-            let [mut left, mut right] = join.required_columns_by_side(required.unwrap_or_default());
-            for (left_key, right_key) in &join.keys {
-                collect_columns(left_key, &mut left);
-                collect_columns(right_key, &mut right);
+            let SideColumns { mut left, mut right } =
+                join.required_columns_by_side(required.unwrap_or_default());
+            for key in &join.keys {
+                collect_columns(&key.probe, &mut left);
+                collect_columns(&key.build, &mut right);
             }
             visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
             visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
-            join.residual.iter().for_each(|it| visit_subquery_scans(it, visit));
+            join.residual.iter().for_each(|expr| visit_subquery_scans(expr, visit));
         }
         // A probe looks up the rows that match the outer row of a correlated subquery.
         PhysicalPlan::Probe(probe) => {
             let mut required = with_referenced_columns(&[], &probe.filters);
-            probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
+            probe.keys.iter().for_each(|key| collect_columns(&key.build, &mut required));
             visit_scanned_columns(&probe.input, Some(&required), visit);
         }
         // A top-N sort reads only its first sort key as a vector.
         PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
-            visit_scanned_columns(
-                input,
-                keys.first().map(|key| core::slice::from_ref(&key.position)),
-                visit,
-            );
+            let first_key = keys.first().map(|key| core::slice::from_ref(&key.position));
+            visit_scanned_columns(input, first_key, visit);
         }
         PhysicalPlan::Sort { input, .. }
         | PhysicalPlan::Limit { input, .. }
         | PhysicalPlan::Distinct(input)
         | PhysicalPlan::DistinctOn(input, _)
-        | PhysicalPlan::Window(input, _) => visit_scanned_columns(input, None, visit),
+        | PhysicalPlan::Window(input, _) => {
+            visit_scanned_columns(input, /* required */ None, visit)
+        }
         _ => {}
     }
 }
 
 fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
     if let Some(SubPlan::Correlated { plan, .. }) = expr.subquery() {
-        visit_scanned_columns(plan, None, visit);
+        visit_scanned_columns(plan, /* required */ None, visit);
     }
     expr.for_each_child(&mut |child| visit_subquery_scans(child, visit));
 }
@@ -297,12 +313,13 @@ impl Executor<'_> {
         succeeded
     }
 
-    /// The chunks of a full table scan.
+    /// The chunks of a full table scan; `None` for any other plan, or if the table has no chunks.
     pub(super) fn full_scan_chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
         let PhysicalPlan::Scan(table, AccessPath::FullScan, _) = plan else { return None };
         self.store?.chunks(table)
     }
 
+    /// Whether `plan` can produce batches from at least one table's chunks.
     pub(super) fn is_vectorizable(&self, plan: &PhysicalPlan) -> bool {
         match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
@@ -324,33 +341,19 @@ impl Executor<'_> {
         visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
     ) -> SqlResult<()> {
         match plan {
-            _ if !self.is_vectorizable(plan) => {
-                let mut rows = Vec::new();
-                self.execute(plan, &mut |row| {
-                    if rows.len() == BATCH_SIZE {
-                        visit(&Batch::from_chunk(&Chunk::from_rows(core::mem::take(&mut rows))))?;
-                    }
-                    rows.push(row.materialize());
-                    Ok(RowFlow::Continue)
-                })?;
-                if rows.is_empty() {
-                    Ok(())
-                } else {
-                    visit(&Batch::from_chunk(&Chunk::from_rows(rows)))
-                }
-            }
-            PhysicalPlan::Filter(input, exprs) => self.for_each_batch(
-                input,
-                &with_referenced_columns(required, exprs),
-                &mut |batch| {
-                    let batch = self.filter_batch(exprs, batch.clone())?;
+            _ if !self.is_vectorizable(plan) => self.batch_rows(plan, visit),
+            PhysicalPlan::Filter(input, conditions) => {
+                let required = with_referenced_columns(required, conditions);
+                self.for_each_batch(input, &required, &mut |batch| {
+                    let batch = self.filter_batch(conditions, batch.clone())?;
                     if batch.len == 0 { Ok(()) } else { visit(&batch) }
-                },
-            ),
+                })
+            }
             PhysicalPlan::Project(input, exprs) => {
                 self.for_each_batch(input, &with_referenced_columns(&[], exprs), &mut |batch| {
                     let mut chunk = Chunk::from_rows(Vec::new());
                     for (pos, expr) in exprs.iter().enumerate() {
+                        // A chunk must own its vectors, and the result may borrow from `batch`.
                         let mut owned = ColumnVector::default();
                         owned.append(&self.evaluate_vector(expr, batch)?);
                         chunk.set_column(pos, owned);
@@ -369,6 +372,24 @@ impl Executor<'_> {
                 Ok(())
             }
         }
+    }
+
+    /// Runs `plan` row by row, and packs its rows into batches.
+    fn batch_rows(
+        &self,
+        plan: &PhysicalPlan,
+        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let mut visit_rows = |rows: Vec<Row>| visit(&Batch::from_chunk(&Chunk::from_rows(rows)));
+        let mut rows = Vec::new();
+        self.execute(plan, &mut |row| {
+            if rows.len() == BATCH_SIZE {
+                visit_rows(core::mem::take(&mut rows))?;
+            }
+            rows.push(row.materialize());
+            Ok(RowFlow::Continue)
+        })?;
+        if rows.is_empty() { Ok(()) } else { visit_rows(rows) }
     }
 
     /// Narrows a batch to the rows that satisfy all `conditions`.

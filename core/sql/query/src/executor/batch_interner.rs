@@ -1,12 +1,25 @@
-//! Assigns dense IDs to composite keys in first-seen order, one column at a time.
+//! Numbers the distinct keys in batches of rows, for vectorized grouping and joins.
 //!
-//! Each column value is first encoded as an `i64` code: the value itself for a primitive type,
-//! otherwise its ID in a dictionary. An untyped interner uses dictionaries for all columns, which
-//! is slower but lets equal values of different types match.
+//! Hashing a whole key means visiting values of any type for each row. This interner instead works
+//! on one column at a time, with integers only. Each value is first encoded as an `i64` *code*: the
+//! value itself for a primitive type, and otherwise its ID in a dictionary. An *untyped* interner
+//! uses dictionaries for all columns, which is slower but lets equal values of different types
+//! match.
 //!
 //! A key's *prefix* is its columns so far. Each `Level` turns a prefix's ID and the next column's
 //! code into the ID of the longer prefix. The empty prefix has ID 0, and the last level's ID is the
-//! key's. Parameters named `prefix` also carry a NULL flag; see `Bucket::prefix`.
+//! key's. IDs are consecutive, in order of first appearance:
+//!
+//! ```text
+//! key        first level      second level
+//! (7, 30)    (0, 7) -> 0      (0, 30) -> 0
+//! (9, 30)    (0, 9) -> 1      (1, 30) -> 1
+//! (7, 40)    (0, 7) -> 0      (0, 40) -> 2
+//! (9, 30)    (0, 9) -> 1      (1, 30) -> 1
+//! ```
+//!
+//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. All
+//! other pairs go into a hash table.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
@@ -21,11 +34,37 @@ const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 const MAX_DIRECT_SLOTS_PER_KEY: u64 = 64;
 /// A table of this size stays in the CPU cache, where it beats hashing however sparse it is.
 const CACHED_DIRECT_SLOTS: u64 = 1 << 17;
+/// Limits the direct-address table to 64 MB.
 const MAX_DIRECT_SLOTS: u64 = 1 << 24;
+/// Moves a prefix clear of the low bits, in which small codes differ, before both are hashed.
+const PREFIX_SHIFT: u32 = 36;
+/// The code of a value that is not in the dictionary. It matches no key, as IDs are not negative.
+const UNKNOWN_CODE: i64 = -1;
 
-/// One level per key column. NULL equals NULL.
+/// Maps keys to consecutive IDs. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
-pub(super) struct BatchInterner(Vec<Level>);
+pub(super) struct BatchInterner {
+    /// One level per key column.
+    levels: Vec<Level>,
+}
+
+/// How an interner encodes the values of a key column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyEncoding {
+    /// Primitive values are their own codes, so later batches must have the same types.
+    Typed,
+    /// All values go through a dictionary.
+    Untyped,
+}
+
+/// What happens to a key that the interner has not seen.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnMissing {
+    /// The key gets the next ID.
+    Insert,
+    /// The key maps to `NO_ENTRY`.
+    Skip,
+}
 
 /// Maps (ID of the key's earlier columns, this column's value) to the ID of the longer prefix.
 #[derive(Clone, Debug, Default)]
@@ -37,30 +76,36 @@ struct Level {
     direct: Vec<u32>,
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
+    /// The number of keys in `buckets`.
     hashed_count: usize,
+    /// The number of keys in both tables, which is also the next ID.
     id_count: u32,
 }
 
+/// A slot of the hash table. It is empty if `id` is `NO_ENTRY`.
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     code: i64,
-    /// Twice the prefix ID, plus one if the value is NULL.
+    /// Twice the prefix ID, plus one if the value is NULL, since no code is free to stand for NULL.
+    /// Parameters named `prefix` have this form too.
     prefix: u32,
     id: u32,
 }
 
 impl Level {
+    /// The position of the bucket that holds the key, or of the empty one where it belongs.
     #[inline(always)]
     fn find_bucket(buckets: &[Bucket], code: i64, prefix: u32) -> usize {
-        // The shift keeps the prefix clear of the low bits, in which small codes differ.
-        let hash = (code as u64 ^ u64::from(prefix) << 36).wrapping_mul(HASH_MULTIPLIER);
+        let hash =
+            (code as u64 ^ (u64::from(prefix) << PREFIX_SHIFT)).wrapping_mul(HASH_MULTIPLIER);
         let mask = buckets.len() - 1;
-        // Start at the top log2(len) bits of the hash, on both 32-bit and 64-bit targets.
-        let mut pos =
-            (hash >> 32 >> mask.leading_zeros().saturating_sub(usize::BITS - 32)) as usize;
+        // The top bits of the product are the best mixed, so start at its top log2(len) bits. The
+        // table has fewer than 2^32 buckets, which makes this the same on 32-bit targets.
+        let unused_bits = (mask as u32).leading_zeros();
+        let mut pos = (hash >> 32 >> unused_bits) as usize;
         loop {
             let bucket = &buckets[pos & mask];
-            if bucket.id == NO_ENTRY || bucket.code == code && bucket.prefix == prefix {
+            if bucket.id == NO_ENTRY || (bucket.code == code && bucket.prefix == prefix) {
                 return pos & mask;
             }
             pos += 1;
@@ -71,11 +116,11 @@ impl Level {
     fn insert(&mut self, code: i64, prefix: u32, rows: usize) -> u32 {
         let id = self.id_count;
         self.id_count += 1;
-        if prefix == 0
-            && (code as u64)
-                < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY)
-                    .clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS)
-        {
+        let expected_keys = u64::from(id).max(rows as u64);
+        let max_direct_slots =
+            (expected_keys * MAX_DIRECT_SLOTS_PER_KEY).clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS);
+        // A negative code becomes huge as a `u64`, and so is hashed.
+        if prefix == 0 && (code as u64) < max_direct_slots {
             if self.direct.len() <= code as usize {
                 self.direct.resize(code as usize + 1, NO_ENTRY);
             }
@@ -83,39 +128,43 @@ impl Level {
             return id;
         }
         self.hashed_count += 1;
+        // Probe sequences stay short while the table is at most half full.
         if self.hashed_count * 2 > self.buckets.len() {
-            let empty_buckets = vec![
-                Bucket { code: 0, prefix: 0, id: NO_ENTRY };
-                (self.hashed_count * 4).next_power_of_two()
-            ];
-            for bucket in core::mem::replace(&mut self.buckets, empty_buckets) {
-                if bucket.id != NO_ENTRY {
-                    let pos = Self::find_bucket(&self.buckets, bucket.code, bucket.prefix);
-                    self.buckets[pos] = bucket;
-                }
-            }
+            self.rehash((self.hashed_count * 4).next_power_of_two());
         }
         let pos = Self::find_bucket(&self.buckets, code, prefix);
         self.buckets[pos] = Bucket { code, prefix, id };
         id
     }
 
+    fn rehash(&mut self, bucket_count: usize) {
+        let empty_buckets = vec![Bucket { code: 0, prefix: 0, id: NO_ENTRY }; bucket_count];
+        for bucket in core::mem::replace(&mut self.buckets, empty_buckets) {
+            if bucket.id != NO_ENTRY {
+                let pos = Self::find_bucket(&self.buckets, bucket.code, bucket.prefix);
+                self.buckets[pos] = bucket;
+            }
+        }
+    }
+
     /// Resolves first-column codes until one misses the direct table; returns how many.
     fn lookup_direct(&self, ids: &mut [u32], codes: &[i64]) -> usize {
         let lookup = |code: &i64| {
-            self.direct.get(usize::try_from(*code).ok()?).filter(|it| **it != NO_ENTRY)
+            self.direct.get(usize::try_from(*code).ok()?).filter(|id| **id != NO_ENTRY)
         };
         let mut resolved_count = 0;
         for (id, code) in ids.iter_mut().zip(codes) {
             let Some(found_id) = lookup(code) else { break };
-            (*id, resolved_count) = (*found_id, resolved_count + 1);
+            *id = *found_id;
+            resolved_count += 1;
         }
         resolved_count
     }
 
     /// Like `lookup_direct`, but inserts new codes while `buckets` is empty. After that, a code
     /// that is missing from `direct` may be in `buckets`, so the caller must check both.
-    fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], insert_missing: bool) -> usize {
+    fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], on_missing: OnMissing) -> usize {
+        let insert_missing = on_missing == OnMissing::Insert;
         if !insert_missing && self.hashed_count == 0 {
             // Without a branch on each result, the cache misses of consecutive lookups overlap.
             let direct = &self.direct[..];
@@ -132,19 +181,20 @@ impl Level {
             if resolved_count == ids.len() || !insert_missing || self.hashed_count > 0 {
                 return resolved_count;
             }
-            ids[resolved_count] = self.insert(codes[resolved_count], 0, ids.len());
+            ids[resolved_count] =
+                self.insert(codes[resolved_count], /* prefix */ 0, ids.len());
             resolved_count += 1;
         }
     }
 
-    /// Extends each row's prefix ID by one column.
-    /// `nulls` flags the NULL rows. It is empty if there are none or the codes already encode NULL.
+    /// Replaces each row's prefix ID in `ids` by that of the prefix with one more column. `nulls`
+    /// flags the NULL rows, and is empty if there are none or the codes already encode NULL.
     fn extend_prefixes(
         &mut self,
         ids: &mut [u32],
         codes: &[i64],
         nulls: &[bool],
-        insert_missing: bool,
+        on_missing: OnMissing,
     ) {
         let rows = ids.len();
         for pos in 0..rows {
@@ -160,22 +210,19 @@ impl Level {
             if self.hashed_count > 0 && id == NO_ENTRY {
                 id = self.buckets[Self::find_bucket(&self.buckets, code, prefix)].id;
             }
-            if insert_missing && id == NO_ENTRY {
+            if on_missing == OnMissing::Insert && id == NO_ENTRY {
                 id = self.insert(code, prefix, rows);
             }
             ids[pos] = id;
         }
     }
 
-    /// The value's dictionary ID, or -1, which matches no key, if it is unknown and not inserted.
-    fn encode(&mut self, value: Value, insert_missing: bool) -> i64 {
-        let id = if insert_missing {
-            let (id, _) = self.dictionary.intern(&[value]);
-            Some(id)
-        } else {
-            self.dictionary.find(&[value])
-        };
-        id.map_or(-1, |it| it as i64)
+    /// The value's code, which is its ID in the dictionary.
+    fn encode(&mut self, value: Value, on_missing: OnMissing) -> i64 {
+        match on_missing {
+            OnMissing::Insert => self.dictionary.intern(&[value]).id as i64,
+            OnMissing::Skip => self.dictionary.find(&[value]).map_or(UNKNOWN_CODE, |id| id as i64),
+        }
     }
 }
 
@@ -190,12 +237,13 @@ fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
 }
 
 impl BatchInterner {
-    pub(super) fn new(vectors: &[ColumnVector<'_>], untyped: bool) -> Self {
+    /// An empty interner for keys like those in `vectors`, which hold one key column each.
+    pub(super) fn new(vectors: &[ColumnVector<'_>], encoding: KeyEncoding) -> Self {
         let level = |vector| Level {
-            primitive_type: primitive_type(vector).filter(|_| !untyped),
+            primitive_type: primitive_type(vector).filter(|_| encoding == KeyEncoding::Typed),
             ..Level::default()
         };
-        Self(vectors.iter().map(level).collect())
+        Self { levels: vectors.iter().map(level).collect() }
     }
 
     /// Whether the columns have the number and types that this interner was built for.
@@ -203,42 +251,38 @@ impl BatchInterner {
         let accepts = |(level, vector): (&Level, _)| {
             level.primitive_type.is_none() || level.primitive_type == primitive_type(vector)
         };
-        self.0.len() == vectors.len() && self.0.iter().zip(vectors).all(accepts)
+        self.levels.len() == vectors.len() && self.levels.iter().zip(vectors).all(accepts)
     }
 
+    /// The number of distinct keys.
     pub(super) fn len(&self) -> usize {
-        self.0.last().map_or(0, |level| level.id_count as usize)
+        self.levels.last().map_or(0, |level| level.id_count as usize)
     }
 
     /// Inserts keys that are laid out one after another in `values`. Requires an untyped interner.
     pub(super) fn insert(&mut self, values: &[Value]) {
-        for key in values.chunks(self.0.len().max(1)) {
+        for key in values.chunks(self.levels.len().max(1)) {
             let mut id = [0];
-            for (level, value) in self.0.iter_mut().zip(key) {
-                let code = level.encode(value.clone(), /* insert_missing */ true);
-                level.extend_prefixes(
-                    &mut id,
-                    &[code],
-                    /* nulls */ &[],
-                    /* insert_missing */ true,
-                );
+            for (level, value) in self.levels.iter_mut().zip(key) {
+                let code = level.encode(value.clone(), OnMissing::Insert);
+                level.extend_prefixes(&mut id, &[code], /* nulls */ &[], OnMissing::Insert);
             }
         }
     }
 
-    /// Unknown keys map to `NO_ENTRY` unless `insert_missing` is set.
+    /// The ID of each row's key.
     pub(super) fn key_ids(
         &mut self,
         vectors: &[ColumnVector<'_>],
         row_count: usize,
-        insert_missing: bool,
+        on_missing: OnMissing,
     ) -> Vec<u32> {
         let mut ids = vec![0; row_count];
-        for (column, (level, vector)) in self.0.iter_mut().zip(vectors).enumerate() {
+        for (column, (level, vector)) in self.levels.iter_mut().zip(vectors).enumerate() {
             if let (Some(_), ColumnVector::Primitive(primitives)) = (level.primitive_type, vector) {
                 let can_use_direct_table = column == 0 && primitives.nulls.is_empty();
                 let resolved_count = if can_use_direct_table {
-                    level.intern_direct(&mut ids, &primitives.values, insert_missing)
+                    level.intern_direct(&mut ids, &primitives.values, on_missing)
                 } else {
                     0
                 };
@@ -246,24 +290,23 @@ impl BatchInterner {
                     &mut ids[resolved_count..],
                     &primitives.values[resolved_count..],
                     &primitives.nulls,
-                    insert_missing,
+                    on_missing,
                 );
                 continue;
             }
             // The column may have its own dictionary; then encode each entry, not each row.
-            let dictionary = vector.small_dictionary();
-            let value = |pos: usize| {
-                dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone())
+            let codes: Vec<i64> = match vector.small_dictionary() {
+                Some(dictionary) => {
+                    let entries = dictionary.entries.iter();
+                    let entry_codes: Vec<i64> =
+                        entries.map(|entry| level.encode(entry.clone(), on_missing)).collect();
+                    gather(&entry_codes, Some(dictionary.codes)).into_owned()
+                }
+                None => {
+                    (0..row_count).map(|row| level.encode(vector.value(row), on_missing)).collect()
+                }
             };
-            let count = dictionary.map_or(row_count, |(_, entries)| entries.len());
-            let codes: Vec<i64> =
-                (0..count).map(|pos| level.encode(value(pos), insert_missing)).collect();
-            level.extend_prefixes(
-                &mut ids,
-                &gather(&codes, dictionary.map(|(indexes, _)| indexes)),
-                /* nulls */ &[],
-                insert_missing,
-            );
+            level.extend_prefixes(&mut ids, &codes, /* nulls */ &[], on_missing);
         }
         ids
     }

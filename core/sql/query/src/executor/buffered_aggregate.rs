@@ -1,4 +1,9 @@
 //! Aggregates that need all of a group's input in order, such as `array_agg` and percentiles.
+//!
+//! Such an aggregate has no small running state, so it buffers the arguments and sort keys of every
+//! row. At the end, it sorts them, drops duplicates for DISTINCT, and computes its result. For
+//! example, `percentile_cont(0.5)` of 30, 10, 20 and 40 lies halfway between the two middle values,
+//! and is 25. The planner brings each group to one node first.
 
 use super::window::compare_keys;
 use super::{Executor, KeyInterner, PhysicalAggregate, regression};
@@ -16,8 +21,10 @@ use shardlab_sql_value::{
 /// An input is held in the buffer, in the result while that is built, and in the finished result.
 const COPIES_PER_INPUT: u64 = 3;
 
+/// What one input row contributes.
 #[derive(Clone, Debug)]
 pub(super) struct BufferedInput {
+    /// The call's arguments. The second is NULL if the call has only one.
     args: [Value; 2],
     sort_keys: Vec<Value>,
 }
@@ -29,9 +36,11 @@ impl Executor<'_> {
         first: Value,
         row: &[Value],
     ) -> SqlResult<BufferedInput> {
-        let second =
-            call.second_argument.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))?;
-        let sort_keys = call.order_by.iter().map(|(key, ..)| self.evaluate(key, row));
+        let second = match &call.second_argument {
+            Some(argument) => self.evaluate(argument, row)?,
+            None => Value::Null,
+        };
+        let sort_keys = call.order_by.iter().map(|key| self.evaluate(&key.expr, row));
         let sort_keys = sort_keys.collect::<SqlResult<Vec<_>>>()?;
         let args = [first, second];
         self.charge_memory(COPIES_PER_INPUT * values_bytes(&args) + row_bytes(&sort_keys))?;
@@ -39,19 +48,22 @@ impl Executor<'_> {
     }
 }
 
+/// The arguments of the inputs in the call's order, without duplicates if it has DISTINCT.
 fn sorted<'i>(call: &PhysicalAggregate, inputs: &'i [BufferedInput]) -> Vec<&'i [Value; 2]> {
     let mut inputs: Vec<_> = inputs.iter().collect();
     inputs.sort_by(|left, right| compare_keys(&left.sort_keys, &right.sort_keys, &call.order_by));
     if call.distinct {
         // Where there are sort keys, they hold the arguments from before any conversion to JSON.
         let mut seen = KeyInterner::default();
-        inputs.retain(|it| {
-            seen.intern(if it.sort_keys.is_empty() { &it.args } else { &it.sort_keys }).1
+        inputs.retain(|input| {
+            let key = if input.sort_keys.is_empty() { &input.args[..] } else { &input.sort_keys };
+            seen.intern(key).is_new
         });
     }
-    inputs.into_iter().map(|it| &it.args).collect()
+    inputs.into_iter().map(|input| &input.args).collect()
 }
 
+/// Computes the aggregate for one group.
 pub(super) fn result(
     call: &PhysicalAggregate,
     inputs: &[BufferedInput],
@@ -71,38 +83,44 @@ pub(super) fn result(
         }
         Aggregate::JsonObjectAgg(result) => cast(&json_object(&inputs)?, result, dialect),
         Aggregate::Mode => {
-            // Of equally long runs, `max_by_key` returns the last.
+            // PostgreSQL returns the first of equally frequent values, but `max_by_key` returns the
+            // last, so the runs are reversed.
             let runs = values.chunk_by(|left, right| left == right).rev();
             Ok(runs.max_by_key(|run| run.len()).map_or(Value::Null, |run| run[0].clone()))
         }
-        Aggregate::Percentile { continuous, input } => match &inputs[0][1] {
-            Value::Array(fractions) => {
-                fractions.try_map(input, |it| percentile(&values, it, continuous)).map(Value::from)
+        Aggregate::Percentile { continuous, input } => {
+            // The second argument is the same in every row: a fraction, or an array of them.
+            let [_, requested] = inputs[0];
+            let compute = |fraction: &Value| percentile(&values, fraction, continuous);
+            match requested {
+                Value::Array(fractions) => fractions.try_map(input, compute).map(Value::from),
+                fraction => compute(fraction),
             }
-            fraction => percentile(&values, fraction, continuous),
-        },
+        }
         _ => Ok(string_agg(&inputs, call.second_argument.is_some(), dialect)),
     }
 }
 
 fn string_agg(inputs: &[&[Value; 2]], has_delimiter: bool, dialect: Dialect) -> Value {
     let comma = Value::text(",");
+    // Each value is preceded by its own row's delimiter, except the first.
     let parts = inputs
         .iter()
         .flat_map(|[value, delimiter]| [if has_delimiter { delimiter } else { &comma }, value])
         .skip(1);
     if matches!(inputs[0], [Value::Bytes(_), _]) && !dialect.is_sqlite() {
-        let bytes = parts.flat_map(|it| if let Value::Bytes(bytes) = it { &**bytes } else { &[] });
+        let bytes =
+            parts.flat_map(|part| if let Value::Bytes(bytes) = part { &**bytes } else { &[] });
         return Value::Bytes(bytes.copied().collect());
     }
-    Value::text(&parts.map(|it| it.to_text(dialect)).collect::<String>())
+    Value::text(&parts.map(|part| part.to_text(dialect)).collect::<String>())
 }
 
 fn array_agg(item_type: Type, items: Vec<Value>) -> SqlResult<Value> {
     if item_type.is_array() && items.iter().any(Value::is_null) {
         return Err(SqlError::new(SqlState::NullValueNotAllowed, "cannot accumulate null arrays"));
     }
-    if items[0].as_array().is_some_and(|it| it.elements.is_empty()) {
+    if items[0].as_array().is_some_and(|array| array.elements.is_empty()) {
         return Err(subscript_error("cannot accumulate empty arrays"));
     }
     Array::from_items(item_type, items).map(Value::from)
@@ -115,7 +133,7 @@ fn json_text(value: &Value) -> &str {
 
 fn json_array(items: &[Value], is_multiline: bool) -> Value {
     let delimiter = |item: &Value| if is_multiline && !item.is_null() { ", \n " } else { ", " };
-    let parts = items.iter().flat_map(|it| [delimiter(it), json_text(it)]).skip(1);
+    let parts = items.iter().flat_map(|item| [delimiter(item), json_text(item)]).skip(1);
     Value::text(&format!("[{}]", parts.collect::<String>()))
 }
 
@@ -126,13 +144,15 @@ fn json_object(pairs: &[&[Value; 2]]) -> SqlResult<Value> {
             let message = "key value must be a scalar and not null";
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         }
+        // A number or a boolean becomes a string when it is a key.
         let quote = if key.starts_with('"') { "" } else { "\"" };
         Ok(format!("{quote}{key}{quote} : {value}"))
     });
     Ok(Value::text(&format!("{{ {} }}", members.collect::<SqlResult<Vec<_>>>()?.join(", "))))
 }
 
-/// `sorted` must not be empty.
+/// The value at `fraction` of the way through `sorted`, which must not be empty. A continuous
+/// percentile interpolates between two neighbors, and a discrete one picks an input.
 fn percentile(sorted: &[Value], fraction: &Value, continuous: bool) -> SqlResult<Value> {
     let Value::Real(fraction) = *fraction else { return Ok(Value::Null) };
     if !(0.0..=1.0).contains(&fraction) {

@@ -1,4 +1,13 @@
-//! Column vectors: fixed-width values stored as raw `i64`s, all others dictionary-encoded.
+//! Column vectors: the values of one column for many rows, in a form that loops can process
+//! quickly.
+//!
+//! A *primitive* vector holds values of one fixed-width type as *raw* `i64`s, so that arithmetic
+//! and comparisons need no dispatch on the type. For example, the decimals 1.50 and 2.25 are stored
+//! as 150 and 225, with the scale 2.
+//!
+//! Any other column is a *dictionary* vector. It holds a list of values, and for each row a *code*,
+//! which is an index into that list. The column `['no', 'se', 'no']` becomes the dictionary
+//! `['no', 'se']` and the codes `[0, 1, 0]`, so a condition is evaluated only once per country.
 
 use super::KeyInterner;
 use alloc::borrow::Cow;
@@ -24,6 +33,14 @@ pub(super) enum PrimitiveType {
     Real,
 }
 
+/// One value in the form in which a primitive vector stores it.
+#[derive(Clone, Copy)]
+pub(super) struct Primitive {
+    pub(super) data_type: PrimitiveType,
+    pub(super) raw: i64,
+}
+
+/// Values of one fixed-width type. A NULL has an arbitrary raw value, and is flagged in `nulls`.
 #[derive(Clone, Debug, Default)]
 pub struct PrimitiveVector<'b> {
     pub(super) data_type: PrimitiveType,
@@ -35,6 +52,7 @@ pub struct PrimitiveVector<'b> {
     pub(super) nulls: Cow<'b, [bool]>,
 }
 
+/// The values of one column for a sequence of rows. It may borrow them from a chunk.
 #[derive(Clone, Debug)]
 pub enum ColumnVector<'b> {
     Primitive(PrimitiveVector<'b>),
@@ -43,9 +61,19 @@ pub enum ColumnVector<'b> {
     Dictionary(Cow<'b, [u32]>, Cow<'b, [Value]>),
 }
 
+/// The borrowed parts of a dictionary vector.
+#[derive(Clone, Copy)]
+pub(super) struct DictionaryRef<'v> {
+    /// Each row's index into `entries`.
+    pub(super) codes: &'v [u32],
+    pub(super) entries: &'v [Value],
+}
+
 impl PrimitiveType {
-    pub(super) fn encode(value: &Value) -> Option<(Self, i64)> {
-        Some(match value {
+    /// `None` for NULL and for values that have no raw form.
+    #[inline]
+    pub(super) fn encode(value: &Value) -> Option<Primitive> {
+        let (data_type, raw) = match value {
             Value::Integer(number) => (Self::Integer, *number),
             Value::Numeric(Decimal::Short { mantissa, scale }) => {
                 (Self::Decimal(*scale), *mantissa)
@@ -55,7 +83,8 @@ impl PrimitiveType {
             Value::TimestampTz(micros) => (Self::TimestampTz, *micros),
             Value::Real(number) => (Self::Real, number.to_bits() as i64),
             _ => return None,
-        })
+        };
+        Some(Primitive { data_type, raw })
     }
 
     pub(super) fn decode(self, raw: i64) -> Value {
@@ -70,6 +99,7 @@ impl PrimitiveType {
     }
 }
 
+/// Reads a null mask, which may be empty if no row is NULL.
 #[inline(always)]
 pub(super) fn is_null(nulls: &[bool], pos: usize) -> bool {
     pos < nulls.len() && nulls[pos]
@@ -103,11 +133,11 @@ impl PrimitiveVector<'static> {
                 nulls.resize(values.len(), false);
                 nulls[raw_values.len()] = true;
             } else {
-                let value_type;
-                (value_type, raw) = PrimitiveType::encode(value)?;
-                if *data_type.get_or_insert(value_type) != value_type {
+                let primitive = PrimitiveType::encode(value)?;
+                if *data_type.get_or_insert(primitive.data_type) != primitive.data_type {
                     return None;
                 }
+                raw = primitive.raw;
             }
             max_abs = raw.unsigned_abs().max(max_abs);
             raw_values.push(raw);
@@ -124,6 +154,7 @@ impl Default for ColumnVector<'_> {
 }
 
 impl ColumnVector<'static> {
+    /// A primitive vector if the values allow it, and otherwise a dictionary vector.
     pub(super) fn from_values(values: Vec<Value>) -> Self {
         PrimitiveVector::from_values(&values)
             .map_or_else(|| Self::identity_dictionary(values), Self::Primitive)
@@ -147,13 +178,13 @@ impl ColumnVector<'static> {
                 return Self::from_values(values);
             }
             // The interner numbers distinct multi-column keys; here each key is a single value.
-            let (code, _) = keys.intern(core::slice::from_ref(value));
-            codes.push(code as u32);
+            codes.push(keys.intern(core::slice::from_ref(value)).id as u32);
         }
         let dictionary = (0..keys.len()).map(|id| keys.key(id)[0].clone());
         Self::Dictionary(codes.into(), dictionary.collect())
     }
 
+    /// Copies the rows of `other` to the end of this vector.
     pub(super) fn append(&mut self, other: &ColumnVector<'_>) {
         if let (Self::Primitive(this), ColumnVector::Primitive(other)) = (&mut *self, other) {
             let old_len = this.values.len();
@@ -161,11 +192,11 @@ impl ColumnVector<'static> {
                 this.data_type = other.data_type;
             }
             // An all-NULL vector is compatible with any type.
-            if this.data_type == other.data_type
-                || !other.nulls.is_empty() && !other.nulls.contains(&false)
-            {
+            let is_all_null = || !other.nulls.is_empty() && !other.nulls.contains(&false);
+            if this.data_type == other.data_type || is_all_null() {
                 this.max_abs = this.max_abs.max(other.max_abs);
                 this.values.to_mut().extend_from_slice(&other.values);
+                // If either side has a null mask, the result needs one for all rows.
                 if this.nulls.len() + other.nulls.len() > 0 {
                     let nulls = this.nulls.to_mut();
                     nulls.resize(old_len, false);
@@ -183,10 +214,10 @@ impl ColumnVector<'static> {
         }
         let Self::Dictionary(codes, dictionary) = self else { return };
         let (codes, dictionary) = (codes.to_mut(), dictionary.to_mut());
-        if let Some((other_codes, values)) = other.small_dictionary() {
+        if let Some(other) = other.small_dictionary() {
             let code_offset = dictionary.len() as u32;
-            codes.extend(other_codes.iter().map(|code| code_offset + code));
-            dictionary.extend_from_slice(values);
+            codes.extend(other.codes.iter().map(|code| code_offset + code));
+            dictionary.extend_from_slice(other.entries);
             return;
         }
         for pos in 0..other.len() {
@@ -221,15 +252,16 @@ impl ColumnVector<'_> {
 
     /// The codes and the dictionary, if it has fewer entries than the vector has rows. Processing
     /// each entry once is then cheaper than processing each row.
-    pub(super) fn small_dictionary(&self) -> Option<(&[u32], &[Value])> {
+    pub(super) fn small_dictionary(&self) -> Option<DictionaryRef<'_>> {
         match self {
-            Self::Dictionary(codes, dictionary) if dictionary.len() < codes.len() => {
-                Some((codes, dictionary))
+            Self::Dictionary(codes, entries) if entries.len() < codes.len() => {
+                Some(DictionaryRef { codes, entries })
             }
             _ => None,
         }
     }
 
+    /// The rows at the positions in `selection`, or all rows if it is `None`.
     pub(super) fn select(&self, selection: Option<&[u32]>) -> ColumnVector<'_> {
         match self {
             Self::Primitive(vector) => ColumnVector::Primitive(PrimitiveVector {

@@ -1,4 +1,6 @@
-//! Evaluates `CompositeOp`.
+//! Evaluates the operations on arrays and records that have their own syntax: constructors,
+//! subscripts, slices, assignments to either, and ANY and ALL. [`CompositeOp`] describes the
+//! arguments of each.
 
 use super::Executor;
 use crate::functions::args::{Args, mismatch};
@@ -23,10 +25,11 @@ impl Executor<'_> {
         }
         args.iter()
             .filter_map(Value::as_array)
-            .try_for_each(|it| self.charge_rows(it.elements.len() / ELEMENTS_PER_ROW))
+            .try_for_each(|array| self.charge_rows(array.elements.len() / ELEMENTS_PER_ROW))
     }
 }
 
+/// Applies `op` to its evaluated arguments.
 pub(super) fn call(op: CompositeOp, args: &[Value]) -> SqlResult<Value> {
     Ok(match (op, args) {
         (CompositeOp::Array(item_type), _) => Array::from_items(item_type, args.to_vec())?.into(),
@@ -48,16 +51,17 @@ pub(super) fn call(op: CompositeOp, args: &[Value]) -> SqlResult<Value> {
             quantify(test, all, value, array)?
         }
         (CompositeOp::Record, [Value::Record(template), fields @ ..]) => {
-            require_bounded_size(fields, &|it| template.type_at(it))?;
+            require_bounded_size(fields, &|position| template.type_at(position))?;
             Value::Record(
                 Record { columns: Rc::clone(&template.columns), fields: fields.to_vec() }.into(),
             )
         }
         (CompositeOp::FieldsAreNull { negated }, [Value::Record(record)]) => {
-            Value::Boolean(record.fields.iter().all(|it| it.is_null() != negated))
+            Value::Boolean(record.fields.iter().all(|field| field.is_null() != negated))
         }
+        // The record itself is NULL.
         (CompositeOp::FieldsAreNull { negated }, _) => Value::Boolean(!negated),
-        _ => return Err(mismatch(0, "array")),
+        _ => return Err(mismatch(/* position */ 0, "array")),
     })
 }
 
@@ -65,10 +69,13 @@ fn indexes(subscripts: &[Value]) -> SqlResult<Vec<i64>> {
     (0..subscripts.len()).map(|pos| subscripts.int(pos)).collect()
 }
 
+/// The lower and upper bound of each dimension. An omitted bound is not an integer, and so is
+/// `None`.
 fn bounds(subscripts: &[Value]) -> Vec<(Option<i64>, Option<i64>)> {
     subscripts.chunks(2).map(|pair| (pair.int(0).ok(), pair.int(1).ok())).collect()
 }
 
+/// A copy of the array `target` with an element or slice replaced. A NULL target counts as empty.
 fn assign(
     op: CompositeOp,
     element_type: Type,
@@ -90,6 +97,8 @@ fn assign(
     .map(Value::from)
 }
 
+/// Evaluates ALL if `all` is set, and otherwise ANY. One false test decides ALL, and one true test
+/// decides ANY. Without such a test, a NULL one makes the result NULL.
 fn quantify(test: ElementTest, all: bool, value: &Value, array: &Array) -> SqlResult<Value> {
     let mut result = Value::Boolean(all);
     for element in &array.elements {
@@ -109,10 +118,9 @@ fn test_element(test: ElementTest, operands: &[Value; 2]) -> SqlResult<Value> {
         ElementTest::Compare(op) => Value::Boolean(op.holds(operands[0].cmp(&operands[1]))),
         ElementTest::Like(options) => {
             let (text, pattern) = (operands.text(0)?, operands.text(1)?);
-            Value::Boolean(
-                checked_like(text, pattern, Some('\\'), options.case_insensitive)?
-                    != options.negated,
-            )
+            let escape = Some('\\');
+            let is_match = checked_like(text, pattern, escape, options.case_insensitive)?;
+            Value::Boolean(is_match != options.negated)
         }
     })
 }

@@ -1,4 +1,8 @@
 //! Rejects cross joins that are certain to exceed the limit on the rows a statement may process.
+//!
+//! A forgotten join condition on two tables of a million rows each would otherwise run until it
+//! reaches that limit. If lower bounds on the sizes of both inputs are known, their product shows
+//! the outcome at once, and the statement fails with the same error without the wait.
 
 use super::{Executor, PhysicalPlan};
 use crate::storage::AccessPath;
@@ -30,11 +34,12 @@ impl Executor<'_> {
             PhysicalPlan::FunctionScan { calls, .. }
                 if !calls.iter().any(super::batch::has_correlated_subquery) =>
             {
-                return calls.iter().filter_map(|it| self.known_row_count(it)).max().unwrap_or(0);
+                let row_counts = calls.iter().filter_map(|call| self.known_row_count(call));
+                return row_counts.max().unwrap_or(0);
             }
             // The rows that an earlier stage of the distributed plan has already produced.
             PhysicalPlan::StageOutput(stage) => {
-                self.stage_output(*stage).ok().map(|it| it.rows().len())
+                self.stage_output(*stage).ok().map(|output| output.rows().len())
             }
             PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
                 self.store.and_then(|store| store.min_row_count(table))

@@ -1,15 +1,18 @@
-//! Row-at-a-time expression evaluation.
+//! Evaluates an expression on one row, by walking its tree.
+//!
+//! There are two entry points, which call each other. `evaluate` returns a value.
+//! `evaluate_predicate` returns a truth value of SQL's three-valued logic, in which `None` is
+//! UNKNOWN. For example, `NULL = 1` is UNKNOWN, and so is `NULL = 1 AND true`, but
+//! `NULL = 1 AND false` is false. A filter keeps a row only if its condition is true.
 //!
 //! A `Materialized` subquery was computed once by an earlier stage of the plan, whereas a
-//! `Correlated` one runs for each outer row. A `Chain` is a run of left-associative operators, such
-//! as `a + b - c`.
-//!
-//! The executor counts work as a number of rows processed. Matching a long string costs far more
-//! than a typical row, so it is charged as several.
+//! `Correlated` one runs for each outer row. The parent module explains what it means to *charge*
+//! rows and memory.
 
 use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
 use crate::plan::{Expr, Function};
 use alloc::format;
+use shardlab_sql_syntax::ast::LikeOptions;
 use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{
@@ -17,7 +20,8 @@ use shardlab_sql_value::{
     check_integer_range, checked_like, coerce_to_number, like, negate,
 };
 
-/// Strings of about this length or more count toward resource limits.
+/// Matching a string of this length or more with LIKE is reported as progress, so that it can be
+/// canceled.
 const LONG_STRING_BYTES: usize = 1024;
 /// Bytes matched by LIKE that count as one row of work.
 const LIKE_BYTES_PER_ROW: u64 = 16;
@@ -28,6 +32,7 @@ const FOLDING_MEMORY: u64 = 1 << 20;
 /// A cast may enlarge its operand by this factor, as when it parses the text of an array.
 const MAX_CAST_EXPANSION: u64 = 64;
 
+/// Evaluates an expression that reads no column and has no subquery.
 pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
     evaluate_within(expr, dialect, MemoryBudget::default())
 }
@@ -42,8 +47,8 @@ fn evaluate_within(
     Executor::scalar(dialect, &meter).evaluate(expr, &[])
 }
 
-/// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget, so
-/// this fails if the value is much larger than the literals that it is computed from. The caller
+/// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget,
+/// so this fails if the value is much larger than the literals that it is computed from. The caller
 /// then leaves `repeat('x', 1000000)`, for example, to the executor.
 pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
     fn literal_bytes(expr: &PhysicalExpr) -> u64 {
@@ -61,6 +66,7 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
     allowance.require(value_bytes(&value)).map(|()| value)
 }
 
+/// `None` (UNKNOWN) if either operand is NULL.
 fn compare(op: Comparison, left: &Value, right: &Value) -> Option<bool> {
     (!left.is_null() && !right.is_null()).then(|| op.holds(left.cmp(right)))
 }
@@ -74,8 +80,13 @@ fn escape_character(text: &str) -> SqlResult<Option<char>> {
     Ok(text.chars().next())
 }
 
+/// One false operand makes the result false, even if the other is UNKNOWN.
+fn three_valued_and(left: Option<bool>, right: Option<bool>) -> Option<bool> {
+    if left == Some(false) || right == Some(false) { Some(false) } else { left.and(right) }
+}
+
 fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
-    truth.map(|it| it != negated)
+    truth.map(|truth| truth != negated)
 }
 
 impl Executor<'_> {
@@ -95,6 +106,7 @@ impl Executor<'_> {
         Ok(scratch)
     }
 
+    /// SQLite has no boolean type, and takes any nonzero number as true.
     fn truth_value_of(&self, value: &Value) -> SqlResult<Option<bool>> {
         match value {
             Value::Null => Ok(None),
@@ -118,14 +130,16 @@ impl Executor<'_> {
         expr: &PhysicalExpr,
         row: &[Value],
     ) -> SqlResult<Option<bool>> {
+        // Each operand that must be computed needs its own place to live while it is borrowed.
         let (mut scratch1, mut scratch2, mut scratch3) = (Value::Null, Value::Null, Value::Null);
         Ok(match expr {
             Expr::Compare(op, operands) => {
-                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
-                compare(*op, left, self.evaluate_ref(&operands.1, row, &mut scratch2)?)
+                let (left, right) = &**operands;
+                let left = self.evaluate_ref(left, row, &mut scratch1)?;
+                compare(*op, left, self.evaluate_ref(right, row, &mut scratch2)?)
             }
-            Expr::And(terms) => return self.short_circuit(terms, row, false),
-            Expr::Or(terms) => return self.short_circuit(terms, row, true),
+            Expr::And(terms) => return self.short_circuit(terms, row, /* decisive */ false),
+            Expr::Or(terms) => return self.short_circuit(terms, row, /* decisive */ true),
             Expr::Not(operand) => self.evaluate_predicate(operand, row)?.map(|truth| !truth),
             Expr::IsNull { operand, negated } => {
                 Some(self.evaluate_ref(operand, row, &mut scratch1)?.is_null() != *negated)
@@ -135,28 +149,19 @@ impl Executor<'_> {
                 Some((self.evaluate_predicate(operand, row)? == Some(*truth)) != *negated)
             }
             Expr::IsDistinct { operands, negated } => {
-                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
-                Some((left != self.evaluate_ref(&operands.1, row, &mut scratch2)?) != *negated)
+                let (left, right) = &**operands;
+                let left = self.evaluate_ref(left, row, &mut scratch1)?;
+                let is_distinct = left != self.evaluate_ref(right, row, &mut scratch2)?;
+                Some(is_distinct != *negated)
             }
             Expr::Between { operands, negated } => {
-                let (tested, lower_bound, upper_bound) = &**operands;
+                let (tested, low, high) = &**operands;
                 let value = self.evaluate_ref(tested, row, &mut scratch1)?;
-                let meets_lower_bound = compare(
-                    Comparison::GreaterEqual,
-                    value,
-                    self.evaluate_ref(lower_bound, row, &mut scratch2)?,
-                );
-                let meets_upper_bound = compare(
-                    Comparison::LessEqual,
-                    value,
-                    self.evaluate_ref(upper_bound, row, &mut scratch3)?,
-                );
-                let within = match (meets_lower_bound, meets_upper_bound) {
-                    (Some(false), _) | (_, Some(false)) => Some(false),
-                    (Some(true), Some(true)) => Some(true),
-                    _ => None,
-                };
-                negate_if(within, *negated)
+                let low = self.evaluate_ref(low, row, &mut scratch2)?;
+                let high = self.evaluate_ref(high, row, &mut scratch3)?;
+                let meets_low = compare(Comparison::GreaterEqual, value, low);
+                let meets_high = compare(Comparison::LessEqual, value, high);
+                negate_if(three_valued_and(meets_low, meets_high), *negated)
             }
             Expr::In { operand, list, negated } => {
                 if list.is_empty() {
@@ -166,6 +171,7 @@ impl Executor<'_> {
                 if value.is_null() {
                     return Ok(None);
                 }
+                // Without a match, a NULL item makes the result UNKNOWN.
                 let mut found = Some(false);
                 for item in list {
                     let item = self.evaluate_ref(item, row, &mut scratch2)?;
@@ -184,7 +190,7 @@ impl Executor<'_> {
                 negate_if(self.evaluate_in_subquery(value, query, row)?, *negated)
             }
             Expr::Like(operands, options) => {
-                let (text, pattern, escape) = (&operands.0, &operands.1, &operands.2);
+                let (text, pattern, escape) = &**operands;
                 let text = self.evaluate_ref(text, row, &mut scratch1)?;
                 let pattern = self.evaluate_ref(pattern, row, &mut scratch2)?;
                 let escape = match escape {
@@ -195,32 +201,7 @@ impl Executor<'_> {
                     None if self.dialect.is_sqlite() => None,
                     None => Some('\\'),
                 };
-                let like = |text: &str, pattern: &str| match self.dialect {
-                    Dialect::Sqlite => Ok(like(text, pattern, escape, options.case_insensitive)),
-                    Dialect::Postgres => {
-                        checked_like(text, pattern, escape, options.case_insensitive)
-                    }
-                };
-                let is_match = match (text, pattern) {
-                    (Value::Null, _) | (_, Value::Null) => None,
-                    (Value::Text(text), Value::Text(pattern)) => {
-                        // Report a long string as several rows, so that `budget`, the wall-clock
-                        // limit, gets a chance to cancel the statement.
-                        if text.len() >= LONG_STRING_BYTES {
-                            super::report_progress(
-                                self.meter.budget,
-                                text.len() as u64 / LIKE_BYTES_PER_ROW,
-                            )?;
-                        }
-                        Some(like(text, pattern)?)
-                    }
-                    (text, pattern) => {
-                        let (text, pattern) =
-                            (text.to_text(self.dialect), pattern.to_text(self.dialect));
-                        Some(like(&text, &pattern)?)
-                    }
-                };
-                negate_if(is_match, options.negated)
+                negate_if(self.matches_like(text, pattern, escape, *options)?, options.negated)
             }
             Expr::Exists(query) => Some(match query {
                 SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
@@ -238,6 +219,33 @@ impl Executor<'_> {
                 return self.truth_value_of(value);
             }
         })
+    }
+
+    /// Whether `text` matches `pattern`, before any negation; `None` if either is NULL.
+    fn matches_like(
+        &self,
+        text: &Value,
+        pattern: &Value,
+        escape: Option<char>,
+        options: LikeOptions,
+    ) -> SqlResult<Option<bool>> {
+        let matches = |text: &str, pattern: &str| match self.dialect {
+            Dialect::Sqlite => Ok(like(text, pattern, escape, options.case_insensitive)),
+            Dialect::Postgres => checked_like(text, pattern, escape, options.case_insensitive),
+        };
+        match (text, pattern) {
+            (Value::Null, _) | (_, Value::Null) => Ok(None),
+            (Value::Text(text), Value::Text(pattern)) => {
+                // Report a long string as several rows, so that `budget`, the wall-clock limit,
+                // gets a chance to cancel the statement.
+                if text.len() >= LONG_STRING_BYTES {
+                    let rows = text.len() as u64 / LIKE_BYTES_PER_ROW;
+                    super::report_progress(self.meter.budget, rows)?;
+                }
+                matches(text, pattern).map(Some)
+            }
+            _ => matches(&text.to_text(self.dialect), &pattern.to_text(self.dialect)).map(Some),
+        }
     }
 
     /// Stops at the first term that equals `decisive`: false for AND, true for OR.
@@ -279,9 +287,9 @@ impl Executor<'_> {
     ) -> SqlResult<Option<bool>> {
         let plan = match query {
             SubPlan::Materialized(stage) => {
-                let (found, compared) = self.stage_output(*stage)?.contains(value);
-                self.charge_rows(compared)?;
-                return Ok(found);
+                let membership = self.stage_output(*stage)?.contains(value);
+                self.charge_rows(membership.compared_rows)?;
+                return Ok(membership.truth);
             }
             SubPlan::Correlated { plan, .. } => plan,
         };
@@ -296,25 +304,14 @@ impl Executor<'_> {
         Ok(found)
     }
 
+    /// The value of `expr` for the input row `row`.
     pub fn evaluate(&self, expr: &PhysicalExpr, row: &[Value]) -> SqlResult<Value> {
         match expr {
             Expr::Literal(value) => Ok(value.clone()),
             Expr::Column(ColumnSlot::Local(pos)) => {
                 Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
             }
-            Expr::Column(ColumnSlot::Outer { depth, offset: pos }) => {
-                // Depth 0 is the nearest enclosing query.
-                let mut outer = self.outer;
-                for _ in 0..*depth {
-                    outer = outer.and_then(|it| it.parent);
-                }
-                outer.and_then(|it| it.row.get(*pos)).cloned().ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::InternalError,
-                        "correlated subquery executed without an outer row",
-                    )
-                })
-            }
+            Expr::Column(ColumnSlot::Outer { depth, offset }) => self.outer_value(*depth, *offset),
             Expr::Chain { first, rest } => {
                 let mut scratch = Value::Null;
                 let mut value = self.evaluate(first, row)?;
@@ -336,7 +333,8 @@ impl Executor<'_> {
                 },
             },
             Expr::Case { operand, arms, otherwise } => {
-                let operand = operand.as_ref().map(|it| self.evaluate(it, row)).transpose()?;
+                let operand =
+                    operand.as_ref().map(|operand| self.evaluate(operand, row)).transpose()?;
                 for (when, then) in arms {
                     let is_match = match &operand {
                         Some(operand) => {
@@ -348,7 +346,9 @@ impl Executor<'_> {
                         return self.evaluate(then, row);
                     }
                 }
-                otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
+                otherwise
+                    .as_ref()
+                    .map_or(Ok(Value::Null), |otherwise| self.evaluate(otherwise, row))
             }
             Expr::Cast(operand, data_type) => {
                 let operand = self.evaluate(operand, row)?;
@@ -374,10 +374,10 @@ impl Executor<'_> {
                     _ => apply_numeric_affinity(&value),
                 })
             }
-            // COALESCE evaluates lazily.
             Expr::Call(Function::Sequence(function), args) => {
                 self.call_sequence(*function, args, row)
             }
+            // COALESCE evaluates lazily, so that an unused argument cannot fail.
             Expr::Call(Function::Coalesce, args) => {
                 for arg in args {
                     let value = self.evaluate(arg, row)?;
@@ -402,12 +402,22 @@ impl Executor<'_> {
                 })
             }
             Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
+            // All remaining expressions are predicates.
             _ => Ok(match self.evaluate_predicate(expr, row)? {
                 None => Value::Null,
                 Some(truth) if self.dialect.is_sqlite() => Value::Integer(truth.into()),
                 Some(truth) => Value::Boolean(truth),
             }),
         }
+    }
+
+    /// A column of an enclosing query's current row. Depth 0 is the nearest query.
+    fn outer_value(&self, depth: usize, offset: usize) -> SqlResult<Value> {
+        let outer = core::iter::successors(self.outer, |outer| outer.parent).nth(depth);
+        outer.and_then(|outer| outer.row.get(offset)).cloned().ok_or_else(|| {
+            let message = "correlated subquery executed without an outer row";
+            SqlError::new(SqlState::InternalError, message)
+        })
     }
 
     /// Checks each intermediate integer against the range of `data_type`, which is SMALLINT or

@@ -1,4 +1,15 @@
-//! Window frames and sliding aggregates.
+//! Finds the *frame* of each row of a window partition, and computes aggregates over those frames.
+//!
+//! A frame is the run of rows around the current one that a window function sees. Its bounds are
+//! measured in one of three units. With the sorted keys `[10, 20, 20, 35]` and the last row as the
+//! current one, a frame from `1 PRECEDING` to the current row holds:
+//!
+//! - with ROWS, one earlier row: `[20, 35]`;
+//! - with GROUPS, one earlier group of *peers*, which are rows with equal keys: `[20, 20, 35]`;
+//! - with RANGE, the rows whose key is at least 35 - 1, found by binary search: `[35]`.
+//!
+//! Aggregating each frame from scratch would take quadratic time. Frames usually move forward by a
+//! little, so [`SlidingAggregate`] adds the rows that enter and subtracts those that leave.
 
 use super::aggregate::Accumulator;
 use super::window::KeyedRow;
@@ -11,10 +22,39 @@ use shardlab_sql_syntax::ast::{FrameBound, FrameExclusion, FrameUnit};
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{Decimal, Dialect, Interval, Row, SqlResult, Value, binary_op};
 
-/// EXCLUDE splits a frame into the rows before the excluded ones, the current row if it is kept,
-/// and the rows after them. Any range may be empty; without EXCLUDE only the first is used.
-pub(super) type FrameRanges = [Range<usize>; 3];
+/// The rows of a frame, as positions in the partition. An EXCLUDE clause can cut a hole into a
+/// frame, and may then put the current row back. Any of the ranges may be empty.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct FrameRanges {
+    /// The rows before the hole, which is the whole frame if there is none.
+    before: Range<usize>,
+    current: Range<usize>,
+    after: Range<usize>,
+}
 
+impl FrameRanges {
+    fn contiguous(rows: Range<usize>) -> Self {
+        Self { before: rows, ..Self::default() }
+    }
+
+    fn is_contiguous(&self) -> bool {
+        self.current.is_empty() && self.after.is_empty()
+    }
+
+    /// The positions of the frame's rows, in order. `nth` skips to a position in constant time.
+    pub(super) fn positions(self) -> impl DoubleEndedIterator<Item = usize> {
+        self.before.chain(self.current).chain(self.after)
+    }
+}
+
+/// One end of a frame. The start is inclusive, and the end exclusive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Edge {
+    Start,
+    End,
+}
+
+/// The sorted rows of one window partition, indexed for finding frames.
 pub(super) struct WindowPartition<'p> {
     rows: &'p [KeyedRow],
     /// Number of PARTITION BY keys, which precede the ORDER BY keys.
@@ -40,9 +80,11 @@ impl<'p> WindowPartition<'p> {
             peer_groups.push(group_starts.len() - 1);
         }
         group_starts.push(rows.len());
-        let is_null = |it: &KeyedRow| it.keys.get(partition_key_count).is_some_and(Value::is_null);
-        let first = rows.iter().position(|it| !is_null(it)).unwrap_or(rows.len());
-        let count = rows[first..].iter().take_while(|it| !is_null(it)).count();
+        // Sorting has put the NULL keys at one end, so the other rows are contiguous.
+        let is_null =
+            |row: &KeyedRow| row.keys.get(partition_key_count).is_some_and(Value::is_null);
+        let first = rows.iter().position(|row| !is_null(row)).unwrap_or(rows.len());
+        let count = rows[first..].iter().take_while(|row| !is_null(row)).count();
         Self {
             rows,
             partition_key_count,
@@ -57,33 +99,38 @@ impl<'p> WindowPartition<'p> {
         self.peer_groups[pos]
     }
 
+    /// The row at `pos` and all rows with the same ORDER BY keys.
     pub(super) fn peers(&self, pos: usize) -> Range<usize> {
         let group = self.peer_groups[pos];
         self.group_starts[group]..self.group_starts[group + 1]
     }
 
     pub(super) fn frame(&self, pos: usize, frame: &WindowFrame) -> FrameRanges {
-        let start = self.bound_position(pos, frame, &frame.start, /* is_end */ false);
-        let end = self.bound_position(pos, frame, &frame.end, /* is_end */ true).max(start);
+        let start = self.bound_position(pos, frame.unit, &frame.start, Edge::Start);
+        let end = self.bound_position(pos, frame.unit, &frame.end, Edge::End).max(start);
         let excluded = match frame.exclusion {
-            FrameExclusion::NoOthers => return [start..end, 0..0, 0..0],
+            FrameExclusion::NoOthers => return FrameRanges::contiguous(start..end),
             FrameExclusion::CurrentRow => pos..pos + 1,
             FrameExclusion::Group | FrameExclusion::Ties => self.peers(pos),
         };
         let keeps_current_row =
             frame.exclusion == FrameExclusion::Ties && (start..end).contains(&pos);
-        let current = if keeps_current_row { pos..pos + 1 } else { 0..0 };
-        [start..end.min(excluded.start).max(start), current, start.max(excluded.end).min(end)..end]
+        FrameRanges {
+            before: start..excluded.start.clamp(start, end),
+            current: if keeps_current_row { pos..pos + 1 } else { 0..0 },
+            after: excluded.end.clamp(start, end)..end,
+        }
     }
 
-    /// Inclusive start or exclusive end of a frame.
+    /// The position of one edge of the frame of the row at `pos`.
     fn bound_position(
         &self,
         pos: usize,
-        frame: &WindowFrame,
+        unit: FrameUnit,
         bound: &FrameBound<Value>,
-        is_end: bool,
+        edge: Edge,
     ) -> usize {
+        let is_end = edge == Edge::End;
         let len = self.rows.len();
         let (offset, is_preceding) = match bound {
             FrameBound::UnboundedPreceding => return 0,
@@ -97,6 +144,7 @@ impl<'p> WindowPartition<'p> {
             // Only RANGE frames have other offsets, and they do not use this count.
             _ => 0,
         };
+        // Moves a row's or group's number by the offset. An end lies one further, being exclusive.
         let shift = |start: usize| {
             let start = start + usize::from(is_end);
             if is_preceding {
@@ -105,7 +153,7 @@ impl<'p> WindowPartition<'p> {
                 start.saturating_add(offset_in_rows_or_groups)
             }
         };
-        match frame.unit {
+        match unit {
             FrameUnit::Rows => shift(pos).min(len),
             FrameUnit::Groups => {
                 self.group_starts[shift(self.peer_groups[pos]).min(self.group_starts.len() - 1)]
@@ -116,37 +164,30 @@ impl<'p> WindowPartition<'p> {
                 if *bound == FrameBound::CurrentRow || !self.non_null.contains(&pos) {
                     return if is_end { peers.end } else { peers.start };
                 }
-                self.range_boundary(pos, offset, is_preceding, is_end)
+                self.range_boundary(pos, offset, is_preceding, edge)
             }
         }
     }
 
     /// Binary search for the boundary of a RANGE frame with an offset.
-    fn range_boundary(
-        &self,
-        pos: usize,
-        offset: &Value,
-        is_preceding: bool,
-        is_end: bool,
-    ) -> usize {
-        let key = |it: &KeyedRow| it.keys[self.partition_key_count].clone();
+    fn range_boundary(&self, pos: usize, offset: &Value, is_preceding: bool, edge: Edge) -> usize {
+        let is_end = edge == Edge::End;
+        let key = |row: &KeyedRow| row.keys[self.partition_key_count].clone();
+        // In descending order, the preceding rows have the larger keys.
         let subtract = is_preceding != self.descending;
         let current = key(&self.rows[pos]);
         let bound = match RangeBound::new(&current, offset, subtract) {
             // As in PostgreSQL, infinity minus infinity admits every number.
             RangeBound::Real(bound) if bound.is_nan() && current != Value::Real(f64::NAN) => {
-                RangeBound::Real(if is_end == self.descending {
-                    f64::NEG_INFINITY
-                } else {
-                    f64::INFINITY
-                })
+                let is_lower_bound = is_end == self.descending;
+                RangeBound::Real(if is_lower_bound { f64::NEG_INFINITY } else { f64::INFINITY })
             }
             bound => bound,
         };
         let comes_before = |row: &KeyedRow| {
             let order = bound.compare_key(&key(row));
             let order = if self.descending { order.reverse() } else { order };
-            order == Ordering::Less || is_end && order == Ordering::Equal
+            order == Ordering::Less || (is_end && order == Ordering::Equal)
         };
         self.non_null.start + self.rows[self.non_null.clone()].partition_point(comes_before)
     }
@@ -163,6 +204,7 @@ enum RangeBound {
 }
 
 impl RangeBound {
+    /// Computes `key + offset` or `key - offset`, exactly if both are exact.
     fn new(key: &Value, offset: &Value, subtract: bool) -> Self {
         if let Value::Interval(interval) = offset {
             return Self::temporal(key, *interval, subtract);
@@ -205,9 +247,11 @@ impl RangeBound {
             ));
         }
         let bound = binary_op(op, key, &Value::Interval(offset), Dialect::Postgres);
-        bound.map_or(Self::Overflow(0.cmp(&sign)), Self::Temporal)
+        let order_on_overflow = if subtract { Ordering::Greater } else { Ordering::Less };
+        bound.map_or(Self::Overflow(order_on_overflow), Self::Temporal)
     }
 
+    /// How `key` compares with this bound.
     fn compare_key(&self, key: &Value) -> Ordering {
         match (self, key) {
             (Self::Integer(bound), Value::Integer(key)) => i128::from(*key).cmp(bound),
@@ -240,12 +284,13 @@ impl<'c> SlidingAggregate<'c> {
             call,
             state,
             distinct_values: KeyInterner::default(),
-            ranges: [0..0, 0..0, 0..0],
+            ranges: FrameRanges::default(),
             cached_result: None,
             charged_bytes: 0,
         }
     }
 
+    /// The aggregate over the frame `ranges`. `row_at` returns the row at a position.
     pub(super) fn value<'r>(
         &mut self,
         executor: &Executor<'_>,
@@ -255,22 +300,8 @@ impl<'c> SlidingAggregate<'c> {
         if let Some(value) = self.cached_result.as_ref().filter(|_| self.ranges == *ranges) {
             return Ok(value.clone());
         }
-        let (old, new) = (self.ranges[0].clone(), ranges[0].clone());
-        let is_contiguous = |ranges: &FrameRanges| ranges[1].is_empty() && ranges[2].is_empty();
-        let mut is_incremental = is_contiguous(&self.ranges)
-            && is_contiguous(ranges)
-            && old.start <= new.start
-            && new.start <= old.end
-            && old.end <= new.end;
-        for pos in old.start..new.start {
-            is_incremental =
-                is_incremental && executor.retract(self.call, row_at(pos), &mut self.state)?;
-            if !is_incremental {
-                break;
-            }
-        }
-        let ranges_to_add = if is_incremental {
-            [old.end..new.end, 0..0, 0..0]
+        let ranges_to_add = if self.retract_to(executor, ranges, row_at)? {
+            FrameRanges::contiguous(self.ranges.before.end..ranges.before.end)
         } else {
             (self.state, self.distinct_values) =
                 (Accumulator::new(self.call.function), KeyInterner::default());
@@ -280,7 +311,7 @@ impl<'c> SlidingAggregate<'c> {
         let used_memory = executor.meter.memory.used();
         // The whole frame is one aggregation group.
         let group_id = 0;
-        for pos in ranges_to_add.into_iter().flatten() {
+        for pos in ranges_to_add.positions() {
             // Count the row against the statement's work limit.
             executor.charge_rows(1)?;
             executor.accumulate(
@@ -292,11 +323,36 @@ impl<'c> SlidingAggregate<'c> {
             )?;
         }
         self.charged_bytes += executor.meter.memory.used().saturating_sub(used_memory);
+        // A buffered aggregate goes through all its inputs again for each result.
         if let Accumulator::Buffered(inputs) = &self.state {
             executor.charge_rows(inputs.len())?;
         }
         let value = executor.charge_value(self.state.result(self.call, executor.dialect)?)?;
         (self.ranges, self.cached_result) = (ranges.clone(), Some(value.clone()));
         Ok(value)
+    }
+
+    /// Subtracts the rows that precede the new frame. Returns false if the frame did not simply
+    /// slide forward, or a row cannot be subtracted. The state must then be rebuilt.
+    fn retract_to<'r>(
+        &mut self,
+        executor: &Executor<'_>,
+        ranges: &FrameRanges,
+        row_at: &dyn Fn(usize) -> &'r Row,
+    ) -> SqlResult<bool> {
+        let (old, new) = (&self.ranges.before, &ranges.before);
+        let slides_forward = self.ranges.is_contiguous()
+            && ranges.is_contiguous()
+            && (old.start..=old.end).contains(&new.start)
+            && old.end <= new.end;
+        if !slides_forward {
+            return Ok(false);
+        }
+        for pos in old.start..new.start {
+            if !executor.retract(self.call, row_at(pos), &mut self.state)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }

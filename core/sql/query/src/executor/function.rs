@@ -1,4 +1,7 @@
-//! Scalar function implementations.
+//! Evaluates the scalar functions that have their own variant of [`Function`].
+//!
+//! These are SQLite's dynamically typed functions, and the few that both dialects share. The typed
+//! overloads of PostgreSQL are in the module `functions`, and are only dispatched from here.
 
 use crate::functions::{check_length, to_lower, to_upper};
 use crate::plan::Function;
@@ -10,6 +13,8 @@ use shardlab_sql_value::{
     coerce_to_number, negate, rounded,
 };
 
+/// Applies `function` to its evaluated arguments, whose number the binder has checked. Most
+/// functions return NULL if any argument is NULL.
 pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
     let text_arg = |pos: usize| -> String {
         args.get(pos).map_or_else(String::new, |value| value.to_text(dialect))
@@ -30,6 +35,9 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     }
     let first = args.first().unwrap_or(&Value::Null);
     let second = args.get(1);
+    let round = |digits: Option<&Value>, mode: RoundingMode| {
+        rounded(&numeric_arg(function, first, dialect)?, digits, mode, dialect)
+    };
     Ok(match function {
         Function::Composite(op) => super::composite::call(op, args)?,
         Function::Builtin(builtin) => builtin.call(args)?,
@@ -44,7 +52,10 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             Some(second) if !first.is_null() && first == second => Value::Null,
             _ => first.clone(),
         },
-        Function::Coalesce => args.iter().find(|it| !it.is_null()).cloned().unwrap_or(Value::Null),
+        Function::Coalesce => {
+            args.iter().find(|arg| !arg.is_null()).cloned().unwrap_or(Value::Null)
+        }
+        // The executor intercepts sequence calls before they get here.
         Function::Sequence(_) => return Err(shardlab_sql_value::error::protocol_error()),
         Function::SatisfiesHashPartition => crate::partitions::satisfies_hash_partition(args),
         Function::Uniform => super::random::uniform(args)?,
@@ -58,60 +69,19 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         }
         Function::Substr => substr(&text_arg(0), args, dialect)?,
         Function::Trim | Function::TrimLeft | Function::TrimRight => {
-            let (text, chars) =
-                (text_arg(0), second.map_or_else(|| " ".into(), |it| it.to_text(dialect)));
-            let is_trimmed = |ch: char| chars.contains(ch);
-            let mut trimmed = text.as_str();
-            if function != Function::TrimRight {
-                trimmed = trimmed.trim_start_matches(is_trimmed);
-            }
-            if function != Function::TrimLeft {
-                trimmed = trimmed.trim_end_matches(is_trimmed);
-            }
-            Value::text(trimmed)
+            let chars = if second.is_some() { text_arg(1) } else { " ".into() };
+            Value::text(trim(function, &text_arg(0), &chars))
         }
-        Function::Replace => {
-            let (text, from, to) = (text_arg(0), text_arg(1), text_arg(2));
-            let count = if from.is_empty() { 0 } else { text.matches(&from).count() };
-            check_length(count.saturating_mul(to.len()).saturating_add(text.len()))?;
-            if count == 0 {
-                Value::Text(text.into())
-            } else {
-                Value::Text(text.replace(&from, &to).into())
-            }
-        }
-        Function::Round => rounded(
-            &numeric_arg(function, first, dialect)?,
-            second,
-            RoundingMode::Nearest,
-            dialect,
-        )?,
-        Function::Trunc => rounded(
-            &numeric_arg(function, first, dialect)?,
-            second,
-            RoundingMode::TowardZero,
-            dialect,
-        )?,
-        Function::Floor => {
-            rounded(
-                &numeric_arg(function, first, dialect)?,
-                /* digits */ None,
-                RoundingMode::Floor,
-                dialect,
-            )?
-        }
-        Function::Ceil => {
-            rounded(
-                &numeric_arg(function, first, dialect)?,
-                /* digits */ None,
-                RoundingMode::Ceiling,
-                dialect,
-            )?
-        }
+        Function::Replace => replace(text_arg(0), &text_arg(1), &text_arg(2))?,
+        Function::Round => round(second, RoundingMode::Nearest)?,
+        Function::Trunc => round(second, RoundingMode::TowardZero)?,
+        Function::Floor => round(/* digits */ None, RoundingMode::Floor)?,
+        Function::Ceil => round(/* digits */ None, RoundingMode::Ceiling)?,
         Function::Least | Function::Greatest => least_or_greatest(function, args, dialect),
         Function::Sign => {
             let number = numeric_arg(function, first, dialect)?;
-            let is_nan = matches!(number, Value::Real(it) if it.is_nan());
+            let is_nan = matches!(number, Value::Real(real) if real.is_nan());
+            // An `Ordering` converts to -1, 0 or 1.
             let sign = if is_nan { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
             match number {
                 Value::Numeric(_) => Value::Numeric(sign.into()),
@@ -124,13 +94,13 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         }
         Function::Position => {
             let (text, substring) = (text_arg(0), text_arg(1));
-            let pos = text.find(&substring).map_or(0, |pos| text[..pos].chars().count() + 1);
-            Value::Integer(pos as i64)
+            let char_position = |byte_offset: usize| text[..byte_offset].chars().count() + 1;
+            Value::Integer(text.find(&substring).map_or(0, char_position) as i64)
         }
         Function::Concat => {
             let mut result = String::new();
-            for (pos, value) in args.iter().enumerate() {
-                result += if value.is_null() { String::new() } else { text_arg(pos) }.as_str();
+            for value in args.iter().filter(|value| !value.is_null()) {
+                result += &value.to_text(dialect);
                 check_length(result.len())?;
             }
             Value::Text(result.into())
@@ -145,6 +115,27 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     })
 }
 
+/// Removes all characters in `chars` from the ends of `text` that `function` names.
+fn trim<'t>(function: Function, mut text: &'t str, chars: &str) -> &'t str {
+    let is_trimmed = |character: char| chars.contains(character);
+    if function != Function::TrimRight {
+        text = text.trim_start_matches(is_trimmed);
+    }
+    if function != Function::TrimLeft {
+        text = text.trim_end_matches(is_trimmed);
+    }
+    text
+}
+
+fn replace(text: String, from: &str, to: &str) -> SqlResult<Value> {
+    let count = if from.is_empty() { 0 } else { text.matches(from).count() };
+    // Check a bound on the result's length before allocating it.
+    check_length(count.saturating_mul(to.len()).saturating_add(text.len()))?;
+    let result = if count == 0 { text } else { text.replace(from, to) };
+    Ok(Value::Text(result.into()))
+}
+
+/// The argument as a number. SQLite converts other values, and PostgreSQL rejects them.
 fn numeric_arg(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Float4(number) if function != Function::Abs => Ok(Value::Real(f64::from(*number))),
@@ -169,7 +160,7 @@ fn least_or_greatest(function: Function, args: &[Value], dialect: Dialect) -> Va
         return Value::Null;
     }
     let mut best = &Value::Null;
-    for value in args.iter().filter(|it| !it.is_null()) {
+    for value in args.iter().filter(|arg| !arg.is_null()) {
         let is_better = if function == Function::Least { value < best } else { value > best };
         if best.is_null() || is_better {
             best = value;
@@ -178,6 +169,7 @@ fn least_or_greatest(function: Function, args: &[Value], dialect: Dialect) -> Va
     best.clone()
 }
 
+/// `substr(text, start[, count])`, where positions count characters from 1.
 fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
     let integer_arg = |pos: usize| -> SqlResult<Option<i64>> {
         let Some(value) = args.get(pos) else { return Ok(None) };
@@ -194,20 +186,21 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
             start = start.saturating_add(length + 1);
         } else if start == 0 {
             // Position 0 lies before the first character, but still uses up one of `count`.
-            count = count.map(|it| if it > 0 { it - 1 } else { it });
+            count = count.map(|count| if count > 0 { count - 1 } else { count });
             start = 1;
         }
-        if let Some(negative_count) = count.filter(|it| *it < 0) {
+        if let Some(negative_count) = count.filter(|count| *count < 0) {
             (start, count) =
                 (start.saturating_add(negative_count), Some(negative_count.saturating_neg()));
         }
-    } else if count.is_some_and(|it| it < 0) {
+    } else if count.is_some_and(|count| count < 0) {
         return Err(SqlError::new(
             SqlState::SubstringError,
             "negative substring length not allowed",
         ));
     }
-    let end = count.map_or(i64::MAX, |it| start.saturating_add(it));
+    // Positions before the first character use up `count`, but select nothing.
+    let end = count.map_or(i64::MAX, |count| start.saturating_add(count));
     let (skip, end) = (start.max(1) - 1, end.max(1) - 1);
     let count = usize::try_from((end - skip).max(0)).unwrap_or(usize::MAX);
     let skip = usize::try_from(skip).unwrap_or(usize::MAX);

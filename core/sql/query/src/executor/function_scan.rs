@@ -1,12 +1,25 @@
-//! Runs set-returning functions in lockstep, padding the shorter results with NULLs.
+//! Runs set-returning functions, such as `generate_series` and `unnest`, as a source of rows.
+//!
+//! Several functions run in lockstep, and the shorter results are padded with NULLs. For example,
+//! `generate_series(1, 2)` beside `unnest(ARRAY['a'])` gives the rows `(1, 'a')` and `(2, NULL)`.
 
 use super::{Executor, PhysicalExpr, RowFlow, RowRef, RowSink};
 use crate::functions::{Body, ValueStream};
+use crate::plan::SetReturningCall;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlResult, Value};
 
+/// The remaining output of one call.
+struct CallStream {
+    /// The values of all rows, one row after another.
+    values: ValueStream,
+    /// The number of values in each row.
+    width: usize,
+}
+
 impl Executor<'_> {
+    /// `with_ordinality` appends a column that numbers the rows from 1.
     pub(super) fn scan_functions(
         &self,
         calls: &[PhysicalExpr],
@@ -14,7 +27,7 @@ impl Executor<'_> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let mut streams =
-            calls.iter().map(|it| self.open_stream(it)).collect::<SqlResult<Vec<_>>>()?;
+            calls.iter().map(|call| self.open_stream(call)).collect::<SqlResult<Vec<_>>>()?;
         let (mut row, mut ordinal) = (Vec::new(), 0);
         while read_row(&mut streams, &mut row)? {
             ordinal += 1;
@@ -31,31 +44,37 @@ impl Executor<'_> {
 
     /// The number of rows of a call, if that is known without generating them.
     pub(crate) fn known_row_count(&self, call: &PhysicalExpr) -> Option<u64> {
-        call.as_set_call().filter(|(builtin, _)| matches!(builtin.body, Body::Stream(_)))?;
-        let (count, upper_bound) = self.open_stream(call).ok()?.0.size_hint();
+        // Only a lazy stream can be opened without computing its rows.
+        if !matches!(call.as_set_call()?.builtin.body, Body::Stream(_)) {
+            return None;
+        }
+        let (lower_bound, upper_bound) = self.open_stream(call).ok()?.values.size_hint();
+        // A lower bound of 0 is also what an iterator of unknown length reports.
+        let is_known = lower_bound > 0 || upper_bound == Some(0);
         // The cap makes the result the same on 32-bit targets.
-        (count > 0 || upper_bound == Some(0))
-            .then_some(u32::try_from(count).unwrap_or(u32::MAX).into())
+        is_known.then_some(u32::try_from(lower_bound).unwrap_or(u32::MAX).into())
     }
 
-    /// Returns the values and the number of them in each row. A scalar expression yields one row.
-    fn open_stream(&self, call: &PhysicalExpr) -> SqlResult<(ValueStream, usize)> {
-        let Some((builtin, args)) = call.as_set_call() else {
-            return Ok((Box::new(core::iter::once(self.evaluate(call, &[]))), 1));
+    /// Starts a call. A scalar expression yields one row.
+    fn open_stream(&self, call: &PhysicalExpr) -> SqlResult<CallStream> {
+        let Some(SetReturningCall { builtin, args }) = call.as_set_call() else {
+            let values = Box::new(core::iter::once(self.evaluate(call, &[])));
+            return Ok(CallStream { values, width: 1 });
         };
-        let args = args.iter().map(|it| self.evaluate(it, &[])).collect::<SqlResult<Vec<_>>>()?;
+        let args = args.iter().map(|arg| self.evaluate(arg, &[])).collect::<SqlResult<Vec<_>>>()?;
         self.require_working_memory(&args)?;
-        Ok((builtin.call_set(&args, &self.meter.memory)?, builtin.output_columns().len()))
+        let values = builtin.call_set(&args, &self.meter.memory)?;
+        Ok(CallStream { values, width: builtin.output_columns().len() })
     }
 }
 
-/// Returns false if all streams have ended.
-fn read_row(streams: &mut [(ValueStream, usize)], row: &mut Vec<Value>) -> SqlResult<bool> {
+/// Fills `row` with the next values of all streams. Returns false if they have all ended.
+fn read_row(streams: &mut [CallStream], row: &mut Vec<Value>) -> SqlResult<bool> {
     row.clear();
     let mut has_value = false;
-    for (stream, width) in streams {
-        for _ in 0..*width {
-            let value = stream.next().transpose()?;
+    for stream in streams {
+        for _ in 0..stream.width {
+            let value = stream.values.next().transpose()?;
             has_value |= value.is_some();
             row.push(value.unwrap_or(Value::Null));
         }

@@ -1,4 +1,12 @@
-//! A linear-probing hash table that assigns dense IDs in insertion order.
+//! A hash table that numbers distinct keys consecutively, in the order of their insertion.
+//!
+//! Grouping, DISTINCT and joins all need to know whether they have seen a key, and to attach data
+//! to it. With consecutive IDs, that data can live in plain vectors. For example, interning `'b'`,
+//! `'a'` and `'b'` gives the IDs 0, 1 and 0. Iterating by ID also makes the order of results
+//! independent of the hash function.
+//!
+//! The keys lie one after another in a single vector, so a key needs no allocation of its own. The
+//! table uses linear probing: a key whose slot is taken goes into the next free one.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -6,14 +14,28 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
 use shardlab_sql_value::Value;
 
-/// All keys must have the same `width` (number of values). NULL equals NULL.
+/// The size of the first table. Sizes are powers of two, so that a mask can replace a division.
+const MIN_SLOTS: usize = 16;
+
+/// A set of keys, each with an ID. All keys must have the same number of values. NULL equals NULL.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KeyInterner {
+    /// The number of values in each key.
     width: usize,
+    /// The values of all keys, in ID order.
     values: Vec<Value>,
+    /// The hash of each key, by ID, which saves comparing most unequal keys and hashing on growth.
     hashes: Vec<u64>,
     /// Key ID plus one; 0 marks an empty slot.
     slots: Vec<u32>,
+}
+
+/// The outcome of [`KeyInterner::intern`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Interned {
+    pub id: usize,
+    /// Whether this call added the key.
+    pub is_new: bool,
 }
 
 fn hash_key(key: &[Value]) -> u64 {
@@ -55,6 +77,7 @@ impl KeyInterner {
         projected
     }
 
+    /// The ID of `key`; `None` if it has not been interned.
     #[must_use]
     pub fn find(&self, key: &[Value]) -> Option<usize> {
         if self.slots.is_empty() { None } else { self.probe(key, hash_key(key)).ok() }
@@ -73,20 +96,21 @@ impl KeyInterner {
         }
     }
 
-    /// Returns the key's ID and whether it is new.
-    pub fn intern(&mut self, key: &[Value]) -> (usize, bool) {
+    /// Finds `key`, or adds it with the next ID.
+    pub fn intern(&mut self, key: &[Value]) -> Interned {
+        // Probe sequences stay short while the table is at most half full.
         if self.hashes.len() * 2 >= self.slots.len() {
             self.grow();
         }
         let hash = hash_key(key);
         match self.probe(key, hash) {
-            Ok(id) => (id, false),
+            Ok(id) => Interned { id, is_new: false },
             Err(pos) => {
                 self.width = key.len();
                 self.values.extend_from_slice(key);
                 self.hashes.push(hash);
                 self.slots[pos] = self.hashes.len() as u32;
-                (self.hashes.len() - 1, true)
+                Interned { id: self.hashes.len() - 1, is_new: true }
             }
         }
     }
@@ -98,7 +122,7 @@ impl KeyInterner {
     }
 
     fn grow(&mut self) {
-        let size = (self.slots.len() * 2).max(16);
+        let size = (self.slots.len() * 2).max(MIN_SLOTS);
         self.slots = vec![0; size];
         for (id, hash) in self.hashes.iter().enumerate() {
             let mut pos = *hash as usize & (size - 1);
@@ -112,7 +136,7 @@ impl KeyInterner {
 
 #[cfg(test)]
 mod tests {
-    use super::KeyInterner;
+    use super::{Interned, KeyInterner};
     use shardlab_sql_value::Value;
 
     #[test]
@@ -121,7 +145,7 @@ mod tests {
         for round in 0..2 {
             for id in 0..1_000 {
                 let key = [Value::Integer(id), Value::text("a")];
-                assert_eq!(keys.intern(&key), (id as usize, round == 0));
+                assert_eq!(keys.intern(&key), Interned { id: id as usize, is_new: round == 0 });
             }
         }
         let float_key = [Value::Real(7.0), Value::text("a")];
@@ -133,6 +157,7 @@ mod tests {
     #[test]
     fn interns_empty_key() {
         let mut keys = KeyInterner::default();
-        assert_eq!((keys.intern(&[]), keys.intern(&[])), ((0, true), (0, false)));
+        assert_eq!(keys.intern(&[]), Interned { id: 0, is_new: true });
+        assert_eq!(keys.intern(&[]), Interned { id: 0, is_new: false });
     }
 }

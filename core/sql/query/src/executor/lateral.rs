@@ -1,4 +1,8 @@
-//! Lateral joins.
+//! Lateral joins, in which a subquery in FROM refers to the rows on its left.
+//!
+//! The subquery's result differs for each left row, so the join is a nested loop: it runs the
+//! subquery once per row. For example, `FROM users, LATERAL unnest(users.tags)` pairs each user
+//! with that user's own tags.
 
 use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
 use alloc::vec::Vec;
@@ -17,11 +21,11 @@ impl Executor<'_> {
     ) -> SqlResult<RowFlow> {
         let mut joined: Vec<Value> = Vec::new();
         self.execute(input, &mut |left| {
-            let (mut is_unmatched, mut flow) = (true, RowFlow::Continue);
+            let (mut has_match, mut flow) = (false, RowFlow::Continue);
             let mut emit_joined = |right: &[Value]| {
                 // Count the row against the query's work limit.
                 self.charge_rows(1)?;
-                is_unmatched = false;
+                has_match = true;
                 joined.clear();
                 joined.extend_from_slice(left.values);
                 joined.extend_from_slice(right);
@@ -41,7 +45,7 @@ impl Executor<'_> {
                     self.run_correlated(plan, left.values, &mut |row| emit_joined(row.values))?;
                 }
             }
-            if !is_unmatched || !preserve_unmatched {
+            if has_match || !preserve_unmatched {
                 return Ok(flow);
             }
             joined.clear();

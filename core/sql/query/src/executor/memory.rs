@@ -30,11 +30,19 @@ const MIN_SWEEP_BYTES: u64 = 1 << 20;
 /// most: it makes a value of 24 bytes from every two characters.
 const EXPANSION_FACTOR: u64 = 12;
 
+/// A long value with the bytes that it is charged.
+#[derive(Clone, Debug)]
+struct TrackedValue {
+    value: Value,
+    bytes: u64,
+}
+
 /// The long values that a plan fragment has computed and that may still be in use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LongValues {
-    /// In the order of their creation, each with its charge.
-    values: Vec<(Value, u64)>,
+    /// In the order of their creation.
+    values: Vec<TrackedValue>,
+    /// The total charge of `values`.
     bytes: u64,
     /// `bytes` after the last sweep. Sweeping when that has doubled takes amortized constant time.
     live_bytes: u64,
@@ -47,9 +55,9 @@ impl LongValues {
     fn sweep(&mut self) {
         // A newer value may contain an older one, which becomes garbage only after it.
         self.values.reverse();
-        self.values.retain(|(value, _)| !is_only_reference(value));
+        self.values.retain(|tracked| !is_only_reference(&tracked.value));
         self.values.reverse();
-        self.bytes = self.values.iter().map(|(_, bytes)| bytes).sum();
+        self.bytes = self.values.iter().map(|tracked| tracked.bytes).sum();
         self.live_bytes = self.bytes;
     }
 }
@@ -109,7 +117,7 @@ impl Executor<'_> {
         if long_values.bytes >= MIN_SWEEP_BYTES.max(2 * long_values.live_bytes) {
             long_values.sweep();
         }
-        long_values.values.push((value.clone(), bytes));
+        long_values.values.push(TrackedValue { value: value.clone(), bytes });
         long_values.bytes += bytes;
         if bytes < EXPENSIVE_VALUE_BYTES {
             return Ok(());
@@ -157,6 +165,7 @@ impl Executor<'_> {
         let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
         // Lookup tables are left out of the differences below, whoever builds them.
         let used = || budget.used().saturating_sub(probe_bytes.get());
+        // The memory that outlives this run: what was in use before, plus what the sink adds.
         let mut kept = used();
         let outer = OuterRow { row, parent: self.outer };
         let flow = Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |row| {

@@ -1,10 +1,19 @@
-//! Push-based executor, shared by the gateway and the shards.
+//! Runs physical plans. The gateway and the shards share this executor, and differ only in what
+//! they can read: shards have tables, and both have the outputs of earlier stages (see
+//! `distributed_planner`).
 //!
-//! Operators push borrowed rows into a sink, which may stop them early. A row is copied only when
-//! it is retained.
+//! Execution is *push-based*. Each operator calls its input with a *sink*, a closure that receives
+//! the input's rows one by one and answers whether it wants more. For `Limit 1 <- Filter <- Scan`,
+//! the scan calls the filter's sink for each row, which calls the limit's sink for the first match,
+//! which answers [`RowFlow::Stop`] and so ends the scan. Rows are borrowed, and copied only by an
+//! operator that keeps them.
 //!
-//! A distributed query is a sequence of stages. Each is a `PhysicalPlan` that runs on the gateway
-//! (the coordinating node) or on shards, and may read the outputs of earlier stages by index.
+//! Scans of large tables can instead run *vectorized*, on *batches* of rows with one array per
+//! column. That path is only an optimization (see `batch`).
+//!
+//! Statements are untrusted, so operators *charge* what they use to a [`ResourceMeter`]: the rows
+//! that they process count against the *work limit*, and the bytes that they keep against the
+//! *memory budget* (see `memory`). Exceeding either fails the statement.
 
 mod aggregate;
 mod batch;
@@ -42,8 +51,8 @@ pub use column_vector::ColumnVector;
 pub use evaluate::evaluate_constant;
 pub(crate) use evaluate::evaluate_for_folding;
 pub(crate) use function::call as call_function;
-pub use join::{HashJoin, JoinType};
-pub use key_interner::KeyInterner;
+pub use join::{HashJoin, JoinKey, JoinType};
+pub use key_interner::{Interned, KeyInterner};
 pub use probe::SubqueryProbe;
 pub use scans::{has_subquery, may_satisfy};
 pub use sequence_calls::Evaluation;
@@ -52,8 +61,8 @@ pub use stage_output::{RowBlock, StageOutput};
 pub use window::PhysicalWindow;
 
 use crate::plan::Expr;
-use crate::storage::RowSource;
-use crate::storage::{AccessPath, ScanRole};
+use crate::storage::{AccessPath, IndexRange, ScanRole};
+use crate::storage::{RowSource, RowVisitor, TableScan};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -65,6 +74,7 @@ use shardlab_sql_syntax::ast::SetOperator;
 use shardlab_sql_value::memory::{MemoryBudget, ROW_BYTES, row_bytes};
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value};
 
+/// Where a compiled expression finds the value of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnSlot {
     /// Offset in the current row.
@@ -73,6 +83,7 @@ pub enum ColumnSlot {
     Outer { depth: usize, offset: usize },
 }
 
+/// The compiled form of a subquery.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SubPlan {
     /// Runs once per outer row and reads `outer_columns` of that row.
@@ -81,8 +92,10 @@ pub enum SubPlan {
     Materialized(usize),
 }
 
+/// An expression that is ready to be evaluated on a row.
 pub type PhysicalExpr = Expr<ColumnSlot, SubPlan>;
 
+/// A tree of operators that runs on one node. Its expressions refer to columns by position.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PhysicalPlan {
     Values(Vec<Vec<PhysicalExpr>>),
@@ -104,6 +117,7 @@ pub enum PhysicalPlan {
     Sort {
         input: Box<Self>,
         keys: Vec<SortColumn>,
+        /// Keeps only this many rows from the start of the order, which needs less memory.
         limit: Option<usize>,
     },
     Limit {
@@ -114,6 +128,7 @@ pub enum PhysicalPlan {
     Distinct(Box<Self>),
     /// Keeps the first row for each value of the columns at these positions.
     DistinctOn(Box<Self>, Vec<usize>),
+    /// Joins each input row with the rows that `subquery` yields for it.
     Lateral {
         input: Box<Self>,
         subquery: SubPlan,
@@ -131,6 +146,7 @@ pub enum RowFlow {
     Stop,
 }
 
+/// A borrowed row, as operators pass it to a sink.
 #[derive(Clone, Copy, Debug)]
 pub struct RowRef<'r> {
     pub values: &'r [Value],
@@ -139,11 +155,13 @@ pub struct RowRef<'r> {
 }
 
 impl<'r> RowRef<'r> {
+    /// A row that a sink can keep by cloning its `Rc`.
     #[must_use]
     pub fn shared(row: &'r Row) -> Self {
         Self { values: row, shared: Some(row) }
     }
 
+    /// A row in a buffer that the operator will reuse, so a sink must copy it to keep it.
     #[must_use]
     pub fn transient(values: &'r [Value]) -> Self {
         Self { values, shared: None }
@@ -156,14 +174,18 @@ impl<'r> RowRef<'r> {
     }
 }
 
+/// Receives the rows of an operator one by one, and says whether it wants more.
 pub type RowSink<'s> = dyn FnMut(RowRef<'_>) -> SqlResult<RowFlow> + 's;
 
+/// The context in which a plan runs on one node.
 #[derive(Clone, Copy, Debug)]
 pub struct Executor<'r> {
     pub dialect: Dialect,
     /// Local tables; `None` at the gateway.
     pub store: Option<&'r dyn RowSource>,
+    /// The outputs of earlier stages, by index; `None` for those that this node does not have.
     pub stage_outputs: &'r [Option<Rc<StageOutput>>],
+    /// The current row of the enclosing query, while a correlated subquery runs.
     pub outer: Option<&'r OuterRow<'r>>,
     pub meter: &'r ResourceMeter,
 }
@@ -174,15 +196,15 @@ const PROGRESS_INTERVAL_LOG2: u32 = 12;
 /// Reports `rows` more processed rows to `budget`, the caller's optional wall-clock limit. Fails if
 /// the budget cancels the statement.
 pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
-    match budget.is_none_or(|budget| budget.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
-        true => Ok(()),
-        false => {
-            Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request"))
-        }
+    let rows = u32::try_from(rows).unwrap_or(u32::MAX);
+    if budget.is_none_or(|budget| budget.charge(rows)) {
+        return Ok(());
     }
+    Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request"))
 }
 
-/// Work and memory accounting for one statement on one node.
+/// Work and memory accounting for one statement on one node. It also holds the other mutable state
+/// that operators share, since an [`Executor`] is only a bundle of references.
 #[derive(Clone, Debug)]
 pub struct ResourceMeter {
     remaining_rows: Cell<u64>,
@@ -196,6 +218,7 @@ pub struct ResourceMeter {
     probe_table_bytes: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
+    /// The progress of an expression that calls sequence functions.
     sequence_calls: RefCell<sequence_calls::Replay>,
     /// Set once vectorized execution has failed.
     force_row_mode: Cell<bool>,
@@ -205,8 +228,12 @@ pub struct ResourceMeter {
     budget: BudgetRef,
 }
 
-/// A table name and one of its stored rows.
-pub type ScannedRow = (Rc<str>, Row);
+/// A stored row that a scan has visited.
+#[derive(Clone, Debug)]
+pub struct ScannedRow {
+    pub table: Rc<str>,
+    pub row: Row,
+}
 
 impl ResourceMeter {
     /// Enables volatile functions.
@@ -224,6 +251,7 @@ impl ResourceMeter {
         self.scan_log.unwrap_or_default().into_inner()
     }
 
+    /// A meter with a work limit of `max_rows` rows.
     #[must_use]
     pub fn new(max_rows: u64) -> Self {
         Self {
@@ -263,9 +291,11 @@ impl ResourceMeter {
     }
 }
 
+/// The current row of a query that encloses a correlated subquery.
 #[derive(Clone, Copy, Debug)]
 pub struct OuterRow<'r> {
     row: &'r [Value],
+    /// The row of the next query further out, if any.
     parent: Option<&'r Self>,
 }
 
@@ -275,6 +305,7 @@ impl<'r> Executor<'r> {
         Self { dialect, store: None, stage_outputs: &[], outer: None, meter }
     }
 
+    /// Counts `rows` against the work limit.
     fn charge_rows(&self, rows: usize) -> SqlResult<()> {
         match self.meter.remaining_rows.get().checked_sub(rows as u64) {
             Some(remaining) => {
@@ -295,11 +326,8 @@ impl<'r> Executor<'r> {
 
     #[cold]
     fn report_intervals(&self, before: u64, remaining: u64) -> SqlResult<()> {
-        report_progress(
-            self.meter.budget,
-            ((before >> PROGRESS_INTERVAL_LOG2) - (remaining >> PROGRESS_INTERVAL_LOG2))
-                << PROGRESS_INTERVAL_LOG2,
-        )
+        let intervals = (before >> PROGRESS_INTERVAL_LOG2) - (remaining >> PROGRESS_INTERVAL_LOG2);
+        report_progress(self.meter.budget, intervals << PROGRESS_INTERVAL_LOG2)
     }
 
     fn row_limit_error(&self) -> SqlError {
@@ -311,6 +339,7 @@ impl<'r> Executor<'r> {
             .hint("check for a missing join condition")
     }
 
+    /// Runs `plan` to its end and returns all its rows.
     pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
         self.collect_rows_within(plan, &MemoryBudget::new(u64::MAX))
     }
@@ -351,41 +380,14 @@ impl<'r> Executor<'r> {
         Ok(rows)
     }
 
+    /// Pushes the rows of `plan` into `sink`. Returns `Stop` if the sink has asked to stop.
     pub fn execute(&self, plan: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
         match plan {
-            PhysicalPlan::Values(rows) => {
-                let mut row = Vec::new();
-                for exprs in rows {
-                    row.clear();
-                    for expr in exprs {
-                        row.push(self.evaluate(expr, &[])?);
-                    }
-                    if sink(RowRef::transient(&row))? == RowFlow::Stop {
-                        return Ok(RowFlow::Stop);
-                    }
-                }
-                Ok(RowFlow::Continue)
+            PhysicalPlan::Values(rows) => self.emit_values(rows, sink),
+            PhysicalPlan::Scan(table, access, role) => {
+                self.scan(table, access, *role, /* conditions */ &[], sink)
             }
-            PhysicalPlan::Scan(table, access, role) => self.scan(table, access, *role, &[], sink),
-            PhysicalPlan::StageOutput(stage) => {
-                let stage_output = self.stage_output(*stage)?;
-                for row in stage_output.rows() {
-                    self.charge_rows(1)?;
-                    if sink(RowRef::shared(row))? == RowFlow::Stop {
-                        return Ok(RowFlow::Stop);
-                    }
-                }
-                // Partial aggregates are stored in blocks, apart from ordinary rows.
-                for block in &stage_output.partial_aggregate_blocks {
-                    for row in block.rows() {
-                        self.charge_rows(1)?;
-                        if sink(RowRef::transient(row))? == RowFlow::Stop {
-                            return Ok(RowFlow::Stop);
-                        }
-                    }
-                }
-                Ok(RowFlow::Continue)
-            }
+            PhysicalPlan::StageOutput(stage) => self.emit_stage_output(*stage, sink),
             PhysicalPlan::Filter(input, conditions) => {
                 // Use the table's columnar chunks if the filter can be vectorized.
                 if let Some(chunks) = self.filterable_chunks(input, conditions) {
@@ -393,16 +395,7 @@ impl<'r> Executor<'r> {
                 }
                 self.filter_rows(input, conditions, sink)
             }
-            PhysicalPlan::Project(input, exprs) => {
-                let mut projected = Vec::with_capacity(exprs.len());
-                self.execute(input, &mut |row| {
-                    projected.clear();
-                    for expr in exprs {
-                        projected.push(self.evaluate(expr, row.values)?);
-                    }
-                    sink(RowRef::transient(&projected))
-                })
-            }
+            PhysicalPlan::Project(input, exprs) => self.project(input, exprs, sink),
             PhysicalPlan::Probe(probe) => self.probe(probe, sink),
             PhysicalPlan::Join(join) => self.join(join, sink),
             PhysicalPlan::Aggregate(aggregate) => self.execute_aggregate(aggregate, sink),
@@ -412,56 +405,126 @@ impl<'r> Executor<'r> {
             }
             PhysicalPlan::Sort { input, keys, limit } => self.sort(input, keys, *limit, sink),
             PhysicalPlan::Limit { input, offset, count } => {
-                let (mut offset, mut remaining) = (*offset, count.unwrap_or(u64::MAX));
-                if remaining == 0 {
-                    return Ok(RowFlow::Continue);
-                }
-                let mut sink_stopped = false;
-                self.execute(input, &mut |row| {
-                    if offset > 0 {
-                        offset -= 1;
-                        return Ok(RowFlow::Continue);
-                    }
-                    remaining -= 1;
-                    sink_stopped = sink(row)? == RowFlow::Stop;
-                    Ok(if sink_stopped || remaining == 0 {
-                        RowFlow::Stop
-                    } else {
-                        RowFlow::Continue
-                    })
-                })?;
-                Ok(if sink_stopped { RowFlow::Stop } else { RowFlow::Continue })
+                self.limit(input, *offset, *count, sink)
             }
             PhysicalPlan::Distinct(input) => {
-                let mut keys = KeyInterner::default();
+                let mut seen = KeyInterner::default();
                 self.execute(input, &mut |row| {
-                    let (_, is_new) = keys.intern(row.values);
-                    if !is_new {
-                        return Ok(RowFlow::Continue);
-                    }
-                    self.charge_key(row.values)?;
-                    sink(row)
+                    let is_new = self.remember_key(&mut seen, row.values)?;
+                    if is_new { sink(row) } else { Ok(RowFlow::Continue) }
                 })
             }
-            PhysicalPlan::DistinctOn(input, positions) => {
-                let mut keys = KeyInterner::default();
-                let mut key = Vec::with_capacity(positions.len());
-                self.execute(input, &mut |row| {
-                    key.clear();
-                    key.extend(positions.iter().map(|pos| row.values[*pos].clone()));
-                    let (_, is_new) = keys.intern(&key);
-                    if !is_new {
-                        return Ok(RowFlow::Continue);
-                    }
-                    self.charge_key(&key)?;
-                    sink(row)
-                })
-            }
+            PhysicalPlan::DistinctOn(input, positions) => self.distinct_on(input, positions, sink),
             PhysicalPlan::Lateral { input, subquery, subquery_width, preserve_unmatched } => {
                 self.execute_lateral(input, subquery, *subquery_width, *preserve_unmatched, sink)
             }
             PhysicalPlan::Set(operator, inputs) => self.set_operation(*operator, inputs, sink),
         }
+    }
+
+    fn emit_values(
+        &self,
+        rows: &[Vec<PhysicalExpr>],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut row = Vec::new();
+        for exprs in rows {
+            row.clear();
+            for expr in exprs {
+                row.push(self.evaluate(expr, &[])?);
+            }
+            if sink(RowRef::transient(&row))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    fn emit_stage_output(&self, stage: usize, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        let stage_output = self.stage_output(stage)?;
+        for row in stage_output.rows() {
+            self.charge_rows(1)?;
+            if sink(RowRef::shared(row))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        // Partial aggregates are stored in blocks, apart from ordinary rows.
+        for block in &stage_output.partial_aggregate_blocks {
+            for row in block.rows() {
+                self.charge_rows(1)?;
+                if sink(RowRef::transient(row))? == RowFlow::Stop {
+                    return Ok(RowFlow::Stop);
+                }
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    fn project(
+        &self,
+        input: &PhysicalPlan,
+        exprs: &[PhysicalExpr],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut projected = Vec::with_capacity(exprs.len());
+        self.execute(input, &mut |row| {
+            projected.clear();
+            for expr in exprs {
+                projected.push(self.evaluate(expr, row.values)?);
+            }
+            sink(RowRef::transient(&projected))
+        })
+    }
+
+    fn limit(
+        &self,
+        input: &PhysicalPlan,
+        mut offset: u64,
+        count: Option<u64>,
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut remaining = count.unwrap_or(u64::MAX);
+        if remaining == 0 {
+            return Ok(RowFlow::Continue);
+        }
+        // Reaching the limit stops only the input. The parent may have more inputs, as a UNION
+        // does, so it is told to stop only if its own sink said so.
+        let mut sink_flow = RowFlow::Continue;
+        self.execute(input, &mut |row| {
+            if offset > 0 {
+                offset -= 1;
+                return Ok(RowFlow::Continue);
+            }
+            remaining -= 1;
+            sink_flow = sink(row)?;
+            Ok(if remaining == 0 { RowFlow::Stop } else { sink_flow })
+        })?;
+        Ok(sink_flow)
+    }
+
+    fn distinct_on(
+        &self,
+        input: &PhysicalPlan,
+        positions: &[usize],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut seen = KeyInterner::default();
+        let mut key = Vec::with_capacity(positions.len());
+        self.execute(input, &mut |row| {
+            key.clear();
+            key.extend(positions.iter().map(|position| row.values[*position].clone()));
+            if self.remember_key(&mut seen, &key)? { sink(row) } else { Ok(RowFlow::Continue) }
+        })
+    }
+
+    /// Adds `key` to `seen`, and charges its memory. Returns whether it is new.
+    #[inline]
+    fn remember_key(&self, seen: &mut KeyInterner, key: &[Value]) -> SqlResult<bool> {
+        let is_new = seen.intern(key).is_new;
+        if is_new {
+            self.charge_key(key)?;
+        }
+        Ok(is_new)
     }
 
     fn filter_rows(
@@ -500,7 +563,8 @@ impl<'r> Executor<'r> {
         })
     }
 
-    /// `conditions` only prune time partitions.
+    /// Reads a local table. `conditions` only let the store skip time partitions, so the caller
+    /// must still apply them.
     fn scan(
         &self,
         table: &str,
@@ -509,62 +573,78 @@ impl<'r> Executor<'r> {
         conditions: &[PhysicalExpr],
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let partition = self.store.and_then(|store| store.open_table(table, role, conditions));
-        let Some(partition) = partition else {
+        let opened = self.store.and_then(|store| store.open_table(table, role, conditions));
+        let Some(opened) = opened else {
             return Err(SqlError::new(
                 SqlState::UndefinedTable,
                 format!("relation \"{table}\" does not exist on this node"),
             ));
         };
         // Opening a time partition costs as much as reading a row.
-        self.charge_rows(partition.time_partition_count())?;
+        self.charge_rows(opened.time_partition_count())?;
         let log = self.meter.scan_log.as_ref().map(|log| (log, Rc::<str>::from(table)));
         let mut emit = |row: &Row| {
             self.charge_rows(1)?;
             if let Some((log, table)) = &log {
-                log.borrow_mut().push((Rc::clone(table), Rc::clone(row)));
+                log.borrow_mut().push(ScannedRow { table: Rc::clone(table), row: Rc::clone(row) });
             }
             sink(RowRef::shared(row))
         };
-        // A batched lookup probes the index once per distinct key from an earlier stage.
-        if let AccessPath::BatchedIndexLookup { index, stage, key_positions: positions } = access {
-            let mut seen = KeyInterner::default();
-            let (low_bound, high_bound) = (None, None);
-            for row in self.stage_output(*stage)?.rows() {
-                let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
-                let (_, is_new) = seen.intern(&key);
-                if is_new
-                    && partition.scan_index(*index, &key, low_bound, high_bound, &mut emit)?
-                        == RowFlow::Stop
-                {
-                    return Ok(RowFlow::Stop);
-                }
+        match access {
+            AccessPath::FullScan => opened.scan(&mut emit),
+            AccessPath::Index { index, ranges } => {
+                self.scan_index_ranges(&*opened, *index, ranges, &mut emit)
             }
-            return Ok(RowFlow::Continue);
+            AccessPath::BatchedIndexLookup { index, stage, key_positions } => {
+                let key_rows = self.stage_output(*stage)?.rows();
+                look_up_keys(&*opened, *index, key_rows, key_positions, &mut emit)
+            }
         }
-        let AccessPath::Index { index, ranges } = access else {
-            return partition.scan(&mut emit);
+    }
+
+    fn scan_index_ranges(
+        &self,
+        table: &dyn TableScan,
+        index: usize,
+        ranges: &[IndexRange],
+        emit: RowVisitor<'_>,
+    ) -> SqlResult<RowFlow> {
+        let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
+            exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
         };
         for range in ranges {
-            let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
-                exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
-            };
+            let prefix = evaluate_all(&range.prefix)?;
             // Each bound has one value, or none if that end is unbounded.
-            let (equal, low, high) = (
-                evaluate_all(&range.prefix)?,
-                evaluate_all(&range.low)?,
-                evaluate_all(&range.high)?,
-            );
+            let (low, high) = (evaluate_all(&range.low)?, evaluate_all(&range.high)?);
             // A NULL bound matches nothing.
-            if equal.iter().chain(&low).chain(&high).any(Value::is_null) {
+            if prefix.iter().chain(&low).chain(&high).any(Value::is_null) {
                 continue;
             }
-            if partition.scan_index(*index, &equal, low.first(), high.first(), &mut emit)?
-                == RowFlow::Stop
-            {
+            if table.scan_index(index, &prefix, low.first(), high.first(), emit)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
         Ok(RowFlow::Continue)
     }
+}
+
+/// Probes an index once for each distinct key in `key_rows`, so that no row is emitted twice.
+fn look_up_keys(
+    table: &dyn TableScan,
+    index: usize,
+    key_rows: &[Row],
+    key_positions: &[usize],
+    emit: RowVisitor<'_>,
+) -> SqlResult<RowFlow> {
+    let mut seen = KeyInterner::default();
+    for row in key_rows {
+        let key: Vec<Value> = key_positions.iter().map(|position| row[*position].clone()).collect();
+        if seen.intern(&key).is_new
+            && table.scan_index(index, &key, /* low */ None, /* high */ None, emit)?
+                == RowFlow::Stop
+        {
+            return Ok(RowFlow::Stop);
+        }
+    }
+    Ok(RowFlow::Continue)
 }

@@ -1,11 +1,20 @@
-//! Hash lookups for correlated subqueries. The subquery's input is hashed once and probed for
-//! each outer row, instead of being rescanned.
+//! Hash lookups for correlated subqueries.
+//!
+//! A correlated subquery runs once for each outer row. Without an index,
+//! `EXISTS (SELECT FROM orders WHERE user_id = users.id)` would scan all orders for every user,
+//! which takes quadratic time. A *probe* instead hashes the orders by `user_id` on its first run,
+//! and keeps that table for the rest of the statement. Each run then looks up `users.id`, as the
+//! probe side of a hash join does (see `join`).
+//!
+//! A probe may return rows that fail other conditions, so the planner keeps the filter above it.
 
 use super::batch::Batch;
+use super::batch_interner::KeyEncoding;
 use super::join::{JoinHashTable, NO_ENTRY};
 use super::vectorized_join::JoinIndex;
 use super::{
-    ColumnSlot, ColumnVector, Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink,
+    ColumnSlot, ColumnVector, Executor, JoinKey, PhysicalExpr, PhysicalPlan, RowFlow, RowRef,
+    RowSink,
 };
 use crate::plan::Expr;
 use crate::storage::{AccessPath, Chunk};
@@ -16,29 +25,46 @@ use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES};
 use shardlab_sql_value::operator::Comparison;
 
+/// The operator that yields the rows of `input` whose keys equal those of the current outer row.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SubqueryProbe {
     /// The source, which is the same for all outer rows.
     pub(super) input: PhysicalPlan,
-    /// Equality keys as (outer, inner).
-    pub(super) keys: Vec<(PhysicalExpr, PhysicalExpr)>,
+    /// The equalities between the outer row, which probes, and the rows of `input`.
+    pub(super) keys: Vec<JoinKey>,
     /// Conditions that are the same for all outer rows. Rows that fail them need not be indexed.
     pub(super) filters: Vec<PhysicalExpr>,
 }
 
-/// Each probe with the hash table built for it.
-pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
+/// The hash tables that a statement has built so far.
+pub(super) type ProbeTables = Vec<CachedTable>;
 
+/// The hash table of one probe.
 #[derive(Clone, Debug)]
-pub(super) enum ProbeTable {
-    Rows(Rc<JoinHashTable>),
-    /// An index over a table's chunks (batches of rows), which avoids copying the rows. The vector
-    /// locates each indexed row as (chunk, position).
-    Chunks(JoinIndex, Vec<(u32, u32)>),
+pub(super) struct CachedTable {
+    /// Identifies the probe by its address.
+    probe: Rc<SubqueryProbe>,
+    table: ProbeTable,
 }
 
+#[derive(Clone, Debug)]
+enum ProbeTable {
+    Rows(Rc<JoinHashTable>),
+    /// An index over a table's chunks, which avoids copying the rows. The vector locates each
+    /// indexed row.
+    Chunks(JoinIndex, Vec<RowLocation>),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct RowLocation {
+    chunk: u32,
+    position: u32,
+}
+
+/// Whether `condition` compares a column of the subquery's own row with a literal.
 fn is_local_comparison(condition: &PhysicalExpr) -> bool {
-    matches!(condition.as_column_comparison(), Some((ColumnSlot::Local(_), ..)))
+    let comparison = condition.as_column_comparison();
+    comparison.is_some_and(|comparison| matches!(comparison.column, ColumnSlot::Local(_)))
 }
 
 impl SubqueryProbe {
@@ -57,7 +83,7 @@ impl SubqueryProbe {
                 | (
                     local @ Expr::Column(ColumnSlot::Local(_)),
                     outer @ Expr::Column(ColumnSlot::Outer { .. }),
-                ) => Some((outer.clone(), local.clone())),
+                ) => Some(JoinKey { probe: outer.clone(), build: local.clone() }),
                 _ => None,
             }
         };
@@ -67,7 +93,11 @@ impl SubqueryProbe {
             PhysicalPlan::Scan(_, AccessPath::FullScan, _) | PhysicalPlan::StageOutput(_)
         );
         (is_uncorrelated && !keys.is_empty()).then(|| {
-            let filters = conditions.iter().filter(|it| is_local_comparison(it)).cloned().collect();
+            let filters = conditions
+                .iter()
+                .filter(|condition| is_local_comparison(condition))
+                .cloned()
+                .collect();
             Self { input: input.clone(), keys, filters }
         })
     }
@@ -83,16 +113,16 @@ impl Executor<'_> {
         // The resource meter also caches the hash tables.
         let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
         // The outer expressions read only the enclosing query's row, so the local row is empty.
-        let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
+        let key = probe.keys.iter().map(|key| self.evaluate(&key.probe, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
         // Rows with equal keys form a list, linked through `next_in_chain` and ended by `NO_ENTRY`.
-        let mut next_match = match &mut tables.borrow_mut()[table_index].1 {
+        let mut next_match = match &mut tables.borrow_mut()[table_index].table {
             ProbeTable::Rows(table) => {
                 table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
             }
             ProbeTable::Chunks(index, _) => {
                 let vectors: Vec<_> =
-                    key.into_iter().map(|it| ColumnVector::from_values(vec![it])).collect();
+                    key.into_iter().map(|value| ColumnVector::from_values(vec![value])).collect();
                 let probe_row_count = 1;
                 index.first_matches(&vectors, probe_row_count)[0]
             }
@@ -102,7 +132,7 @@ impl Executor<'_> {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
             let (row_index, guard) = (next_match as usize, tables.borrow());
-            let is_stopped = match &guard[table_index].1 {
+            let flow = match &guard[table_index].table {
                 ProbeTable::Rows(table) => {
                     let row = Rc::clone(&table.rows[row_index]);
                     next_match = table.next_in_chain[row_index];
@@ -110,43 +140,46 @@ impl Executor<'_> {
                     sink(RowRef::shared(&row))?
                 }
                 ProbeTable::Chunks(index, locations) => {
-                    let (chunk, position) = locations[row_index];
+                    let RowLocation { chunk, position } = locations[row_index];
                     let row = &chunks[chunk as usize].rows[position as usize];
                     next_match = index.next_in_chain[row_index];
                     drop(guard);
                     sink(RowRef::shared(row))?
                 }
-            } == RowFlow::Stop;
-            if is_stopped {
+            };
+            if flow == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
         Ok(RowFlow::Continue)
     }
 
+    /// Builds the table from column vectors. It holds only the keys, and the location of each row.
     fn index_chunks(&self, probe: &SubqueryProbe, chunks: &[Rc<Chunk>]) -> SqlResult<ProbeTable> {
         let (mut keys, mut locations) =
             (vec![ColumnVector::default(); probe.keys.len()], Vec::new());
-        for (number, chunk) in (0..).zip(chunks) {
+        for (chunk_index, chunk) in (0..).zip(chunks) {
             self.charge_rows(chunk.rows.len())?;
             let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
             self.charge_memory(batch.len as u64 * (ROW_BYTES + keys.len() as u64 * VALUE_BYTES))?;
-            for (vector, (_, key)) in keys.iter_mut().zip(&probe.keys) {
-                vector.append(&self.evaluate_vector(key, &batch)?);
+            for (vector, key) in keys.iter_mut().zip(&probe.keys) {
+                vector.append(&self.evaluate_vector(&key.build, &batch)?);
             }
-            locations
-                .extend((0..batch.len).map(|pos| (number, batch.inputs[0].row_index(pos) as u32)));
+            locations.extend((0..batch.len).map(|pos| RowLocation {
+                chunk: chunk_index,
+                position: batch.inputs[0].row_index(pos) as u32,
+            }));
         }
-        Ok(ProbeTable::Chunks(
-            JoinIndex::new(keys, locations.len(), /* untyped */ false),
-            locations,
-        ))
+        let index = JoinIndex::new(keys, locations.len(), KeyEncoding::Typed);
+        Ok(ProbeTable::Chunks(index, locations))
     }
 
     /// Builds the table on first use and returns its index.
     fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<usize> {
         let tables = &self.meter.probe_tables;
-        if let Some(pos) = tables.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
+        if let Some(pos) =
+            tables.borrow().iter().position(|cached| Rc::ptr_eq(&cached.probe, probe))
+        {
             return Ok(pos);
         }
         let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
@@ -166,9 +199,10 @@ impl Executor<'_> {
                 ProbeTable::Rows(self.build_hash_table(&input, &probe.keys)?.into())
             }
         };
+        // The table outlives this run of the subquery, so its memory is recorded separately.
         probe_bytes.set(budget.used().saturating_sub(other_bytes));
         let mut tables = tables.borrow_mut();
-        tables.push((Rc::clone(probe), table));
+        tables.push(CachedTable { probe: Rc::clone(probe), table });
         Ok(tables.len() - 1)
     }
 }

@@ -1,4 +1,11 @@
-//! Covariance, correlation and linear regression (Youngs and Cramer, 1971).
+//! The aggregates for covariance, correlation and linear regression, such as `regr_slope(y, x)`.
+//!
+//! All of them follow from six numbers: the count, the sums of x and y, and the sums of the
+//! products of their deviations from the means. For the points (1, 2), (2, 4) and (3, 6), the
+//! deviations are -1, 0, 1 and -2, 0, 2. So `xx` is 2 and `xy` is 4, and the slope `xy / xx` is 2.
+//!
+//! Subtracting the means only at the end would cancel most digits of a double. Like PostgreSQL,
+//! this module instead updates the sums of deviations with each pair (Youngs and Cramer, 1971).
 
 use crate::plan::Statistic;
 use shardlab_sql_value::{SqlResult, Value, check_float_overflow};
@@ -9,8 +16,11 @@ struct Sums {
     count: f64,
     x: f64,
     y: f64,
+    /// The sum of (x - mean of x)².
     xx: f64,
+    /// The sum of (y - mean of y)².
     yy: f64,
+    /// The sum of (x - mean of x)(y - mean of y).
     xy: f64,
 }
 
@@ -20,7 +30,8 @@ impl Sums {
         self.count += 1.0;
         self.x += x;
         self.y += y;
-        // For the first pair, a deviation is zero, or NaN if the input is not finite.
+        // These are the deviations from the new means, times the count. For the first pair, they
+        // are zero, or NaN if the input is not finite.
         let (dx, dy) = (x * self.count - self.x, y * self.count - self.y);
         let scale = 1.0 / (self.count * (self.count - 1.0)).max(1.0);
         self.xx += dx * dx * scale;
@@ -51,6 +62,7 @@ pub(super) fn compute(statistic: Statistic, pairs: &[&[Value; 2]]) -> SqlResult<
         Statistic::Sxy => xy,
         Statistic::CovarPop => xy / count,
         Statistic::CovarSamp if count > 1.0 => xy / (count - 1.0),
+        // If all x are equal, no line fits the points.
         _ if xx == 0.0 => return Ok(Value::Null),
         Statistic::Slope => xy / xx,
         Statistic::Intercept => (y - x * xy / xx) / count,

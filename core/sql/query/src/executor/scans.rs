@@ -1,4 +1,9 @@
-//! Finds the rows that a plan may read, for conflict detection.
+//! Finds the rows that a physical plan may read, without running it.
+//!
+//! Transactions use this to detect conflicts. `for_each_scan` reports each table with the
+//! conditions of the filter directly above its scan, and [`may_satisfy`] tests a written row
+//! against them. For example, a plan for `WHERE balance < 0` is not affected by a row whose balance
+//! is 10. Both functions err on the side of reporting a conflict.
 
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
 use crate::storage::AccessPath;
@@ -35,15 +40,18 @@ impl PhysicalPlan {
         });
     }
 
+    /// `filter` holds the conditions of the parent operator, if that is a filter.
     fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_>) {
         match self {
             Self::Scan(table, access, _) => {
                 visit(PlanPart::Scan(table, filter));
                 if let AccessPath::Index { ranges, .. } = access {
-                    visit_exprs(
-                        ranges.iter().flat_map(|it| [&it.prefix, &it.low, &it.high]).flatten(),
-                        visit,
-                    );
+                    for range in ranges {
+                        visit_exprs(
+                            range.prefix.iter().chain(&range.low).chain(&range.high),
+                            visit,
+                        );
+                    }
                 }
             }
             Self::StageOutput(_) => {}
@@ -61,37 +69,21 @@ impl PhysicalPlan {
             Self::Join(join) => {
                 join.left.visit_parts(&[], visit);
                 join.right.visit_parts(&[], visit);
-                visit_exprs(
-                    join.keys.iter().flat_map(|(left, right)| [left, right]).chain(&join.residual),
-                    visit,
-                );
+                visit_exprs(join.keys.iter().flat_map(|key| [&key.probe, &key.build]), visit);
+                visit_exprs(&join.residual, visit);
             }
             Self::Aggregate(aggregate) => {
                 aggregate.input.visit_parts(&[], visit);
-                visit_exprs(
-                    aggregate
-                        .calls
-                        .iter()
-                        .flat_map(PhysicalAggregate::exprs)
-                        .chain(&aggregate.keys),
-                    visit,
-                );
+                visit_exprs(aggregate.calls.iter().flat_map(PhysicalAggregate::exprs), visit);
+                visit_exprs(&aggregate.keys, visit);
             }
             Self::Window(input, windows) => {
                 input.visit_parts(&[], visit);
                 for window in windows {
-                    visit_exprs(
-                        window
-                            .aggregate
-                            .iter()
-                            .flat_map(PhysicalAggregate::exprs)
-                            .chain(&window.args),
-                        visit,
-                    );
-                    visit_exprs(
-                        window.order_by.iter().map(|(key, ..)| key).chain(&window.partition_by),
-                        visit,
-                    );
+                    visit_exprs(window.aggregate.iter().flat_map(PhysicalAggregate::exprs), visit);
+                    visit_exprs(&window.args, visit);
+                    visit_exprs(window.order_by.iter().map(|key| &key.expr), visit);
+                    visit_exprs(&window.partition_by, visit);
                 }
             }
             Self::Lateral { input, subquery, .. } => {
@@ -117,12 +109,14 @@ fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: Pla
     }
 }
 
+/// A materialized subquery is a stage of its own, and so is not part of this plan.
 fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_>) {
     if let SubPlan::Correlated { plan, .. } = subquery {
         plan.visit_parts(&[], visit);
     }
 }
 
+/// Whether `expr` contains a subquery at any depth.
 pub fn has_subquery(expr: &PhysicalExpr) -> bool {
     let mut found = expr.subquery().is_some();
     expr.for_each_child(&mut |child| found = found || has_subquery(child));
@@ -134,7 +128,9 @@ pub fn has_subquery(expr: &PhysicalExpr) -> bool {
 pub fn may_satisfy(row: &[Value], conditions: &[PhysicalExpr], dialect: Dialect) -> bool {
     let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
     let executor = Executor::scalar(dialect, &meter);
-    conditions.iter().all(|it| {
-        has_subquery(it) || executor.evaluate_predicate(it, row).map_or(true, |it| it == Some(true))
-    })
+    let rejects = |condition: &PhysicalExpr| {
+        !has_subquery(condition)
+            && executor.evaluate_predicate(condition, row).is_ok_and(|truth| truth != Some(true))
+    };
+    !conditions.iter().any(rejects)
 }

@@ -1,9 +1,12 @@
 //! UNION, EXCEPT and INTERSECT.
 //!
-//! A `KeyInterner` numbers distinct rows consecutively. `charge_memory` counts the values that it
-//! retains towards the statement's limit on buffered values.
+//! UNION streams its inputs one after another, and without ALL skips the rows that it has already
+//! emitted. EXCEPT and INTERSECT count how often each distinct row occurs in the first input, and
+//! adjust that count by its occurrences in each later input. For example, a row that occurs three
+//! times on the left and once on the right is returned once by INTERSECT ALL, twice by EXCEPT ALL,
+//! and not at all by EXCEPT. Two NULLs count as equal here.
 
-use super::{Executor, KeyInterner, PhysicalPlan, RowFlow, RowSink};
+use super::{Executor, Interned, KeyInterner, PhysicalPlan, RowFlow, RowRef, RowSink};
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{SetKind, SetOperator};
 use shardlab_sql_value::SqlResult;
@@ -15,70 +18,80 @@ impl Executor<'_> {
         inputs: &[PhysicalPlan],
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let Some((first, rest)) = inputs.split_first() else { return Ok(RowFlow::Continue) };
         match operator.kind {
-            SetKind::Union => {
-                let mut keys = KeyInterner::default();
-                for input in inputs {
-                    let flow = self.execute(input, &mut |row| {
-                        if !operator.all {
-                            let (_, is_new) = keys.intern(row.values);
-                            if !is_new {
-                                return Ok(RowFlow::Continue);
-                            }
-                            self.charge_key(row.values)?;
-                        }
-                        sink(row)
-                    })?;
-                    if flow == RowFlow::Stop {
-                        return Ok(RowFlow::Stop);
-                    }
-                }
-                Ok(RowFlow::Continue)
-            }
+            SetKind::Union => self.union(operator, inputs, sink),
             SetKind::Except | SetKind::Intersect => {
-                let mut multiplicity: Vec<u64> = Vec::new();
-                let mut keys = KeyInterner::default();
-                self.execute(first, &mut |row| {
-                    let (id, is_new) = keys.intern(row.values);
-                    if is_new {
-                        self.charge_key(row.values)?;
-                        multiplicity.push(0);
-                    }
-                    multiplicity[id] = if operator.all { multiplicity[id] + 1 } else { 1 };
-                    Ok(RowFlow::Continue)
-                })?;
-                for input in rest {
-                    let mut occurrences = alloc::vec![0_u64; multiplicity.len()];
-                    self.execute(input, &mut |row| {
-                        if let Some(id) = keys.find(row.values) {
-                            occurrences[id] += 1;
-                        }
-                        Ok(RowFlow::Continue)
-                    })?;
-                    for (multiplicity, occurrences) in multiplicity.iter_mut().zip(occurrences) {
-                        *multiplicity = match (operator.kind, operator.all) {
-                            (SetKind::Intersect, _) => (*multiplicity).min(occurrences),
-                            (_, true) => multiplicity.saturating_sub(occurrences),
-                            (_, false) => {
-                                if occurrences > 0 {
-                                    0
-                                } else {
-                                    *multiplicity
-                                }
-                            }
-                        };
-                    }
-                }
-                for (id, multiplicity) in multiplicity.iter().enumerate() {
-                    for _ in 0..*multiplicity {
-                        if sink(super::RowRef::transient(keys.key(id)))? == RowFlow::Stop {
-                            return Ok(RowFlow::Stop);
-                        }
-                    }
-                }
-                Ok(RowFlow::Continue)
+                self.except_or_intersect(operator, inputs, sink)
             }
         }
+    }
+
+    fn union(
+        &self,
+        operator: SetOperator,
+        inputs: &[PhysicalPlan],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut seen = KeyInterner::default();
+        for input in inputs {
+            let flow = self.execute(input, &mut |row| {
+                let is_emitted = operator.all || self.remember_key(&mut seen, row.values)?;
+                if is_emitted { sink(row) } else { Ok(RowFlow::Continue) }
+            })?;
+            if flow == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    fn except_or_intersect(
+        &self,
+        operator: SetOperator,
+        inputs: &[PhysicalPlan],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let Some((first, rest)) = inputs.split_first() else { return Ok(RowFlow::Continue) };
+
+        // Count the copies of each distinct row. Without ALL, a row is returned at most once.
+        let mut rows = KeyInterner::default();
+        let mut copies: Vec<u64> = Vec::new();
+        self.execute(first, &mut |row| {
+            let Interned { id, is_new } = rows.intern(row.values);
+            if is_new {
+                self.charge_key(row.values)?;
+                copies.push(1);
+            } else if operator.all {
+                copies[id] += 1;
+            }
+            Ok(RowFlow::Continue)
+        })?;
+
+        // Later inputs can only lower those counts, so their other rows need not be kept.
+        for input in rest {
+            let mut occurrences = alloc::vec![0_u64; copies.len()];
+            self.execute(input, &mut |row| {
+                if let Some(id) = rows.find(row.values) {
+                    occurrences[id] += 1;
+                }
+                Ok(RowFlow::Continue)
+            })?;
+            for (count, occurrences) in copies.iter_mut().zip(occurrences) {
+                *count = if operator.kind == SetKind::Intersect {
+                    (*count).min(occurrences)
+                } else {
+                    count.saturating_sub(occurrences)
+                };
+            }
+        }
+
+        for (row, count) in rows.keys().zip(copies) {
+            for _ in 0..count {
+                if sink(RowRef::transient(row))? == RowFlow::Stop {
+                    return Ok(RowFlow::Stop);
+                }
+            }
+        }
+        Ok(RowFlow::Continue)
     }
 }

@@ -1,6 +1,12 @@
-//! Stable sort, top-k and k-way merge.
+//! The sort operator. It is stable: rows with equal keys stay in their order of arrival.
 //!
-//! The `charge_*` methods count rows and buffered values against the query's resource limits.
+//! Under a LIMIT of k rows, sorting everything is wasteful, and two shortcuts apply:
+//!
+//! - **Top-k.** Rows are buffered until there are about 2k. The buffer is then sorted and cut to k,
+//!   and its last row becomes the *cutoff*. For the 3 smallest values, once the cutoff is 8, any
+//!   later value of 8 or more is dropped after one comparison.
+//! - **Merge.** If each shard has sent its own first k rows, the gateway's input consists of a few
+//!   sorted *runs*. Repeatedly taking the smallest of their first rows gives the result.
 
 use super::batch::has_join;
 use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink};
@@ -10,8 +16,10 @@ use core::cmp::Ordering;
 use shardlab_sql_value::memory::row_bytes;
 use shardlab_sql_value::{Row, SqlResult, Value};
 
+/// One key of a sort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SortColumn {
+    /// The position of the key's column in the row.
     pub position: usize,
     pub descending: bool,
     pub nulls_first: bool,
@@ -30,32 +38,41 @@ fn compare(left: &[Value], right: &[Value], keys: &[SortColumn]) -> Ordering {
     Ordering::Equal
 }
 
+/// Orders two values of a sort key. `nulls_first` holds whatever the direction.
 pub(super) fn compare_values(
     left: &Value,
     right: &Value,
     descending: bool,
     nulls_first: bool,
 ) -> Ordering {
-    match (left.is_null(), right.is_null()) {
-        (true, true) => Ordering::Equal,
-        (true, false) if nulls_first => Ordering::Less,
-        (true, false) => Ordering::Greater,
-        (false, true) if nulls_first => Ordering::Greater,
-        (false, true) => Ordering::Less,
+    let null_order = if nulls_first { Ordering::Less } else { Ordering::Greater };
+    match (left, right) {
+        (Value::Null, Value::Null) => Ordering::Equal,
+        (Value::Null, _) => null_order,
+        (_, Value::Null) => null_order.reverse(),
         _ if descending => right.cmp(left),
         _ => left.cmp(right),
     }
 }
 
-fn sort_rows(rows: &mut [(u32, Row)], keys: &[SortColumn]) {
-    rows.sort_by(|(left_arrival, left), (right_arrival, right)| {
-        compare(left, right, keys).then(left_arrival.cmp(right_arrival))
+struct BufferedRow {
+    /// The row's number in the order of arrival, which breaks ties.
+    sequence: u32,
+    row: Row,
+}
+
+fn sort_rows(rows: &mut [BufferedRow], keys: &[SortColumn]) {
+    rows.sort_by(|left, right| {
+        compare(&left.row, &right.row, keys).then(left.sequence.cmp(&right.sequence))
     });
 }
 
 /// Input with more sorted runs than this is sorted from scratch instead of merged.
 const MAX_RUNS: usize = 64;
+/// Keeps a very small limit from causing a sort after every few rows.
 const MIN_TOP_K_BUFFER_ROWS: usize = 32;
+/// The buffer is cut early if the memory budget has no room for this many more rows like the next.
+const HEADROOM_ROWS: u64 = 4;
 
 /// Splits rows into maximal sorted runs; `None` if there are more than `MAX_RUNS`.
 fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]>> {
@@ -72,7 +89,8 @@ fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]
     Some(runs)
 }
 
-/// K-way merge; ties go to the earlier run.
+/// Emits the first `limit` rows of the merged runs. Ties go to the earlier run. There are few runs,
+/// so the smallest row is found by a linear search and not with a heap.
 fn merge(
     mut runs: Vec<&[Row]>,
     keys: &[SortColumn],
@@ -101,8 +119,7 @@ fn merge(
 pub(super) struct TopK<'k> {
     keys: &'k [SortColumn],
     pub(super) limit: Option<usize>,
-    /// Each row with its arrival sequence number, which breaks ties.
-    rows: Vec<(u32, Row)>,
+    rows: Vec<BufferedRow>,
     next_sequence: u32,
     /// The last row that survived the latest truncation. Rows not sorting before it are discarded.
     cutoff: Option<Row>,
@@ -128,17 +145,18 @@ impl<'k> TopK<'k> {
             .limit
             .map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
         // Wide rows are discarded sooner, so that a small limit needs little memory.
-        let is_large = self.limit.is_some_and(|limit| self.rows.len() / 2 >= limit)
-            && executor.require_memory(4 * row_bytes(row.values)).is_err();
-        if self.rows.len() >= capacity || is_large {
+        let is_short_of_memory = self.limit.is_some_and(|limit| self.rows.len() / 2 >= limit)
+            && executor.require_memory(HEADROOM_ROWS * row_bytes(row.values)).is_err();
+        if self.rows.len() >= capacity || is_short_of_memory {
             sort_rows(&mut self.rows, self.keys);
-            for (_, dropped) in self.rows.drain(self.limit.unwrap_or(0).min(self.rows.len())..) {
-                executor.meter.memory.release(row_bytes(&dropped));
+            let kept_count = self.limit.unwrap_or(0).min(self.rows.len());
+            for dropped in self.rows.drain(kept_count..) {
+                executor.meter.memory.release(row_bytes(&dropped.row));
             }
-            self.cutoff = self.rows.last().map(|(_, row)| Rc::clone(row));
+            self.cutoff = self.rows.last().map(|last| Rc::clone(&last.row));
         }
         executor.charge_memory(row_bytes(row.values))?;
-        self.rows.push((self.next_sequence, row.materialize()));
+        self.rows.push(BufferedRow { sequence: self.next_sequence, row: row.materialize() });
         self.next_sequence += 1;
         Ok(())
     }
@@ -173,7 +191,7 @@ impl Executor<'_> {
             self.execute(input, &mut |row| top_k.push(self, row).map(|()| RowFlow::Continue))?;
         }
         sort_rows(&mut top_k.rows, keys);
-        for (_, row) in top_k.rows.iter().take(limit.unwrap_or(usize::MAX)) {
+        for BufferedRow { row, .. } in top_k.rows.iter().take(limit.unwrap_or(usize::MAX)) {
             if sink(RowRef::shared(row))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }

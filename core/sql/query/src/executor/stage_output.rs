@@ -1,4 +1,8 @@
-//! Materialized results of a stage: a part of a distributed plan whose rows later parts read.
+//! The stored result of a stage, which is a part of a distributed plan whose rows later parts read.
+//!
+//! The result of an uncorrelated `x IN (subquery)` is tested once for each outer row, so it is also
+//! kept as a hash set. NULL complicates that test: `3 IN (1, NULL)` is UNKNOWN and not false. Rows
+//! with a NULL are therefore kept apart, and compared one by one after a lookup has missed.
 
 use super::KeyInterner;
 use alloc::vec::Vec;
@@ -7,7 +11,9 @@ use shardlab_sql_value::{Row, Value};
 /// Rows in a single allocation, for partial aggregates that are read once.
 #[derive(Clone, Debug)]
 pub struct RowBlock {
+    /// The number of rows.
     pub(super) len: usize,
+    /// The number of values in each row.
     pub(super) width: usize,
     pub(super) values: Vec<Value>,
 }
@@ -19,31 +25,50 @@ impl RowBlock {
     }
 }
 
+/// The rows that a stage has produced.
 #[derive(Clone, Debug)]
 pub struct StageOutput {
     rows: Vec<Row>,
     /// Partial aggregates, read only by the final aggregate.
     pub(super) partial_aggregate_blocks: Vec<RowBlock>,
-    /// The distinct rows without NULLs, and those with.
-    hash_set: Option<(KeyInterner, Vec<Row>)>,
+    hash_set: Option<RowSet>,
+}
+
+/// The distinct rows of a stage, prepared for IN.
+#[derive(Clone, Debug, Default)]
+struct RowSet {
+    without_nulls: KeyInterner,
+    with_nulls: Vec<Row>,
+}
+
+impl RowSet {
+    fn new(rows: &[Row]) -> Self {
+        let mut set = Self::default();
+        let mut seen_with_nulls = KeyInterner::default();
+        for row in rows {
+            if !row.iter().any(Value::is_null) {
+                set.without_nulls.intern(row);
+            } else if seen_with_nulls.intern(row).is_new {
+                set.with_nulls.push(Row::clone(row));
+            }
+        }
+        set
+    }
+}
+
+/// The outcome of testing a value with IN.
+pub(super) struct Membership {
+    /// `None` is UNKNOWN.
+    pub(super) truth: Option<bool>,
+    /// The rows that were compared one by one, which count against the work limit.
+    pub(super) compared_rows: usize,
 }
 
 impl StageOutput {
     /// `builds_hash_set` hashes the rows for IN.
     #[must_use]
     pub fn new(rows: Vec<Row>, builds_hash_set: bool) -> Self {
-        let hash_set = builds_hash_set.then(|| {
-            let mut keys = KeyInterner::default();
-            let (mut seen, mut with_nulls) = (KeyInterner::default(), Vec::new());
-            for row in &rows {
-                if !row.iter().any(Value::is_null) {
-                    keys.intern(row);
-                } else if seen.intern(row).1 {
-                    with_nulls.push(Row::clone(row));
-                }
-            }
-            (keys, with_nulls)
-        });
+        let hash_set = builds_hash_set.then(|| RowSet::new(&rows));
         Self { rows, partial_aggregate_blocks: Vec::new(), hash_set }
     }
 
@@ -63,31 +88,35 @@ impl StageOutput {
         self.hash_set.is_some()
     }
 
-    /// SQL IN, where `None` is UNKNOWN. Also returns the number of rows compared one by one.
-    #[must_use]
-    pub fn contains(&self, value: &Value) -> (Option<bool>, usize) {
-        let Some(first) = self.rows.first() else { return (Some(false), 0) };
+    /// Evaluates `value IN (these rows)`.
+    pub(super) fn contains(&self, value: &Value) -> Membership {
+        let without_comparing = |truth| Membership { truth: Some(truth), compared_rows: 0 };
+        let Some(first) = self.rows.first() else { return without_comparing(false) };
         let operands = in_operands(value, first.len());
         let has_null = operands.iter().any(Value::is_null);
-        let (candidates, may_match) = match &self.hash_set {
-            Some((keys, _)) if !has_null && keys.find(operands).is_some() => {
-                return (Some(true), 0);
+        // If no candidate can be equal to the value, the first UNKNOWN settles the result.
+        let (candidates, may_be_equal) = match &self.hash_set {
+            Some(set) if !has_null => {
+                if set.without_nulls.find(operands).is_some() {
+                    return without_comparing(true);
+                }
+                (&set.with_nulls, false)
             }
-            Some((_, with_nulls)) if !has_null => (with_nulls, false),
             _ => (&self.rows, !has_null),
         };
-        let mut found = Some(false);
-        for (row, compared) in candidates.iter().zip(0..) {
+        let mut truth = Some(false);
+        for (compared_rows, row) in candidates.iter().enumerate() {
             match matches_in_row(value, row) {
                 Some(false) => {}
-                None if may_match => found = None,
-                result => return (result, compared),
+                None if may_be_equal => truth = None,
+                truth => return Membership { truth, compared_rows },
             }
         }
-        (found, candidates.len())
+        Membership { truth, compared_rows: candidates.len() }
     }
 }
 
+/// The values on the left side of IN. If the subquery has several columns, they come as a record.
 fn in_operands(value: &Value, width: usize) -> &[Value] {
     match value {
         Value::Record(record) if width > 1 => &record.fields,
@@ -95,7 +124,7 @@ fn in_operands(value: &Value, width: usize) -> &[Value] {
     }
 }
 
-/// Compares the left side of IN with one row of the subquery.
+/// Compares the left side of IN with one row of the subquery; `None` is UNKNOWN.
 pub(super) fn matches_in_row(value: &Value, row: &[Value]) -> Option<bool> {
     let mut result = Some(true);
     for (left, right) in in_operands(value, row.len()).iter().zip(row) {

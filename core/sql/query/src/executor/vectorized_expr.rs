@@ -1,8 +1,14 @@
-//! Vectorized expression evaluation, with a row-at-a-time fallback.
+//! Evaluates an expression for a whole batch of rows (see `batch`).
 //!
-//! A `PrimitiveVector` stores values as `i64`s, and its `max_abs` bounds their absolute values.
-//! Checking that bound once proves that the wrapping arithmetic on each row cannot overflow. A
-//! constant is a vector of length one. Fast paths return `None` to request the fallback.
+//! Arithmetic and comparisons on primitive vectors run as plain loops over `i64`s. Those loops have
+//! no overflow checks. Instead, each vector carries `max_abs`, a bound on its absolute values, and
+//! the bound of the result is checked once. For example, if prices are at most 10^7 and quantities
+//! at most 50, no product exceeds 5 × 10^8, so all of them fit. A constant is a vector of length
+//! one.
+//!
+//! Where this fast path does not apply, it returns `None`, and the row-at-a-time evaluator takes
+//! over. If the expression reads only one dictionary column, as `country LIKE 'n%'` may, that
+//! evaluator runs once for each dictionary entry instead of once for each row.
 
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
@@ -14,7 +20,8 @@ use core::cmp::Ordering;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{SqlResult, Type, Value};
 
-/// Three-valued logic, ordered so that AND is the minimum and OR the maximum.
+// A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
+// the maximum, and NOT is the difference from `TRUE`.
 const FALSE: u8 = 0;
 const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
@@ -23,15 +30,21 @@ pub(super) const TRUE: u8 = 2;
 const PRODUCT_SCALE_LIMIT: u16 = 100;
 
 fn encode_truth(truth: Option<bool>) -> u8 {
-    truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
+    match truth {
+        Some(true) => TRUE,
+        Some(false) => FALSE,
+        None => UNKNOWN,
+    }
 }
 
 impl PrimitiveVector<'_> {
-    /// The values and a mask for `values[row & mask]`, which maps every row to 0 for a constant.
-    fn values_and_index_mask(&self) -> (&[i64], usize) {
-        (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
+    /// The mask for reading `values[row & mask]`. For a constant it maps every row to 0, so that
+    /// one loop without branches serves both constants and columns.
+    fn index_mask(&self) -> usize {
+        if self.values.len() == 1 { 0 } else { usize::MAX }
     }
 
+    /// The number of decimal places; `None` unless the values are exact numbers.
     fn scale(&self) -> Option<u16> {
         match self.data_type {
             PrimitiveType::Integer => Some(0),
@@ -49,9 +62,10 @@ impl PrimitiveVector<'_> {
         let (scale, other_scale) = (self.scale()?, other.scale()?);
         if scale <= other_scale {
             let factor = 10_i64.checked_pow((other_scale - scale).into())?;
-            self.max_abs =
-                self.max_abs.checked_mul(factor as u64).filter(|it| *it <= i64::MAX as u64)?;
-            self.values.to_mut().iter_mut().for_each(|it| *it = it.wrapping_mul(factor));
+            let max_abs = self.max_abs.checked_mul(factor as u64)?;
+            i64::try_from(max_abs).ok()?;
+            self.max_abs = max_abs;
+            self.values.to_mut().iter_mut().for_each(|raw| *raw = raw.wrapping_mul(factor));
             self.data_type = PrimitiveType::Decimal(other_scale);
         }
         Some(())
@@ -66,12 +80,11 @@ impl PrimitiveVector<'_> {
         let product_scale = self.scale()? + other.scale()?;
         let (data_type, max_abs) = match op {
             BinaryOp::Multiply if product_scale < PRODUCT_SCALE_LIMIT => {
-                let is_integer = (self.data_type, other.data_type)
-                    == (PrimitiveType::Integer, PrimitiveType::Integer);
-                (
-                    if is_integer { self.data_type } else { PrimitiveType::Decimal(product_scale) },
-                    self.max_abs.checked_mul(other.max_abs)?,
-                )
+                let is_integer = self.data_type == PrimitiveType::Integer
+                    && other.data_type == PrimitiveType::Integer;
+                let data_type =
+                    if is_integer { self.data_type } else { PrimitiveType::Decimal(product_scale) };
+                (data_type, self.max_abs.checked_mul(other.max_abs)?)
             }
             BinaryOp::Add | BinaryOp::Subtract => {
                 self.align_scale(&other)?;
@@ -80,9 +93,10 @@ impl PrimitiveVector<'_> {
             }
             _ => return None,
         };
+        // If the bound fits, none of the wrapping operations below can actually wrap.
         i64::try_from(max_abs).ok()?;
-        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
-            (self.values_and_index_mask(), other.values_and_index_mask());
+        let (lhs, lhs_mask) = (&self.values[..], self.index_mask());
+        let (rhs, rhs_mask) = (&other.values[..], other.index_mask());
         let row_count = lhs.len().max(rhs.len());
         let mut values = vec![0; row_count];
         let out = &mut values[..];
@@ -102,6 +116,7 @@ impl PrimitiveVector<'_> {
         Some(PrimitiveVector { data_type, max_abs, values: values.into(), nulls: nulls.collect() })
     }
 
+    /// The truth of `self op other` for each of `len` rows; `None` if the types do not allow it.
     fn compare(
         mut self,
         op: Comparison,
@@ -114,10 +129,11 @@ impl PrimitiveVector<'_> {
         // Indexed without branching by `(left >= right) + (left > right)`.
         let truth_by_ordering =
             [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
-        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
-            (self.values_and_index_mask(), other.values_and_index_mask());
+        let (lhs, lhs_mask) = (&self.values[..], self.index_mask());
+        let (rhs, rhs_mask) = (&other.values[..], other.index_mask());
         let mut truths = vec![UNKNOWN; len];
         let out = &mut truths[..];
+        // Comparing a column with a constant is the most common case, and gets a loop of its own.
         if rhs_mask == 0 && lhs.len() == len {
             let constant = rhs[0];
             for pos in 0..len {
@@ -157,7 +173,7 @@ impl Executor<'_> {
             return Ok(batch.column(*pos));
         }
         if let Some(primitives) =
-            self.evaluate_primitive(expr, batch).filter(|it| it.values.len() == batch.len)
+            self.evaluate_primitive(expr, batch).filter(|vector| vector.values.len() == batch.len)
         {
             return Ok(ColumnVector::Primitive(primitives));
         }
@@ -204,12 +220,12 @@ impl Executor<'_> {
             _ if has_correlated_subquery(expr) => {}
             [] => return visit(&row).map(|()| Some(vec![0; batch.len])),
             [vector] => {
-                if let Some((codes, dictionary)) = vector.small_dictionary() {
-                    for value in dictionary {
+                if let Some(dictionary) = vector.small_dictionary() {
+                    for value in dictionary.entries {
                         row[columns[0]] = value.clone();
                         visit(&row)?;
                     }
-                    return Ok(Some(codes.to_vec()));
+                    return Ok(Some(dictionary.codes.to_vec()));
                 }
             }
             _ => {}
@@ -233,7 +249,7 @@ impl Executor<'_> {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
             // Any other column belongs to an enclosing query and is constant within the batch.
             Expr::Literal(_) | Expr::Column(_) => {
-                let value = self.evaluate(expr, &[]).ok().filter(|it| !it.is_null())?;
+                let value = self.evaluate(expr, &[]).ok().filter(|value| !value.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
             }
             Expr::Chain { first, rest } => (first, rest, u64::MAX),
@@ -251,7 +267,7 @@ impl Executor<'_> {
         for (op, next) in rest {
             primitives = primitives
                 .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
-                .filter(|it| it.max_abs <= max_allowed_abs)?;
+                .filter(|result| result.max_abs <= max_allowed_abs)?;
         }
         Some(primitives)
     }
@@ -267,12 +283,13 @@ impl Executor<'_> {
         self.evaluate_primitive(left, batch)?.compare(op, right, batch.len)
     }
 
+    /// The truth of `expr` for each row of the batch.
     pub(super) fn evaluate_predicate_batch(
         &self,
         expr: &PhysicalExpr,
         batch: &Batch<'_>,
     ) -> SqlResult<Vec<u8>> {
-        let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
+        let not = |truths: Vec<u8>| truths.into_iter().map(|truth| TRUE - truth).collect();
         let vectorized = match expr {
             // This evaluates every term for every row, so it excludes correlated subqueries, which
             // must run only for the rows that earlier terms leave undecided.
@@ -290,15 +307,15 @@ impl Executor<'_> {
             }
             Expr::Not(operand) => Some(not(self.evaluate_predicate_batch(operand, batch)?)),
             Expr::Compare(op, operands) => {
-                self.compare_primitive(&operands.0, *op, &operands.1, batch)
+                let (left, right) = &**operands;
+                self.compare_primitive(left, *op, right, batch)
             }
             Expr::Between { operands, negated } => {
                 let (value, lower, upper) = &**operands;
                 let low = self.compare_primitive(value, Comparison::GreaterEqual, lower, batch);
                 let high = self.compare_primitive(value, Comparison::LessEqual, upper, batch);
                 low.zip(high).map(|(mut low, high)| {
-                    let is_and = true;
-                    combine_truths(&mut low, &high, is_and);
+                    combine_truths(&mut low, &high, /* is_and */ true);
                     if *negated { not(low) } else { low }
                 })
             }

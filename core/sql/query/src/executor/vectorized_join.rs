@@ -1,27 +1,33 @@
-//! Vectorized hash join. The right input is the build side, of which only required columns are
-//! materialized; the left input probes it. Each join key is a (left, right) pair of expressions.
+//! Hash join on batches (see `batch`, and `join` for the row-at-a-time form).
 //!
-//! A `Chunk` stores column vectors. A `Batch` places selections of rows from several chunks side by
-//! side, so the output refers to its inputs without copying. `charge_rows` and `charge_memory`
-//! count work against the statement's limits.
+//! The right input is the build side. Only its required columns are copied, into one chunk, and a
+//! [`JoinIndex`] is built on its keys. Each batch of the left input then probes the index with all
+//! its keys at once.
+//!
+//! The output copies no values. It is a pair of selection vectors, one into the probe batch and one
+//! into the build chunk. For example, with the build keys `[7, 9, 7]`, the probe keys `[9, 5, 7]`
+//! give the left rows `[0, 2, 2]` and the right rows `[1, 0, 2]`.
 
 use super::batch::{
     Batch, ChunkSelection, collect_columns, has_correlated_subquery, positions_except,
 };
-use super::batch_interner::BatchInterner;
+use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
 use super::column_vector::{ColumnVector, gather};
 use super::join::NO_ENTRY;
-use super::{Executor, HashJoin, JoinType, PhysicalExpr, PhysicalPlan};
+use super::{Executor, HashJoin, JoinKey, JoinType, PhysicalPlan};
 use crate::storage::Chunk;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
+/// Bounds the memory of an output batch, since one probe row may have any number of matches.
 const MAX_OUTPUT_BATCH: usize = 4096;
 
+/// Maps a join key to the build rows that have it.
 #[derive(Clone, Debug)]
 pub(super) struct JoinIndex {
+    /// The key columns, kept in case the index must be rebuilt.
     keys: Vec<ColumnVector<'static>>,
     /// Assigns consecutive IDs to distinct keys.
     interner: BatchInterner,
@@ -33,17 +39,17 @@ pub(super) struct JoinIndex {
 }
 
 impl JoinIndex {
-    /// With `untyped`, keys are compared as general values instead of as primitives of one type.
-    pub(super) fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
-        let mut interner = BatchInterner::new(&keys, untyped);
-        let insert_missing = true;
-        let ids = interner.key_ids(&keys, len, insert_missing);
+    /// Indexes `len` rows, whose keys are given column by column.
+    pub(super) fn new(keys: Vec<ColumnVector<'static>>, len: usize, encoding: KeyEncoding) -> Self {
+        let mut interner = BatchInterner::new(&keys, encoding);
+        let ids = interner.key_ids(&keys, len, OnMissing::Insert);
         let (mut chain_heads, mut next_in_chain) =
             (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
         let mut is_unique = chain_heads.len() == len;
         let may_have_nulls = !keys
             .iter()
-            .all(|it| matches!(it, ColumnVector::Primitive(vector) if vector.nulls.is_empty()));
+            .all(|key| matches!(key, ColumnVector::Primitive(vector) if vector.nulls.is_empty()));
+        // Each row is put at the head of its chain, so going backwards leaves them in input order.
         for pos in (0..len).rev() {
             // NULL keys never match.
             if may_have_nulls && keys.iter().any(|vector| vector.is_null(pos)) {
@@ -60,14 +66,10 @@ impl JoinIndex {
     pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
         if !self.interner.accepts(vectors) {
             // The probe keys have other types than the build keys, so rebuild the index untyped.
-            *self = Self::new(
-                core::mem::take(&mut self.keys),
-                self.next_in_chain.len(),
-                /* untyped */ true,
-            );
+            let keys = core::mem::take(&mut self.keys);
+            *self = Self::new(keys, self.row_count(), KeyEncoding::Untyped);
         }
-        let insert_missing = false;
-        let mut ids = self.interner.key_ids(vectors, len, insert_missing);
+        let mut ids = self.interner.key_ids(vectors, len, OnMissing::Skip);
         if !self.is_unique {
             for id in &mut ids {
                 *id = self.chain_heads.get(*id as usize).copied().unwrap_or(NO_ENTRY);
@@ -75,86 +77,104 @@ impl JoinIndex {
         }
         ids
     }
+
+    fn row_count(&self) -> usize {
+        self.next_in_chain.len()
+    }
+}
+
+/// Column positions within each input of a join.
+pub(super) struct SideColumns {
+    pub(super) left: Vec<usize>,
+    pub(super) right: Vec<usize>,
+}
+
+/// The materialized right input of a join.
+struct BuildSide {
+    /// One vector for each required column.
+    columns: Vec<ColumnVector<'static>>,
+    index: JoinIndex,
 }
 
 impl HashJoin {
-    /// The columns that the output or the residual (non-key) predicates need, as [left, right]
-    /// positions within each input.
-    pub(super) fn required_columns_by_side(&self, output_columns: &[usize]) -> [Vec<usize>; 2] {
+    /// The input columns that `output_columns` or the residual (non-key) conditions need.
+    pub(super) fn required_columns_by_side(&self, output_columns: &[usize]) -> SideColumns {
         let mut required = output_columns.to_vec();
-        self.residual.iter().for_each(|it| collect_columns(it, &mut required));
+        self.residual.iter().for_each(|condition| collect_columns(condition, &mut required));
         let right = required.iter().filter_map(|pos| pos.checked_sub(self.left_width)).collect();
         required.retain(|pos| *pos < self.left_width);
-        [required, right]
+        SideColumns { left: required, right }
     }
 
+    /// Residual conditions are applied as a filter on the output. In a left join, that would drop a
+    /// row whose matches all fail, instead of padding it.
     pub(super) fn is_vectorizable(&self) -> bool {
-        let is_supported_type = self.join_type == JoinType::Inner
-            || self.join_type == JoinType::Left && self.residual.is_empty();
-        is_supported_type
-            && !self.keys.is_empty()
-            && !self
-                .keys
-                .iter()
-                .any(|it| has_correlated_subquery(&it.0) || has_correlated_subquery(&it.1))
+        let is_supported_type = match self.join_type {
+            JoinType::Inner => true,
+            JoinType::Left => self.residual.is_empty(),
+            JoinType::Full => false,
+        };
+        let has_subquery = |key: &JoinKey| {
+            has_correlated_subquery(&key.probe) || has_correlated_subquery(&key.build)
+        };
+        is_supported_type && !self.keys.is_empty() && !self.keys.iter().any(has_subquery)
     }
 }
 
 impl Executor<'_> {
-    /// Materializes `columns` and indexes the rows on the right expression of each key.
-    fn build_join_index(
+    /// Materializes `columns` of `source`, and indexes its rows by `keys`.
+    fn build_side(
         &self,
         source: &PhysicalPlan,
         columns: &[usize],
-        keys: &[(PhysicalExpr, PhysicalExpr)],
-    ) -> SqlResult<(Vec<ColumnVector<'static>>, JoinIndex)> {
+        keys: &[JoinKey],
+    ) -> SqlResult<BuildSide> {
         let mut required = columns.to_vec();
-        keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
-        let (mut build_columns, mut len) =
-            (vec![ColumnVector::default(); columns.len() + keys.len()], 0);
+        keys.iter().for_each(|key| collect_columns(&key.build, &mut required));
+        // One vector for each of `columns`, followed by one for each key.
+        let mut collected = vec![ColumnVector::default(); columns.len() + keys.len()];
+        let mut row_count = 0;
         self.for_each_batch(source, &required, &mut |batch| {
-            let values_per_row = build_columns.len() as u64;
+            let values_per_row = collected.len() as u64;
             self.charge_memory(batch.len as u64 * (ROW_BYTES + values_per_row * VALUE_BYTES))?;
-            len += batch.len;
+            row_count += batch.len;
             let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
-            vectors.append(&mut self.evaluate_vectors(&mut keys.iter().map(|it| &it.1), batch)?);
-            build_columns
-                .iter_mut()
-                .zip(&vectors)
-                .for_each(|(column, vector)| column.append(vector));
+            vectors.extend(self.evaluate_vectors(&mut keys.iter().map(|key| &key.build), batch)?);
+            for (column, vector) in collected.iter_mut().zip(&vectors) {
+                column.append(vector);
+            }
             Ok(())
         })?;
-        let untyped = false;
-        let index = JoinIndex::new(build_columns.split_off(columns.len()), len, untyped);
-        Ok((build_columns, index))
+        let key_columns = collected.split_off(columns.len());
+        let index = JoinIndex::new(key_columns, row_count, KeyEncoding::Typed);
+        Ok(BuildSide { columns: collected, index })
     }
 
+    /// Emits the join's output as non-empty batches that have at least the `required` columns.
     pub(super) fn join_batches(
         &self,
         join: &HashJoin,
         required: &[usize],
         visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
     ) -> SqlResult<()> {
-        let [mut left_columns, right_columns] = join.required_columns_by_side(required);
-        let (mut build_columns, mut index) =
-            self.build_join_index(&join.right, &right_columns, &join.keys)?;
-        // Unmatched rows of an outer join pair with an appended all-NULL row.
-        let (null_row, is_outer) =
-            (index.next_in_chain.len() as u32, join.join_type == JoinType::Left);
-        if is_outer {
-            build_columns
-                .iter_mut()
-                .for_each(|vector| vector.append(&ColumnVector::from_values(vec![Value::Null])));
-        } else if null_row == 0 {
-            // The build side is empty.
+        let SideColumns { left: mut left_columns, right: right_columns } =
+            join.required_columns_by_side(required);
+        let BuildSide { columns, mut index } =
+            self.build_side(&join.right, &right_columns, &join.keys)?;
+        let is_outer = join.join_type == JoinType::Left;
+        if !is_outer && index.row_count() == 0 {
             return Ok(());
         }
         let mut chunk = Chunk::from_rows(Vec::new());
-        right_columns
-            .iter()
-            .zip(build_columns)
-            .for_each(|(pos, vector)| chunk.set_column(*pos, vector));
-        join.keys.iter().for_each(|(key, _)| collect_columns(key, &mut left_columns));
+        for (position, mut vector) in right_columns.iter().zip(columns) {
+            // Unmatched rows of an outer join pair with an appended all-NULL row.
+            if is_outer {
+                vector.append(&ColumnVector::from_values(vec![Value::Null]));
+            }
+            chunk.set_column(*position, vector);
+        }
+
+        join.keys.iter().for_each(|key| collect_columns(&key.probe, &mut left_columns));
         self.for_each_batch(&join.left, &left_columns, &mut |batch| {
             if batch.width() != join.left_width {
                 return Err(SqlError::new(
@@ -173,39 +193,55 @@ impl Executor<'_> {
                 let joined = self.filter_batch(&join.residual, Batch { inputs, len })?;
                 if joined.len == 0 { Ok(()) } else { visit(&joined) }
             };
-            let vectors = self.evaluate_vectors(&mut join.keys.iter().map(|it| &it.0), batch)?;
-            let first_matches = index.first_matches(&vectors, batch.len);
-            let matched = positions_except(&first_matches, NO_ENTRY);
-            // `matched` lists the probe rows that have a match.
-            self.charge_rows(matched.len())?;
-            // With unique build keys, a probe row has at most one match and no chain to follow.
-            if index.is_unique && matched.len() == batch.len {
-                return emit(batch.clone(), first_matches);
-            } else if index.is_unique && !is_outer {
-                return emit(
-                    batch.select(&matched),
-                    gather(&first_matches, Some(&matched)).into_owned(),
-                );
-            }
-            let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
-            for row in if is_outer { (0..batch.len as u32).collect() } else { matched } {
-                // `NO_ENTRY` exceeds every row index, so `min` maps it to the all-NULL row.
-                let mut pos = first_matches[row as usize].min(null_row);
-                loop {
-                    left_rows.push(row);
-                    right_rows.push(pos);
-                    if left_rows.len() == MAX_OUTPUT_BATCH {
-                        emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
-                        left_rows.clear();
-                    }
-                    pos = index.next_in_chain.get(pos as usize).copied().unwrap_or(NO_ENTRY);
-                    if pos == NO_ENTRY {
-                        break;
-                    }
-                    self.charge_rows(1)?;
-                }
-            }
-            emit(batch.select(&left_rows), right_rows)
+            self.probe_batch(join, &mut index, batch, &mut emit)
         })
+    }
+
+    /// Finds the matches of one probe batch. `emit` receives a selection of the batch's rows, and
+    /// the build row that pairs with each of them.
+    fn probe_batch(
+        &self,
+        join: &HashJoin,
+        index: &mut JoinIndex,
+        batch: &Batch<'_>,
+        emit: &mut dyn FnMut(Batch<'_>, Vec<u32>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let is_outer = join.join_type == JoinType::Left;
+        let keys = self.evaluate_vectors(&mut join.keys.iter().map(|key| &key.probe), batch)?;
+        let first_matches = index.first_matches(&keys, batch.len);
+        let matched_rows = positions_except(&first_matches, NO_ENTRY);
+        self.charge_rows(matched_rows.len())?;
+
+        // With unique build keys, a probe row has at most one match and no chain to follow.
+        if index.is_unique && matched_rows.len() == batch.len {
+            return emit(batch.clone(), first_matches);
+        }
+        if index.is_unique && !is_outer {
+            let right_rows = gather(&first_matches, Some(&matched_rows)).into_owned();
+            return emit(batch.select(&matched_rows), right_rows);
+        }
+
+        let null_row = index.row_count() as u32;
+        let emitted_rows = if is_outer { (0..batch.len as u32).collect() } else { matched_rows };
+        let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
+        for row in emitted_rows {
+            // `NO_ENTRY` exceeds every row index, so `min` maps it to the all-NULL row.
+            let mut build_row = first_matches[row as usize].min(null_row);
+            loop {
+                left_rows.push(row);
+                right_rows.push(build_row);
+                if left_rows.len() == MAX_OUTPUT_BATCH {
+                    emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
+                    left_rows.clear();
+                }
+                build_row =
+                    index.next_in_chain.get(build_row as usize).copied().unwrap_or(NO_ENTRY);
+                if build_row == NO_ENTRY {
+                    break;
+                }
+                self.charge_rows(1)?;
+            }
+        }
+        emit(batch.select(&left_rows), right_rows)
     }
 }

@@ -1,15 +1,19 @@
-//! Vectorized aggregation, filtering and top-k.
+//! The operators that consume batches (see `batch`): aggregation, filtering and top-k. Each gives
+//! the same result as its row-at-a-time form.
 //!
-//! A *call* is one aggregate function of the query, such as `sum(x)`. Aggregate states form one
-//! flat array, with one state per group and call. A group's *state offset* is the index of its
-//! first state. *Raw* values are primitives encoded as `i64`. A *chunk* holds consecutive rows with
-//! their column vectors, and a *batch* selects rows from chunks. *Charging* rows counts them
-//! against the statement's work limit.
+//! **Aggregation** first numbers the grouping keys of a batch, and then runs one loop for each
+//! aggregate call. All accumulators are in one array, and a group's *state offset* is the index of
+//! its first one. With two calls, rows in the groups `[0, 1, 0]` have the offsets `[0, 2, 0]`.
+//!
+//! **Filtering** tests a whole chunk at once, and passes the surviving rows on one by one.
+//!
+//! **Top-k** reads only the first sort key, as raw `i64`s (see `column_vector`), and assembles just
+//! those rows whose key can still be among the first k.
 
-use super::aggregate::{Accumulator, GroupStates};
+use super::aggregate::{Accumulator, GroupStates, add_float};
 use super::batch::{Batch, aggregate_columns, columns_for_whole_rows, has_correlated_subquery};
-use super::batch_interner::BatchInterner;
-use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
+use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
+use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
 use super::sort::TopK;
 use super::vectorized_expr::TRUE;
 use super::{
@@ -19,32 +23,51 @@ use super::{
 use crate::plan::{Aggregate, Expr};
 use crate::storage::Chunk;
 use alloc::rc::Rc;
-use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::{Decimal, SqlResult};
 
-/// An earlier call that sums the same column, so that SUM and AVG share one pass.
-fn shared_sum(calls: &[PhysicalAggregate], pos: usize) -> Option<usize> {
-    let summed_column =
-        |call: &PhysicalAggregate| match (call.function, &call.argument, &call.filter) {
-            (
-                Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Avg,
-                Some(Expr::Column(slot)),
-                None,
-            ) if !call.distinct => Some(*slot),
+/// An earlier call that sums the same column as `calls[index]`, so that SUM and AVG share one pass.
+fn shared_sum(calls: &[PhysicalAggregate], index: usize) -> Option<usize> {
+    let summed_column = |call: &PhysicalAggregate| {
+        let is_plain_sum =
+            matches!(call.function, Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Avg)
+                && call.filter.is_none()
+                && !call.distinct;
+        match &call.argument {
+            Some(Expr::Column(slot)) if is_plain_sum => Some(*slot),
             _ => None,
-        };
-    let column = summed_column(&calls[pos])?;
-    calls[..pos].iter().position(|it| summed_column(it) == Some(column))
+        }
+    };
+    let column = summed_column(&calls[index])?;
+    calls[..index].iter().position(|call| summed_column(call) == Some(column))
 }
 
+/// The largest limit for which `top_k_range` is fast enough.
 const MAX_INSERTION_TOP_K: usize = 32;
 
-/// The inclusive range in which a value must lie to be among the first `count` in sort order, or
-/// `None` if there are fewer values. Uses insertion sort, so `count` must be small.
-fn top_k_range(values: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
-    // Bitwise complement reverses the order.
-    let order_mask = -i64::from(descending);
+/// The inclusive range of raw sort keys that can still be among the first k.
+#[derive(Clone, Copy)]
+struct CandidateRange {
+    low: i64,
+    high: i64,
+}
+
+impl CandidateRange {
+    /// The keys that do not sort after `last`.
+    fn up_to(last: i64, key: &SortColumn) -> Self {
+        if key.descending {
+            Self { low: last, high: i64::MAX }
+        } else {
+            Self { low: i64::MIN, high: last }
+        }
+    }
+}
+
+/// The range of the first `count` of `values` in sort order, or `None` if there are fewer values.
+/// Uses insertion sort, so `count` must be small.
+fn top_k_range(values: &[i64], count: usize, key: &SortColumn) -> Option<CandidateRange> {
+    // For a descending key the mask is all ones, and the bitwise complement reverses the order.
+    let order_mask = -i64::from(key.descending);
     let mut smallest = [i64::MAX; MAX_INSERTION_TOP_K];
     let (smallest, last) = (&mut smallest[..count], count - 1);
     for raw in values {
@@ -57,12 +80,17 @@ fn top_k_range(values: &[i64], count: usize, descending: bool) -> Option<(i64, i
             smallest[pos] = raw;
         }
     }
-    let threshold = smallest[last] ^ order_mask;
-    (values.len() >= count).then_some(if descending {
-        (threshold, i64::MAX)
-    } else {
-        (i64::MIN, threshold)
-    })
+    (values.len() >= count).then(|| CandidateRange::up_to(smallest[last] ^ order_mask, key))
+}
+
+/// The range that the cutoff row of `top_k` leaves; `None` unless its key has the type of `keys`.
+fn cutoff_range(
+    top_k: &TopK<'_>,
+    keys: &PrimitiveVector<'_>,
+    key: &SortColumn,
+) -> Option<CandidateRange> {
+    let cutoff = PrimitiveType::encode(top_k.cutoff_key()?)?;
+    (cutoff.data_type == keys.data_type).then(|| CandidateRange::up_to(cutoff.raw, key))
 }
 
 impl Executor<'_> {
@@ -73,6 +101,7 @@ impl Executor<'_> {
             && !aggregate.keys.iter().chain(call_exprs).any(has_correlated_subquery)
     }
 
+    /// Fills `groups` from the aggregate's input.
     pub(super) fn aggregate_batches(
         &self,
         aggregate: &HashAggregate,
@@ -80,18 +109,23 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         let (mut interner, mut state_offsets) = (BatchInterner::default(), Vec::new());
         self.for_each_batch(&aggregate.input, &aggregate_columns(aggregate), &mut |batch| {
+            // Find each row's group.
             let vectors = self.evaluate_vectors(&mut aggregate.keys.iter(), batch)?;
             if !interner.accepts(&vectors) {
                 // The interner maps grouping keys to group IDs. The first batch specializes it to
                 // raw values of its key types. If a later batch has other types, equal keys such as
                 // 1 and 1.0 have different raw values, so the interner must compare `Value`s.
                 // Groups exist only if this is such a later batch.
-                let untyped = !state_offsets.is_empty();
-                interner = BatchInterner::new(&vectors, untyped);
+                let encoding = if state_offsets.is_empty() {
+                    KeyEncoding::Typed
+                } else {
+                    KeyEncoding::Untyped
+                };
+                interner = BatchInterner::new(&vectors, encoding);
                 interner.insert(&groups.keys);
             }
-            let insert_missing = true;
-            let ids = interner.key_ids(&vectors, batch.len, insert_missing);
+            let ids = interner.key_ids(&vectors, batch.len, OnMissing::Insert);
+
             groups.grow(self, aggregate, interner.len() - state_offsets.len())?;
             // IDs are assigned in order of appearance, so one pass finds each new group's key.
             let mut row = 0;
@@ -104,34 +138,40 @@ impl Executor<'_> {
                 }
                 row += 1;
             }
+
             // Look up each row's offset. Without grouping keys, all IDs and offsets are zero.
             let row_state_offsets =
                 if vectors.is_empty() { ids.into() } else { gather(&state_offsets, Some(&ids)) };
-            for (pos, call) in aggregate.calls.iter().enumerate() {
-                if shared_sum(&aggregate.calls, pos).is_none() {
-                    self.accumulate_batch((pos, call), batch, &row_state_offsets, groups)?;
+            for (index, call) in aggregate.calls.iter().enumerate() {
+                if shared_sum(&aggregate.calls, index).is_none() {
+                    self.accumulate_batch(call, index, batch, &row_state_offsets, groups)?;
                 }
             }
             Ok(())
         })?;
-        for pos in 0..aggregate.calls.len() {
-            let Some(shared_sum) = shared_sum(&aggregate.calls, pos) else { continue };
+        // The calls that were skipped above get a copy of the sum that they share.
+        for index in 0..aggregate.calls.len() {
+            let Some(shared_sum) = shared_sum(&aggregate.calls, index) else { continue };
             for states in groups.states.chunks_mut(aggregate.calls.len()) {
-                states[pos] = states[shared_sum].clone();
+                states[index] = states[shared_sum].clone();
             }
         }
         Ok(())
     }
 
+    /// Adds a batch to the accumulators of `call`, which is the aggregate's call number
+    /// `call_index`. `state_offsets` holds the state offset of each row's group.
     fn accumulate_batch(
         &self,
-        (pos, call): (usize, &PhysicalAggregate),
+        call: &PhysicalAggregate,
+        call_index: usize,
         batch: &Batch<'_>,
         state_offsets: &[u32],
         groups: &mut GroupStates,
     ) -> SqlResult<()> {
         // Shift the array, so that a group's state offset indexes the state of this call.
-        let states = &mut groups.states[pos..];
+        let states = &mut groups.states[call_index..];
+        // These calls need more than the argument's non-NULL values, so they go row by row.
         if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
             let mut scratch = Vec::new();
             for (row, state_offset) in state_offsets.iter().enumerate() {
@@ -142,21 +182,18 @@ impl Executor<'_> {
                     row,
                     state_offset,
                     &mut states[state_offset],
-                    &mut groups.distinct_values[pos],
+                    &mut groups.distinct_values[call_index],
                 )?;
             }
             return Ok(());
         }
-        // Rows to skip, in the format of a null mask (read with `is_null`): empty if there are
-        // none.
-        let mut skipped = match &call.filter {
-            Some(filter) => self
-                .evaluate_predicate_batch(filter, batch)?
-                .into_iter()
-                .map(|it| it != TRUE)
-                .collect(),
-            None => Vec::new(),
-        };
+
+        // The rows to skip, in the format of a null mask: it is empty if there are none.
+        let mut skipped = Vec::new();
+        if let Some(filter) = &call.filter {
+            let truths = self.evaluate_predicate_batch(filter, batch)?;
+            skipped.extend(truths.into_iter().map(|truth| truth != TRUE));
+        }
         let Some(argument) = &call.argument else {
             // `count(*)`.
             for (row, state_offset) in state_offsets.iter().enumerate() {
@@ -167,27 +204,41 @@ impl Executor<'_> {
             return Ok(());
         };
         let vector = self.evaluate_vector(argument, batch)?;
-        // A dictionary has no raw values. Zeros let the loop below index them anyway; they go
-        // unused, because only its last match arm applies.
-        let placeholder_values =
-            vec![0; if let ColumnVector::Dictionary(..) = vector { batch.len } else { 0 }];
-        let (primitive_type, raw_values) = match &vector {
-            ColumnVector::Primitive(primitives) => {
-                (Some(primitives.data_type), &primitives.values[..])
-            }
-            ColumnVector::Dictionary(..) => (None, &placeholder_values[..]),
-        };
         if !matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty()) {
             skipped =
                 (0..batch.len).map(|row| is_null(&skipped, row) || vector.is_null(row)).collect();
         }
+        self.add_vector(call.function, &vector, &skipped, state_offsets, states)
+    }
+
+    /// Adds each value of `vector` to the accumulator of its row, unless the row is `skipped`. Sums
+    /// of primitives are updated in place, without building a `Value`.
+    fn add_vector(
+        &self,
+        function: Aggregate,
+        vector: &ColumnVector<'_>,
+        skipped: &[bool],
+        state_offsets: &[u32],
+        states: &mut [Accumulator],
+    ) -> SqlResult<()> {
+        let ColumnVector::Primitive(primitives) = vector else {
+            for row in (0..state_offsets.len()).filter(|row| !is_null(skipped, *row)) {
+                states[state_offsets[row] as usize].add(
+                    function,
+                    vector.value(row),
+                    self.dialect,
+                )?;
+            }
+            return Ok(());
+        };
+        let (data_type, raw_values) = (primitives.data_type, &primitives.values[..]);
         for row in 0..state_offsets.len() {
-            if is_null(&skipped, row) {
+            if is_null(skipped, row) {
                 continue;
             }
             let raw = raw_values[row];
-            match (&mut states[state_offsets[row] as usize], primitive_type) {
-                (Accumulator::Sum { count, int_sum, .. }, Some(PrimitiveType::Integer)) => {
+            match (&mut states[state_offsets[row] as usize], data_type) {
+                (Accumulator::Sum { count, int_sum, .. }, PrimitiveType::Integer) => {
                     *count += 1;
                     *int_sum += i128::from(raw);
                 }
@@ -196,20 +247,16 @@ impl Executor<'_> {
                         count,
                         total: Decimal::Short { mantissa, scale: sum_scale },
                     },
-                    Some(PrimitiveType::Decimal(scale)),
+                    PrimitiveType::Decimal(scale),
                 ) if *sum_scale == scale && mantissa.checked_add(raw).is_some() => {
                     *count += 1;
                     *mantissa += raw;
                 }
-                (Accumulator::Sum { count, float_sum, .. }, Some(PrimitiveType::Real)) => {
+                (Accumulator::Sum { count, float_sum, .. }, PrimitiveType::Real) => {
                     *count += 1;
-                    super::aggregate::add_float(
-                        float_sum,
-                        f64::from_bits(raw as u64),
-                        self.dialect,
-                    )?;
+                    add_float(float_sum, f64::from_bits(raw as u64), self.dialect)?;
                 }
-                (state, _) => state.add(call.function, vector.value(row), self.dialect)?,
+                (state, _) => state.add(function, vector.value(row), self.dialect)?,
             }
         }
         Ok(())
@@ -227,6 +274,7 @@ impl Executor<'_> {
             .filter(|_| self.outer.is_none() && !conditions.iter().any(has_correlated_subquery))
     }
 
+    /// Emits the rows of `chunks` that satisfy `conditions`.
     pub(super) fn filter_chunks(
         &self,
         chunks: &[Rc<Chunk>],
@@ -274,42 +322,32 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         let mut scratch = Vec::new();
         self.for_each_batch(input, &columns_for_whole_rows(input), &mut |batch| {
-            let sort_keys = key.and_then(|key| batch.primitives(key.position)).unwrap_or_default();
-            let (values, nulls) = (&sort_keys.values[..], &sort_keys.nulls[..]);
-            // The raw values that can still qualify. Floats get no range, because their bit
-            // patterns do not sort as the numbers do.
-            let candidate_range = |top_k: &TopK<'_>| {
-                let bound = top_k
-                    .cutoff_key()
-                    .and_then(PrimitiveType::encode)
-                    .filter(|_| !values.is_empty());
-                match bound.filter(|(data_type, _)| {
-                    *data_type == sort_keys.data_type && *data_type != PrimitiveType::Real
-                }) {
-                    Some((_, raw)) if key.is_some_and(|key| key.descending) => {
-                        Some((raw, i64::MAX))
-                    }
-                    bound => bound.map(|(_, raw)| (i64::MIN, raw)),
-                }
+            // The bit patterns of floats do not sort as the numbers do.
+            let raw_keys = key
+                .and_then(|key| batch.primitives(key.position))
+                .filter(|raw_keys| raw_keys.data_type != PrimitiveType::Real);
+            let (Some(key), Some(raw_keys)) = (key, raw_keys) else {
+                return (0..batch.len)
+                    .try_for_each(|pos| top_k.push(self, batch.row(pos, &mut scratch)));
             };
-            let mut range = candidate_range(top_k);
-            // Until there is a bound, derive one from this batch.
-            let can_derive_range =
-                range.is_none() && nulls.is_empty() && sort_keys.data_type != PrimitiveType::Real;
-            if let (true, Some(key), Some(limit @ 1..=MAX_INSERTION_TOP_K)) =
-                (can_derive_range, key, top_k.limit)
+            let (values, nulls) = (&raw_keys.values[..], &raw_keys.nulls[..]);
+            let mut range = cutoff_range(top_k, &raw_keys, key);
+            // Until there is a cutoff, derive a range from this batch.
+            if range.is_none()
+                && nulls.is_empty()
+                && let Some(limit @ 1..=MAX_INSERTION_TOP_K) = top_k.limit
             {
-                range = top_k_range(values, limit, key.descending);
+                range = top_k_range(values, limit, key);
             }
-            for pos in 0..batch.len {
-                if let Some((low, high)) = range
-                    && values.get(pos).is_some_and(|it| *it < low || *it > high)
+            for (pos, &raw) in values.iter().enumerate() {
+                if let Some(CandidateRange { low, high }) = range
+                    && (raw < low || raw > high)
                     && !is_null(nulls, pos)
                 {
                     continue;
                 }
                 top_k.push(self, batch.row(pos, &mut scratch))?;
-                range = candidate_range(top_k).or(range);
+                range = cutoff_range(top_k, &raw_keys, key).or(range);
             }
             Ok(())
         })

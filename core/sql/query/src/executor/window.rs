@@ -1,18 +1,22 @@
-//! Sort-based evaluation of window functions.
+//! Evaluates window functions, which give each row a value that depends on related rows.
 //!
-//! *Peers* are rows of a partition with equal ORDER BY keys. A frame is a list of position ranges,
-//! since an EXCLUDE clause can cut a hole in it.
+//! For each window, the rows are sorted by its PARTITION BY keys and then by its ORDER BY keys.
+//! Each partition is then a run of rows, and most functions follow from positions in that run.
+//! *Peers* are rows of a partition with equal ORDER BY keys. For the keys `[10, 20, 20, 35]`,
+//! `row_number` gives 1, 2, 3, 4. `rank` uses the position of the first peer, and gives 1, 2, 2, 4.
+//!
+//! Aggregates and functions such as `first_value` see the row's *frame*, which `frame` computes.
 
 use super::frame::{SlidingAggregate, WindowPartition};
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
-use crate::plan::{WindowFrame, WindowFunction};
+use crate::plan::{OrderKey, WindowFrame, WindowFunction};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use core::ops::Range;
 use shardlab_sql_value::memory::value_bytes;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
+/// One compiled call of a window function, with its OVER clause.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PhysicalWindow {
     pub function: WindowFunction,
@@ -20,13 +24,13 @@ pub struct PhysicalWindow {
     /// Set if `function` is `WindowFunction::Aggregate`.
     pub aggregate: Option<PhysicalAggregate>,
     pub partition_by: Vec<PhysicalExpr>,
-    /// ORDER BY: expression, descending, nulls first.
-    pub order_by: Vec<(PhysicalExpr, bool, bool)>,
+    pub order_by: Vec<OrderKey<PhysicalExpr>>,
     pub frame: WindowFrame,
 }
 
 /// An input row with its evaluated sort keys.
 pub(super) struct KeyedRow {
+    /// The row's position in the input.
     row_index: usize,
     /// The PARTITION BY keys, followed by the ORDER BY keys.
     pub(super) keys: Vec<Value>,
@@ -63,37 +67,34 @@ impl Executor<'_> {
         Ok(RowFlow::Continue)
     }
 
+    /// The window's value for each of `rows`, in the same order.
     fn evaluate_window(&self, rows: &[Row], window: &PhysicalWindow) -> SqlResult<Vec<Value>> {
         let partition_key_count = window.partition_by.len();
         let mut keyed_rows: Vec<KeyedRow> = Vec::with_capacity(rows.len());
         for (pos, row) in rows.iter().enumerate() {
             let exprs =
-                window.partition_by.iter().chain(window.order_by.iter().map(|(expr, ..)| expr));
+                window.partition_by.iter().chain(window.order_by.iter().map(|key| &key.expr));
             let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<Vec<_>>>()?;
             self.charge_key(&keys)?;
             keyed_rows.push(KeyedRow { row_index: pos, keys });
         }
         keyed_rows.sort_by(|left, right| {
-            let partition =
-                left.keys[..partition_key_count].cmp(&right.keys[..partition_key_count]);
-            let order = || {
-                compare_keys(
-                    &left.keys[partition_key_count..],
-                    &right.keys[partition_key_count..],
-                    &window.order_by,
-                )
-            };
-            partition.then_with(order).then(left.row_index.cmp(&right.row_index))
+            let (left_partition, left_order) = left.keys.split_at(partition_key_count);
+            let (right_partition, right_order) = right.keys.split_at(partition_key_count);
+            left_partition
+                .cmp(right_partition)
+                .then_with(|| compare_keys(left_order, right_order, &window.order_by))
+                .then(left.row_index.cmp(&right.row_index))
         });
         let mut values = vec![Value::Null; rows.len()];
-        let mut start = 0;
-        while start < keyed_rows.len() {
-            let is_same_partition = |it: &&KeyedRow| {
-                it.keys[..partition_key_count] == keyed_rows[start].keys[..partition_key_count]
-            };
-            let count = keyed_rows[start..].iter().take_while(is_same_partition).count();
-            self.evaluate_partition(rows, &keyed_rows[start..start + count], window, &mut values)?;
-            start += count;
+        let mut remaining = &keyed_rows[..];
+        while let Some(first) = remaining.first() {
+            let partition_keys = &first.keys[..partition_key_count];
+            let count =
+                remaining.iter().take_while(|row| row.keys.starts_with(partition_keys)).count();
+            let (partition, rest) = remaining.split_at(count);
+            self.evaluate_partition(rows, partition, window, &mut values)?;
+            remaining = rest;
         }
         Ok(values)
     }
@@ -107,9 +108,10 @@ impl Executor<'_> {
         window: &PhysicalWindow,
         values: &mut [Value],
     ) -> SqlResult<()> {
-        let descending = window.order_by.first().is_some_and(|(_, descending, _)| *descending);
+        let descending = window.order_by.first().is_some_and(|key| key.descending);
         let partition = WindowPartition::new(keyed_rows, window.partition_by.len(), descending);
         let row = |pos: usize| &rows[keyed_rows[pos].row_index];
+        // An argument is evaluated on a given row, and is NULL if the call omits it.
         let arg_at = |arg_index: usize, pos: usize| -> SqlResult<Value> {
             window.args.get(arg_index).map_or(Ok(Value::Null), |expr| self.evaluate(expr, row(pos)))
         };
@@ -117,11 +119,10 @@ impl Executor<'_> {
         let mut sliding = window.aggregate.as_ref().map(SlidingAggregate::new);
         for (pos, KeyedRow { row_index, .. }) in keyed_rows.iter().enumerate() {
             let peers = partition.peers(pos);
+            let frame = || partition.frame(pos, &window.frame);
             values[*row_index] = match window.function {
                 WindowFunction::Aggregate => match &mut sliding {
-                    Some(sliding) => {
-                        sliding.value(self, &partition.frame(pos, &window.frame), &row)?
-                    }
+                    Some(sliding) => sliding.value(self, &frame(), &row)?,
                     None => Value::Null,
                 },
                 WindowFunction::RowNumber => Value::Integer(pos as i64 + 1),
@@ -131,17 +132,13 @@ impl Executor<'_> {
                     Value::Real(peers.start as f64 / (keyed_rows.len() - 1).max(1) as f64)
                 }
                 WindowFunction::CumeDist => Value::Real(peers.end as f64 / keyed_rows.len() as f64),
-                WindowFunction::FirstValue => {
-                    first_arg_at(partition.frame(pos, &window.frame).into_iter().flatten().next())?
-                }
-                WindowFunction::LastValue => first_arg_at(
-                    partition.frame(pos, &window.frame).into_iter().flatten().next_back(),
-                )?,
+                WindowFunction::FirstValue => first_arg_at(frame().positions().next())?,
+                WindowFunction::LastValue => first_arg_at(frame().positions().next_back())?,
                 WindowFunction::NthValue => match arg_at(1, pos)? {
                     Value::Null => Value::Null,
                     Value::Integer(nth) if nth > 0 => {
                         let skip = usize::try_from(nth - 1).unwrap_or(usize::MAX);
-                        first_arg_at(nth_in_frame(&partition.frame(pos, &window.frame), skip))?
+                        first_arg_at(frame().positions().nth(skip))?
                     }
                     _ => {
                         return Err(SqlError::new(
@@ -151,7 +148,7 @@ impl Executor<'_> {
                     }
                 },
                 // The first row of the partition determines the bucket count.
-                WindowFunction::Ntile => ntile(&arg_at(0, 0)?, pos, keyed_rows.len())?,
+                WindowFunction::Ntile => ntile(&arg_at(0, /* pos */ 0)?, pos, keyed_rows.len())?,
                 WindowFunction::Lag | WindowFunction::Lead => {
                     // The arguments are the value, the offset and the default.
                     let offset = match arg_at(1, pos)? {
@@ -170,7 +167,7 @@ impl Executor<'_> {
                     let offset = if is_lag { offset.saturating_neg() } else { offset };
                     let target =
                         pos.checked_add_signed(isize::try_from(offset).unwrap_or(isize::MAX));
-                    match target.filter(|it| *it < keyed_rows.len()) {
+                    match target.filter(|target| *target < keyed_rows.len()) {
                         Some(target) => arg_at(0, target)?,
                         None => arg_at(2, pos)?,
                     }
@@ -181,23 +178,14 @@ impl Executor<'_> {
     }
 }
 
-fn nth_in_frame(ranges: &[Range<usize>], mut skip: usize) -> Option<usize> {
-    for range in ranges {
-        if skip < range.len() {
-            return Some(range.start + skip);
-        }
-        skip -= range.len();
-    }
-    None
-}
-
+/// Orders two rows by their evaluated ORDER BY keys, in the directions that `order_by` gives.
 pub(super) fn compare_keys(
     left: &[Value],
     right: &[Value],
-    order: &[(PhysicalExpr, bool, bool)],
+    order_by: &[OrderKey<PhysicalExpr>],
 ) -> Ordering {
-    for ((left, right), (_, descending, nulls_first)) in left.iter().zip(right).zip(order) {
-        let order = super::sort::compare_values(left, right, *descending, *nulls_first);
+    for ((left, right), key) in left.iter().zip(right).zip(order_by) {
+        let order = super::sort::compare_values(left, right, key.descending, key.nulls_first);
         if order.is_ne() {
             return order;
         }
@@ -205,7 +193,8 @@ pub(super) fn compare_keys(
     Ordering::Equal
 }
 
-/// One-based bucket of a row; leading buckets take the remainder.
+/// The bucket, counted from 1, of the row at `pos` when `count` rows are divided evenly. The
+/// leading buckets take the remainder, so 7 rows in 3 buckets give the sizes 3, 2 and 2.
 fn ntile(buckets: &Value, pos: usize, count: usize) -> SqlResult<Value> {
     let buckets = match buckets {
         Value::Null => return Ok(Value::Null),

@@ -1,15 +1,21 @@
-//! Constant folding.
+//! Constant folding: evaluates operations on literals at planning time, so that `k = 2 + 3` becomes
+//! `k = 5` and can select a shard.
+//!
+//! The binder folds each node as it builds it, from the leaves up. Folding must not lose a type
+//! that binding still needs, so `'5'::bigint` becomes `5::bigint`, because a bare 5 is an INTEGER.
+//! If the evaluation fails, as for `1 / 0`, the expression stays, since execution may never reach
+//! it.
 
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_for_folding};
 use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
 
-/// Looks through a cast that only gives a string literal its type.
+/// The value of a literal. Looks through a cast that only gives a string literal its type.
 pub(crate) fn bare_literal(expr: &PlanExpr) -> Option<&Value> {
     match expr {
         Expr::Cast(operand, Type::Text | Type::Varchar(None)) => {
-            operand.literal().filter(|it| matches!(it, Value::Text(_)))
+            operand.literal().filter(|value| matches!(value, Value::Text(_)))
         }
         _ => expr.literal(),
     }
@@ -34,22 +40,20 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     if !is_foldable(&expr) {
         return expr;
     }
-    match compile_scalar(&expr, /* columns */ &[])
-        .and_then(|compiled| evaluate_for_folding(&compiled, dialect))
-    {
-        // Keep the expression: a NULL literal is untyped.
-        Ok(Value::Null)
-            if !dialect.is_sqlite()
-                && matches!(expr, Expr::Cast(..) | Expr::Call(..) | Expr::Case { .. }) =>
+    let result = compile_scalar(&expr, /* columns */ &[])
+        .and_then(|compiled| evaluate_for_folding(&compiled, dialect));
+    let Ok(value) = result else { return expr };
+    let has_static_types = !dialect.is_sqlite();
+    match &expr {
+        // A NULL literal has no type, so keep the expression, which has one.
+        Expr::Cast(..) | Expr::Call(..) | Expr::Case { .. }
+            if has_static_types && matches!(value, Value::Null) =>
         {
             expr
         }
-        Ok(value) => match &expr {
-            Expr::Cast(_, target) if !dialect.is_sqlite() => typed_literal(value, *target),
-            Expr::Convert(_, target) => typed_literal(value, target.data_type),
-            _ => Expr::Literal(value),
-        },
-        Err(_) => expr,
+        Expr::Cast(_, target) if has_static_types => typed_literal(value, *target),
+        Expr::Convert(_, target) => typed_literal(value, target.data_type),
+        _ => Expr::Literal(value),
     }
 }
 
@@ -65,26 +69,30 @@ fn typed_literal(value: Value, data_type: Type) -> PlanExpr {
     if needs_cast { Expr::Cast(literal.into(), data_type) } else { literal }
 }
 
-/// Compiles a subquery-free expression against the row layout `columns`.
+/// Compiles a subquery-free expression for rows that consist of `columns`.
 pub fn compile_scalar(expr: &PlanExpr, columns: &[ColumnId]) -> SqlResult<PhysicalExpr> {
-    struct ScalarCompiler<'c>(&'c [ColumnId]);
-    impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ScalarCompiler<'_> {
-        fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
-            let pos = self.0.iter().position(|it| it == column);
-            let pos = pos.ok_or_else(|| {
-                SqlError::new(
-                    SqlState::InvalidColumnReference,
-                    "cannot use column reference in this context",
-                )
-            })?;
-            Ok(Expr::Column(ColumnSlot::Local(pos)))
-        }
-        fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PhysicalExpr> {
-            bare_literal(expr).cloned().map(Expr::Literal)
-        }
-        fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
-            Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use subquery in this context"))
-        }
+    expr.rewrite(&mut ScalarCompiler { columns })
+}
+
+/// Replaces each column ID by its position in `columns`, and rejects subqueries.
+struct ScalarCompiler<'c> {
+    columns: &'c [ColumnId],
+}
+
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ScalarCompiler<'_> {
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
+        let Some(position) = self.columns.iter().position(|id| id == column) else {
+            let message = "cannot use column reference in this context";
+            return Err(SqlError::new(SqlState::InvalidColumnReference, message));
+        };
+        Ok(Expr::Column(ColumnSlot::Local(position)))
     }
-    expr.rewrite(&mut ScalarCompiler(columns))
+
+    fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PhysicalExpr> {
+        bare_literal(expr).cloned().map(Expr::Literal)
+    }
+
+    fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
+        Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use subquery in this context"))
+    }
 }

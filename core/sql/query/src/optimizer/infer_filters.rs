@@ -1,7 +1,13 @@
 //! Adds redundant filters that prune shards and shrink join inputs.
 //!
-//! `a.k = b.k AND b.k IN (5, 6)` implies `a.k IN (5, 6)`. The values may also come from a join
-//! input such as VALUES, from a subquery, or from the query that encloses a correlated subquery.
+//! In `a.k = b.k AND b.k IN (5, 6)`, nothing restricts the scan of `a` directly, so it would read
+//! every shard. But the conditions imply `a.k IN (5, 6)`, which reads at most two.
+//!
+//! The pass walks the plan from the root. At each filter or join, it collects the values that each
+//! column can have (`known_values`) and passes them along equalities. Wherever that shortens a
+//! column's list, it adds the list as a condition and pushes it down. The values may also come from
+//! a join input such as VALUES, from a subquery, or from the query that encloses a correlated
+//! subquery. The pass also adds the conditions that an OR implies (`disjunctions`).
 
 use super::disjunctions::{common_conjuncts, restrict_to};
 use super::has_subquery;
@@ -12,19 +18,26 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 
-/// Requires that filters have been pushed down. `outer` describes the enclosing queries' rows.
+/// Adds implied filters throughout `plan`, whose own filters must have been pushed down. `outer`
+/// holds the known values of the enclosing queries' columns.
 pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues) {
     add_conditions(plan, implied_by_disjunctions(plan));
     if plan.conditions().iter().any(passes_values) {
         add_conditions(plan, implied_by_equalities(plan, outer));
     }
+
+    // Values pass into subqueries, through the operand of IN and through outer references.
     let mut has_subqueries = false;
     plan.for_each_expr(&mut |expr| has_subqueries = has_subqueries || has_subquery(expr));
     if has_subqueries {
         let known = stated_values(plan, outer);
-        plan.conditions_mut().into_iter().flatten().for_each(|it| restrict_in_subquery(it, &known));
+        for condition in plan.conditions_mut().into_iter().flatten() {
+            restrict_in_subquery(condition, &known);
+        }
         plan.rewrite_subqueries(&mut |query| infer_filters(query, &known));
     }
+
+    // The right side of a lateral join sees the left row as a subquery sees its outer row.
     if let LogicalOp::Lateral(lateral) = &mut plan.operation {
         infer_filters(&mut lateral.left, outer);
         infer_filters(&mut lateral.right, &KnownValues::of_output(&lateral.left).with(outer));
@@ -33,11 +46,14 @@ pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues) {
     }
 }
 
+/// Whether `condition` may carry known values from one column to another. A comparison with a
+/// literal only states a value.
 fn passes_values(condition: &PlanExpr) -> bool {
     let is_equality = matches!(condition, Expr::Compare(Comparison::Equal, _));
-    is_equality && condition.as_column_comparison().is_none() || condition.subquery().is_some()
+    (is_equality && condition.as_column_comparison().is_none()) || condition.subquery().is_some()
 }
 
+/// Appends `implied` to the conditions of `plan`, and pushes them down.
 fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>) {
     if let Some(conditions) = plan.conditions_mut().filter(|_| !implied.is_empty()) {
         conditions.append(&mut implied);
@@ -45,7 +61,8 @@ fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>) {
     }
 }
 
-/// The join inputs into which a condition of `plan` could move.
+/// The join inputs into which a condition of `plan` could move. In a LEFT join, an ON condition can
+/// move only to the right input, and a filter above the join only to the left one.
 fn filterable_inputs(plan: &LogicalPlan) -> &[LogicalPlan] {
     match &plan.operation {
         LogicalOp::InnerJoin(inputs, _) => inputs,
@@ -63,8 +80,9 @@ fn implied_by_disjunctions(plan: &LogicalPlan) -> Vec<PlanExpr> {
     let mut implied = common.clone();
     for condition in plan.conditions() {
         if matches!(condition, Expr::Or(_) | Expr::InKeys(..)) {
-            let inputs = filterable_inputs(plan).iter();
-            implied.extend(inputs.filter_map(|it| restrict_to(condition, &it.columns, &common)));
+            for input in filterable_inputs(plan) {
+                implied.extend(restrict_to(condition, &input.columns, &common));
+            }
         }
     }
     implied
@@ -77,7 +95,9 @@ fn stated_values(plan: &LogicalPlan, outer: &KnownValues) -> KnownValues {
     known
 }
 
+/// A condition for each column whose list of values the equalities of `plan` shorten.
 fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExpr> {
+    // An outer join keeps the rows of a preserved side even if they fail its conditions.
     let columns: &[ColumnId] = match &plan.operation {
         LogicalOp::OuterJoin(join) if join.full => &[],
         LogicalOp::OuterJoin(join) => &join.right.columns,
@@ -87,16 +107,24 @@ fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExp
     let mut implied = stated.clone();
     // Each column that this narrows is the operand of an equality, and therefore not NULL.
     implied.assume_equalities(plan.conditions());
-    let narrowed = columns.iter().filter(|id| stated.narrow(**id, implied.get(**id).cloned()));
-    narrowed.filter_map(|id| Some(membership(*id, implied.get(*id)?))).collect()
+    let mut conditions = Vec::new();
+    for &column in columns {
+        if let Some(values) = implied.get(column)
+            && stated.narrow(column, Some(values.clone()))
+        {
+            conditions.push(membership(column, values));
+        }
+    }
+    conditions
 }
 
-/// In `k IN (subquery)`, only rows with a value that `k` can have matter.
+/// In `k IN (subquery)`, only rows with a value that `k` can have matter. Filters the subquery by
+/// those values, unless it is already known to return as few.
 fn restrict_in_subquery(condition: &mut PlanExpr, known: &KnownValues) {
     if let Expr::InSubquery { operand, query, negated: false } = condition
         && let (Expr::Column(id), &[output]) = (&**operand, &query.columns[..])
         && let Some(values) = known.get(*id)
-        && KnownValues::of_first_column(query).is_none_or(|it| values.len() < it.len())
+        && KnownValues::of_first_column(query).is_none_or(|returned| values.len() < returned.len())
     {
         query.push_down(vec![membership(output, values)]);
     }

@@ -1,6 +1,15 @@
-//! Finds the columns that can hold only a few known values.
+//! Finds the columns that can hold only a few known values, which `infer_filters` turns into
+//! filters.
+//!
+//! The analysis works from the leaves of a plan upwards. Lists of values start at literals: in
+//! VALUES, in a projection, or in a condition such as `k IN (5, 6)`. They pass through operators
+//! that leave the column unchanged, and spread along equalities. For example, after
+//! `a.k = b.k AND b.k IN (5, 6)`, both `a.k` and `b.k` have the list `[5, 6]`.
+//!
+//! A list may hold more values than can really occur, but never fewer. Of two lists for one column,
+//! the shorter is kept. Their intersection would be tighter, but either list is correct.
 
-use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnComparison, ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -10,64 +19,71 @@ use shardlab_sql_value::{Dialect, Type, Value, cast};
 /// Longer lists are not tracked. They would rarely exclude a shard.
 const MAX_VALUES: usize = 4_096;
 
-/// Sorted, without duplicates or NULL.
+/// A sorted list of values, without duplicates or NULL.
 type ValueList = Rc<[Value]>;
 
+/// The possible values of some columns. A column without a list may hold anything.
+///
 /// **Invariant:** each column is NULL or equals one of its listed values. Allowing NULL keeps this
 /// true through outer joins, and loses nothing, since NULL satisfies no equality.
 #[derive(Clone, Debug, Default)]
-pub(super) struct KnownValues(BTreeMap<ColumnId, ValueList>);
+pub(super) struct KnownValues {
+    lists: BTreeMap<ColumnId, ValueList>,
+}
 
-/// `None` if any value is unknown.
-fn value_list<'v>(values: impl IntoIterator<Item = Option<&'v Value>>) -> Option<ValueList> {
-    // Equality through an inexact type is not transitive: two decimals can equal the same double.
-    let is_exact =
-        |it: &&Value| !matches!(it, Value::Float4(_) | Value::Real(_) | Value::Numeric(_));
-    let values = values.into_iter().take(MAX_VALUES + 1).map(|it| it.filter(is_exact).cloned());
-    let mut values = values.collect::<Option<Vec<Value>>>().filter(|it| it.len() <= MAX_VALUES)?;
-    values.retain(|it| !it.is_null());
+/// Builds a list from items in which `None` stands for an unknown value. Returns `None` if any
+/// value is unknown or inexact, or if there are too many.
+fn value_list<'v>(items: impl IntoIterator<Item = Option<&'v Value>>) -> Option<ValueList> {
+    let mut values = Vec::new();
+    for item in items {
+        let value = item?;
+        // Equality through an inexact type is not transitive: two decimals can equal one double.
+        let is_inexact = matches!(value, Value::Float4(_) | Value::Real(_) | Value::Numeric(_));
+        if is_inexact || values.len() == MAX_VALUES {
+            return None;
+        }
+        values.push(value.clone());
+    }
+    values.retain(|value| !value.is_null());
     values.sort();
     values.dedup();
     Some(values.into())
 }
 
-fn column_equality(condition: &PlanExpr) -> Option<(ColumnId, ColumnId)> {
-    let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
-    let (Expr::Column(left), Expr::Column(right)) = **operands else { return None };
-    Some((left, right))
-}
-
 impl KnownValues {
     pub(super) fn get(&self, column: ColumnId) -> Option<&ValueList> {
-        self.0.get(&column)
+        self.lists.get(&column)
     }
 
-    /// Keeps the shorter list, and returns whether that is the new one.
+    /// Gives `column` the list `values` if that is shorter than its present one, and returns
+    /// whether it did. `None` says nothing about the column.
     pub(super) fn narrow(&mut self, column: ColumnId, values: Option<ValueList>) -> bool {
         let is_shorter = |new: &ValueList| self.get(column).is_none_or(|old| new.len() < old.len());
         let Some(values) = values.filter(is_shorter) else { return false };
-        self.0.insert(column, values);
+        self.lists.insert(column, values);
         true
     }
 
     /// Adds the lists of the columns that have none yet.
     pub(super) fn with(mut self, other: &Self) -> Self {
-        for (column, values) in &other.0 {
-            self.0.entry(*column).or_insert_with(|| Rc::clone(values));
+        for (column, values) in &other.lists {
+            self.lists.entry(*column).or_insert_with(|| Rc::clone(values));
         }
         self
     }
 
+    /// The known values in the rows that enter the topmost operator of `plan`.
     pub(super) fn of_inputs(plan: &LogicalPlan) -> Self {
         let mut known = Self::default();
-        plan.for_each_input(&mut |input| known.0.append(&mut Self::of_output(input).0));
+        plan.for_each_input(&mut |input| known.lists.append(&mut Self::of_output(input).lists));
         known
     }
 
+    /// The known values in the rows that `plan` produces.
     pub(super) fn of_output(plan: &LogicalPlan) -> Self {
         let mut known = match &plan.operation {
-            LogicalOp::Values(rows) => Self::by_position(plan, |pos| {
-                value_list(rows.iter().map(|row| row.get(pos)?.literal()))
+            LogicalOp::Values(rows) => Self::by_position(plan, |position| {
+                value_list(rows.iter().map(|row| row.get(position)?.literal()))
             }),
             LogicalOp::Project(_, exprs) => Self::of_projection(plan, exprs),
             LogicalOp::Aggregate(aggregation) => Self::of_projection(plan, &aggregation.keys),
@@ -81,11 +97,12 @@ impl KnownValues {
             | LogicalOp::DistinctOn(..) => Self::of_inputs(plan),
             _ => Self::default(),
         };
-        known.0.retain(|id, _| plan.columns.contains(id));
+        known.lists.retain(|id, _| plan.columns.contains(id));
         known
     }
 
-    /// For the rows that satisfy the conditions of a filter or join. Includes outer references.
+    /// The known values in the rows that satisfy the conditions of a filter or join. The result
+    /// also covers the columns of enclosing queries that the conditions mention.
     fn of_matches(plan: &LogicalPlan) -> Self {
         let mut known = Self::of_inputs(plan);
         known.assume_literals(plan.conditions());
@@ -95,21 +112,28 @@ impl KnownValues {
 
     fn of_projection(plan: &LogicalPlan, exprs: &[PlanExpr]) -> Self {
         let input = Self::of_inputs(plan);
-        Self::by_position(plan, |pos| input.values_of(exprs.get(pos)?))
+        Self::by_position(plan, |position| input.values_of(exprs.get(position)?))
     }
 
-    fn by_position(plan: &LogicalPlan, values: impl Fn(usize) -> Option<ValueList>) -> Self {
-        let columns = plan.columns.iter().enumerate();
-        Self(columns.filter_map(|(pos, id)| Some((*id, values(pos)?))).collect())
+    /// Gives each output column of `plan` the list that `values_at` returns for its position.
+    fn by_position(plan: &LogicalPlan, values_at: impl Fn(usize) -> Option<ValueList>) -> Self {
+        let mut known = Self::default();
+        for (position, id) in plan.columns.iter().enumerate() {
+            if let Some(values) = values_at(position) {
+                known.lists.insert(*id, values);
+            }
+        }
+        known
     }
 
+    /// The values to which `expr` can evaluate; `None` if they are unknown.
     fn values_of(&self, expr: &PlanExpr) -> Option<ValueList> {
         match expr {
             Expr::Literal(value) => value_list([Some(value)]),
             Expr::Column(id) => self.get(*id).cloned(),
             Expr::Cast(operand, to @ (Type::Integer | Type::BigInt | Type::Uuid)) => {
                 // Where these casts succeed in PostgreSQL, they do not depend on the dialect.
-                let convert = |it| cast(it, *to, Dialect::Postgres).ok();
+                let convert = |value| cast(value, *to, Dialect::Postgres).ok();
                 let values = self.values_of(operand)?;
                 let converted: Vec<_> = values.iter().map(convert).collect();
                 value_list(converted.iter().map(Option::as_ref))
@@ -120,22 +144,25 @@ impl KnownValues {
     }
 
     pub(super) fn of_first_column(query: &LogicalPlan) -> Option<ValueList> {
-        Self::of_output(query).0.remove(query.columns.first()?)
+        Self::of_output(query).lists.remove(query.columns.first()?)
     }
 
     /// Adds the values that `conditions` spell out.
     pub(super) fn assume_literals(&mut self, conditions: &[PlanExpr]) {
         for condition in conditions {
-            if let Some((id, Comparison::Equal, value)) = condition.as_column_comparison() {
-                self.narrow(*id, value_list([Some(value)]));
+            if let Some(ColumnComparison { column, op: Comparison::Equal, value }) =
+                condition.as_column_comparison()
+            {
+                self.narrow(*column, value_list([Some(value)]));
             }
             match condition {
                 Expr::In { operand, list, negated: false } => {
                     self.narrow_operand(operand, value_list(list.iter().map(Expr::literal)));
                 }
                 Expr::InKeys(operands, keys) => {
-                    for (pos, operand) in operands.iter().enumerate() {
-                        self.narrow_operand(operand, value_list(keys.keys().map(|it| it.get(pos))));
+                    for (position, operand) in operands.iter().enumerate() {
+                        let values = value_list(keys.keys().map(|key| key.get(position)));
+                        self.narrow_operand(operand, values);
                     }
                 }
                 Expr::And(terms) => self.assume_literals(terms),
@@ -145,21 +172,25 @@ impl KnownValues {
         }
     }
 
+    /// Narrows `operand` if it is a bare column.
     fn narrow_operand(&mut self, operand: &PlanExpr, values: Option<ValueList>) {
         if let Expr::Column(id) = operand {
             self.narrow(*id, values);
         }
     }
 
+    /// Adds what an OR implies: a column that every branch restricts has the union of their lists.
     fn assume_any(&mut self, branches: &[PlanExpr]) {
         let mut cases = alloc::vec![Self::default(); branches.len()];
         for (case, branch) in cases.iter_mut().zip(branches) {
             case.assume_literals(core::slice::from_ref(branch));
         }
-        for id in cases.iter().take(1).flat_map(|it| it.0.keys()) {
-            if let Some(lists) = cases.iter().map(|it| it.get(*id)).collect::<Option<Vec<_>>>() {
-                self.narrow(*id, value_list(lists.iter().flat_map(|it| it.iter().map(Some))));
-            }
+        let Some(first_case) = cases.first() else { return };
+        for &column in first_case.lists.keys() {
+            let lists: Option<Vec<_>> = cases.iter().map(|case| case.get(column)).collect();
+            let Some(lists) = lists else { continue };
+            let union = lists.iter().flat_map(|list| list.iter());
+            self.narrow(column, value_list(union.map(Some)));
         }
     }
 
@@ -168,12 +199,16 @@ impl KnownValues {
         let mut equal_columns: BTreeMap<ColumnId, Vec<ColumnId>> = BTreeMap::new();
         for condition in conditions {
             self.assume_equality(condition);
-            if let Some((left, right)) = column_equality(condition) {
+            if let Expr::Compare(Comparison::Equal, operands) = condition
+                && let (Expr::Column(left), Expr::Column(right)) = **operands
+            {
                 equal_columns.entry(left).or_default().push(right);
                 equal_columns.entry(right).or_default().push(left);
             }
         }
-        let mut worklist: Vec<ColumnId> = self.0.keys().copied().collect();
+        // One pass in the order of the conditions is not enough for a chain such as
+        // `a = b AND b = c AND c = 5`, so spread the lists until none gets shorter.
+        let mut worklist: Vec<ColumnId> = self.lists.keys().copied().collect();
         while let Some(source) = worklist.pop() {
             for target in equal_columns.get(&source).into_iter().flatten() {
                 if self.narrow(*target, self.get(source).cloned()) {
@@ -186,10 +221,12 @@ impl KnownValues {
     fn assume_equality(&mut self, condition: &PlanExpr) {
         match condition {
             Expr::Compare(Comparison::Equal, operands) => {
-                self.narrow_operand(&operands.0, self.values_of(&operands.1));
-                self.narrow_operand(&operands.1, self.values_of(&operands.0));
+                let (left, right) = &**operands;
+                self.narrow_operand(left, self.values_of(right));
+                self.narrow_operand(right, self.values_of(left));
             }
             Expr::InSubquery { operand, query, negated: false } => {
+                // In `(a, b) IN (subquery)`, the operand is a call that packs `a` and `b`.
                 let operands = match &**operand {
                     Expr::Call(_, members) if query.columns.len() > 1 => members,
                     scalar => core::slice::from_ref(scalar),
@@ -204,15 +241,19 @@ impl KnownValues {
         }
     }
 
-    /// Adds what the existence of a row in `query` implies about its outer references.
+    /// Adds what the existence of a row in `query` implies about its outer references. For example,
+    /// `EXISTS (SELECT FROM b WHERE b.k = a.k AND b.k = 5)` implies that `a.k` is 5.
     fn assume_has_rows(&mut self, query: &LogicalPlan) {
         match &query.operation {
             LogicalOp::Project(input, _) | LogicalOp::Limit { input, .. } => {
                 self.assume_has_rows(input);
             }
             LogicalOp::Filter(..) => {
-                for (id, values) in Self::of_matches(query).0 {
-                    self.narrow(id, Some(values).filter(|_| !query.columns.contains(&id)));
+                for (id, values) in Self::of_matches(query).lists {
+                    let is_outer_reference = !query.columns.contains(&id);
+                    if is_outer_reference {
+                        self.narrow(id, Some(values));
+                    }
                 }
             }
             _ => {}

@@ -1,7 +1,19 @@
-//! Predicate pushdown.
+//! Predicate pushdown: moves each condition as close to the scans as is correct.
 //!
-//! *Retained* predicates cannot be pushed into an operator and stay in a filter above it. The
-//! helpers that return an operator and a list of predicates return the retained ones.
+//! A filter directly above a scan discards rows before they are joined or sent over the network,
+//! and lets the planner skip shards and use indexes. The pass walks down the plan with the list of
+//! conditions that it has collected. At each operator, it *pushes* those that give the same result
+//! below the operator, and *retains* the others in a filter above it.
+//!
+//! ```text
+//! Filter [region = 'eu', sum(total) > 100]        Filter [sum(total) > 100]
+//!   Aggregate by region                      =>     Aggregate by region
+//!     Scan orders                                     Filter [region = 'eu']
+//!                                                       Scan orders
+//! ```
+//!
+//! The condition on `region` removes whole groups, so it may run first. The one on the sum can be
+//! evaluated only afterwards.
 
 use super::disjunctions::{is_plain_comparison, reads_only};
 use super::{has_volatile_call, is_volatile};
@@ -11,20 +23,49 @@ use crate::plan::{
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::SetOperator;
 use shardlab_sql_value::SqlResult;
 
 /// The number of expression nodes that inlining column definitions may add to a predicate.
 const MAX_INLINING_GROWTH: usize = 256;
 
+/// The conditions that arrive at an operator, divided by whether they may move below it.
+#[derive(Default)]
+struct DividedConditions {
+    pushed: Vec<PlanExpr>,
+    retained: Vec<PlanExpr>,
+}
+
+impl DividedConditions {
+    fn by(conditions: Vec<PlanExpr>, is_pushable: impl Fn(&PlanExpr) -> bool) -> Self {
+        let (pushed, retained) = conditions.into_iter().partition(is_pushable);
+        Self { pushed, retained }
+    }
+}
+
+/// An operator whose inputs have been rewritten, and the conditions that must stay above it.
+struct Rewritten {
+    operation: LogicalOp,
+    retained: Vec<PlanExpr>,
+}
+
+impl Rewritten {
+    fn without_filter(operation: LogicalOp) -> Self {
+        Self { operation, retained: Vec::new() }
+    }
+}
+
 /// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
 pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
-    let (operation, retained) = match operation {
+    let push_into = |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed));
+    let Rewritten { operation, retained } = match operation {
+        // Moving a condition such as `random() < 0.5` would change how often it is evaluated.
         LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
             let (volatile, mut pushed): (Vec<_>, Vec<_>) =
                 predicates.into_iter().partition(is_volatile);
             pushed.append(&mut conditions);
-            (LogicalOp::Filter(push_down_filters(*input, pushed).into(), volatile), Vec::new())
+            Rewritten::without_filter(LogicalOp::Filter(push_into(input, pushed), volatile))
         }
         LogicalOp::Filter(input, mut predicates) => {
             predicates.append(&mut conditions);
@@ -32,93 +73,54 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         LogicalOp::InnerJoin(inputs, mut on) => {
             on.append(&mut conditions);
-            (push_into_inner_join(inputs, on), Vec::new())
+            Rewritten::without_filter(push_into_inner_join(inputs, on))
         }
         LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions),
-        LogicalOp::Project(input, exprs) => {
-            let substitutions = columns.iter().copied().zip(exprs.iter());
-            let (pushed, retained) =
-                substitute_columns(conditions, &substitutions.collect::<Vec<_>>());
-            (LogicalOp::Project(push_down_filters(*input, pushed).into(), exprs), retained)
-        }
+        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
         LogicalOp::Aggregate(aggregation) => {
-            let Aggregation { input, keys, calls } = *aggregation;
-            // Only predicates on grouping keys commute with aggregation. The output columns are
-            // the keys followed by the aggregates. Without keys nothing is pushed, because the
-            // aggregate then returns a row even for an empty input.
-            let references_only_keys = |condition: &PlanExpr| {
-                let referenced = ColumnSet::from_expr(condition);
-                !keys.is_empty() && !referenced.contains_any(&columns[keys.len()..])
-            };
-            let (key_predicates, mut retained): (Vec<_>, Vec<_>) =
-                conditions.into_iter().partition(references_only_keys);
-            let substitutions = columns.iter().copied().zip(keys.iter());
-            let (pushed, mut rest) =
-                substitute_columns(key_predicates, &substitutions.collect::<Vec<_>>());
-            retained.append(&mut rest);
-            (
-                LogicalOp::Aggregate(
-                    Aggregation { input: push_down_filters(input, pushed), keys, calls }.into(),
-                ),
-                retained,
-            )
+            push_into_aggregation(*aggregation, &columns, conditions)
+        }
+        LogicalOp::Set(operator, inputs) => push_into_set(operator, inputs, &columns, conditions),
+        LogicalOp::Project(input, exprs) => {
+            let DividedConditions { pushed, retained } =
+                inline_definitions(conditions, &columns, &exprs);
+            Rewritten { operation: LogicalOp::Project(push_into(input, pushed), exprs), retained }
         }
         LogicalOp::Sort(input, keys) => {
-            (LogicalOp::Sort(push_down_filters(*input, conditions).into(), keys), Vec::new())
+            Rewritten::without_filter(LogicalOp::Sort(push_into(input, conditions), keys))
         }
         LogicalOp::Distinct(input) => {
-            (LogicalOp::Distinct(push_down_filters(*input, conditions).into()), Vec::new())
+            Rewritten::without_filter(LogicalOp::Distinct(push_into(input, conditions)))
         }
-        LogicalOp::Limit { input, offset, count } => (
-            LogicalOp::Limit { input: push_down_filters(*input, Vec::new()).into(), offset, count },
-            conditions,
-        ),
+        // Filtering first would let other rows move up into the limit.
+        LogicalOp::Limit { input, offset, count } => {
+            let input = push_into(input, Vec::new());
+            Rewritten { operation: LogicalOp::Limit { input, offset, count }, retained: conditions }
+        }
         LogicalOp::DistinctOn(input, keys) => {
-            let (pushed, retained) = split_by_group_keys(conditions, &keys);
-            (LogicalOp::DistinctOn(push_down_filters(*input, pushed).into(), keys), retained)
+            let DividedConditions { pushed, retained } = divide_by_group_keys(conditions, &keys);
+            Rewritten { operation: LogicalOp::DistinctOn(push_into(input, pushed), keys), retained }
         }
-        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
         // Removing anything but whole partitions would change the window frames.
         LogicalOp::Window(input, calls) => {
             let mut keys = input.columns.clone();
-            keys.retain(|id| calls.iter().all(|it| it.partition_by.contains(&Expr::Column(*id))));
-            let (pushed, retained) = split_by_group_keys(conditions, &keys);
-            (LogicalOp::Window(push_down_filters(*input, pushed).into(), calls), retained)
-        }
-        // UNION, INTERSECT or EXCEPT: every input gets a copy of the predicates.
-        LogicalOp::Set(operator, inputs) => {
-            let is_pushable = |it: &PlanExpr| !has_subquery(it);
-            let (pushed, retained): (Vec<_>, Vec<_>) =
-                conditions.into_iter().partition(is_pushable);
-            let inputs = inputs.into_iter().map(|input| {
-                let input_columns: Vec<PlanExpr> =
-                    input.columns.iter().map(|id| Expr::Column(*id)).collect();
-                let substitutions = columns.iter().copied().zip(input_columns.iter());
-                // Nothing is retained here: this only renames columns in subquery-free predicates.
-                let (pushed, _) =
-                    substitute_columns(pushed.clone(), &substitutions.collect::<Vec<_>>());
-                push_down_filters(input, pushed)
+            keys.retain(|id| {
+                calls.iter().all(|call| call.partition_by.contains(&Expr::Column(*id)))
             });
-            (LogicalOp::Set(operator, inputs.collect()), retained)
+            let DividedConditions { pushed, retained } = divide_by_group_keys(conditions, &keys);
+            Rewritten { operation: LogicalOp::Window(push_into(input, pushed), calls), retained }
         }
         // Filtering one iteration would also drop the rows derived from it.
-        LogicalOp::Recursive(recursive) => {
-            let (base_term, recursive_term) = (recursive.base_term, recursive.recursive_term);
-            let (base_term, recursive_term) = (
-                push_down_filters(base_term, Vec::new()),
-                push_down_filters(recursive_term, Vec::new()),
-            );
-            (
-                LogicalOp::Recursive(
-                    RecursiveCte { base_term, recursive_term, ..*recursive }.into(),
-                ),
-                conditions,
-            )
+        LogicalOp::Recursive(cte) => {
+            let base_term = push_down_filters(cte.base_term, Vec::new());
+            let recursive_term = push_down_filters(cte.recursive_term, Vec::new());
+            let cte = RecursiveCte { base_term, recursive_term, ..*cte };
+            Rewritten { operation: LogicalOp::Recursive(cte.into()), retained: conditions }
         }
         operation @ (LogicalOp::Scan(_)
         | LogicalOp::Values(_)
         | LogicalOp::FunctionScan { .. }
-        | LogicalOp::WorkTable(_)) => (operation, conditions),
+        | LogicalOp::WorkTable(_)) => Rewritten { operation, retained: conditions },
     };
     let plan = LogicalPlan { operation, columns };
     if retained.is_empty() {
@@ -130,23 +132,68 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
     }
 }
 
-/// Separates the conditions that treat all rows with equal `keys` alike from the others.
-fn split_by_group_keys(
+/// Only conditions on grouping keys commute with aggregation. Without keys nothing is pushed,
+/// because the aggregate then returns a row even for an empty input.
+fn push_into_aggregation(
+    aggregation: Aggregation,
+    output_columns: &[ColumnId],
     conditions: Vec<PlanExpr>,
-    keys: &[ColumnId],
-) -> (Vec<PlanExpr>, Vec<PlanExpr>) {
-    conditions.into_iter().partition(|it| is_plain_comparison(it) && reads_only(it, keys))
+) -> Rewritten {
+    let Aggregation { input, keys, calls } = aggregation;
+    // The output columns are the keys followed by the aggregates.
+    let references_only_keys = |condition: &PlanExpr| {
+        let referenced = ColumnSet::from_expr(condition);
+        !keys.is_empty() && !referenced.contains_any(&output_columns[keys.len()..])
+    };
+    let DividedConditions { pushed: on_keys, mut retained } =
+        DividedConditions::by(conditions, references_only_keys);
+    let inlined = inline_definitions(on_keys, output_columns, &keys);
+    retained.extend(inlined.retained);
+    let input = push_down_filters(input, inlined.pushed);
+    Rewritten {
+        operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
+        retained,
+    }
 }
 
+/// Gives each input of UNION, INTERSECT or EXCEPT a copy of the conditions, on its own columns.
+fn push_into_set(
+    operator: SetOperator,
+    inputs: Vec<LogicalPlan>,
+    output_columns: &[ColumnId],
+    conditions: Vec<PlanExpr>,
+) -> Rewritten {
+    let DividedConditions { pushed, retained } =
+        DividedConditions::by(conditions, |condition| !has_subquery(condition));
+    let inputs = inputs.into_iter().map(|input| {
+        let input_columns: Vec<PlanExpr> =
+            input.columns.iter().map(|id| Expr::Column(*id)).collect();
+        // Nothing is retained here: this only renames columns in subquery-free conditions.
+        let renamed = inline_definitions(pushed.clone(), output_columns, &input_columns).pushed;
+        push_down_filters(input, renamed)
+    });
+    Rewritten { operation: LogicalOp::Set(operator, inputs.collect()), retained }
+}
+
+/// Pushes the conditions that treat all rows with equal `keys` alike.
+fn divide_by_group_keys(conditions: Vec<PlanExpr>, keys: &[ColumnId]) -> DividedConditions {
+    DividedConditions::by(conditions, |condition| {
+        is_plain_comparison(condition) && reads_only(condition, keys)
+    })
+}
+
+/// Whether `expr` contains a subquery at any depth.
 pub fn has_subquery(expr: &PlanExpr) -> bool {
     let mut found = expr.subquery().is_some();
     expr.for_each_child(&mut |child| found = found || has_subquery(child));
     found
 }
 
+/// Whether a subquery in `expr` references a column of `source`.
 fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
-    let mut found =
-        expr.subquery().is_some_and(|it| ColumnSet::from_plan(it).contains_any(&source.columns));
+    let mut found = expr
+        .subquery()
+        .is_some_and(|query| ColumnSet::from_plan(query).contains_any(&source.columns));
     expr.for_each_child(&mut |child| found = found || is_correlated_with(child, source));
     found
 }
@@ -157,19 +204,19 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
     for condition in on {
         // A constant that rejects all rows prunes every shard of every input.
         if condition.literal().is_some() {
-            pushed.iter_mut().for_each(|it| it.push(condition.clone()));
+            pushed.iter_mut().for_each(|filter| filter.push(condition.clone()));
             continue;
         }
         let referenced = ColumnSet::from_expr(&condition);
         let mut referenced_inputs =
-            (0..inputs.len()).filter(|pos| referenced.contains_any(&inputs[*pos].columns));
+            (0..inputs.len()).filter(|index| referenced.contains_any(&inputs[*index].columns));
         match (referenced_inputs.next(), referenced_inputs.next()) {
             // Push a predicate that references exactly one input. A correlated subquery runs once
             // per row, so it stays at the join, which is expected to leave fewer rows.
-            (Some(pos), None)
-                if inputs.len() == 1 || !is_correlated_with(&condition, &inputs[pos]) =>
+            (Some(index), None)
+                if inputs.len() == 1 || !is_correlated_with(&condition, &inputs[index]) =>
             {
-                pushed[pos].push(condition);
+                pushed[index].push(condition);
             }
             _ => join_filters.push(condition),
         }
@@ -179,66 +226,56 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
     LogicalOp::InnerJoin(inputs.collect(), join_filters)
 }
 
-fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> (LogicalOp, Vec<PlanExpr>) {
+fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritten {
     // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
+    // A condition that rejects all rows padded with NULLs reduces a LEFT join to an inner join.
+    let rejects_padded_rows =
+        |condition: &PlanExpr| rejects_nulls(condition, &ColumnSet::from_columns(&right.columns));
+    if !full && conditions.iter().any(rejects_padded_rows) {
+        on.extend(conditions);
+        return Rewritten::without_filter(push_into_inner_join(alloc::vec![left, right], on));
+    }
+    // In a LEFT join, a filter from above may move only to the left input, and an ON condition only
+    // to the right one. Any other move would change which rows are padded with NULLs.
     let references_only = |condition: &PlanExpr, side: &LogicalPlan, other: &LogicalPlan| {
         let referenced = ColumnSet::from_expr(condition);
         (referenced.contains_any(&side.columns) || condition.literal().is_some())
             && !referenced.contains_any(&other.columns)
             && !has_subquery(condition)
     };
-    // A null-rejecting predicate reduces a left join to an inner join.
-    let is_null_rejecting =
-        |it: &PlanExpr| rejects_nulls(it, &ColumnSet::from_columns(&right.columns));
-    if !full && conditions.iter().any(is_null_rejecting) {
-        on.extend(conditions);
-        return (push_into_inner_join(alloc::vec![left, right], on), Vec::new());
-    }
-    let (mut to_left, mut to_right, mut retained, mut join_filters) =
-        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    // In a LEFT join, a filter from above may move only to the left input, and an ON predicate only
-    // to the right one. Any other move would change which rows are padded with NULLs.
-    for condition in conditions {
-        let target = if !full && references_only(&condition, &left, &right) {
-            &mut to_left
-        } else {
-            &mut retained
-        };
-        target.push(condition);
-    }
-    for condition in on {
-        let target = if !full && references_only(&condition, &right, &left) {
-            &mut to_right
-        } else {
-            &mut join_filters
-        };
-        target.push(condition);
-    }
-    let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
-    (LogicalOp::OuterJoin(OuterJoin { left, right, full, on: join_filters }.into()), retained)
+    let from_above = DividedConditions::by(conditions, |condition| {
+        !full && references_only(condition, &left, &right)
+    });
+    let on =
+        DividedConditions::by(on, |condition| !full && references_only(condition, &right, &left));
+    let left = push_down_filters(left, from_above.pushed);
+    let right = push_down_filters(right, on.pushed);
+    let join = OuterJoin { left, right, full, on: on.retained };
+    Rewritten { operation: LogicalOp::OuterJoin(join.into()), retained: from_above.retained }
 }
 
 /// The right side sees the left row, so it can evaluate predicates on both.
-fn push_into_lateral(
-    lateral: LateralJoin,
-    conditions: Vec<PlanExpr>,
-) -> (LogicalOp, Vec<PlanExpr>) {
+fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>) -> Rewritten {
     let LateralJoin { left, right, preserve_unmatched } = lateral;
     let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
     for condition in conditions {
         let is_left_only = !ColumnSet::from_expr(&condition).contains_any(&right.columns);
-        let target = match has_subquery(&condition) {
-            true => &mut retained,
-            false if is_left_only => &mut to_left,
+        let target = if has_subquery(&condition) {
+            &mut retained
+        } else if is_left_only {
+            &mut to_left
+        } else if preserve_unmatched {
             // A LEFT JOIN LATERAL would pad the left row with NULLs instead of dropping it.
-            false if preserve_unmatched => &mut retained,
-            false => &mut to_right,
+            &mut retained
+        } else {
+            &mut to_right
         };
         target.push(condition);
     }
     let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
-    (LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()), retained)
+    let join = LateralJoin { left, right, preserve_unmatched };
+    Rewritten { operation: LogicalOp::Lateral(join.into()), retained }
 }
 
 /// Whether `condition` provably cannot be true when all `columns` are NULL. False if unsure.
@@ -252,36 +289,49 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
             // A chain of binary operators, such as `a + b - c`.
             Expr::Chain { first, rest } => {
                 is_forced_null(first, columns)
-                    || rest.iter().any(|(_, it)| is_forced_null(it, columns))
+                    || rest.iter().any(|(_, term)| is_forced_null(term, columns))
             }
             _ => false,
         }
     }
     match condition {
         Expr::Compare(_, operands) => {
-            is_forced_null(&operands.0, columns) || is_forced_null(&operands.1, columns)
+            let (left, right) = &**operands;
+            is_forced_null(left, columns) || is_forced_null(right, columns)
         }
-        // For BETWEEN and LIKE, the first operand is the value being tested.
-        Expr::Between { operands, negated: false } => is_forced_null(&operands.0, columns),
+        Expr::Between { operands, negated: false } => {
+            let (tested, ..) = &**operands;
+            is_forced_null(tested, columns)
+        }
         Expr::In { operand, list, .. } => !list.is_empty() && is_forced_null(operand, columns),
-        Expr::InKeys(operands, _) => operands.iter().any(|it| is_forced_null(it, columns)),
+        Expr::InKeys(operands, _) => {
+            operands.iter().any(|operand| is_forced_null(operand, columns))
+        }
         Expr::IsNull { operand, negated: true } => is_forced_null(operand, columns),
-        Expr::Like(operands, _) => is_forced_null(&operands.0, columns),
-        Expr::And(terms) => terms.iter().any(|it| rejects_nulls(it, columns)),
-        Expr::Or(terms) => terms.iter().all(|it| rejects_nulls(it, columns)),
+        Expr::Like(operands, _) => {
+            let (text, ..) = &**operands;
+            is_forced_null(text, columns)
+        }
+        Expr::And(terms) => terms.iter().any(|term| rejects_nulls(term, columns)),
+        Expr::Or(terms) => terms.iter().all(|term| rejects_nulls(term, columns)),
         _ => false,
     }
 }
 
-/// Replaces each listed column by its defining expression. Subqueries are left unchanged.
-struct ColumnSubstitution<'p>(&'p [(ColumnId, &'p PlanExpr)]);
+/// Replaces each of `columns` by the definition at the same position. Subqueries are left
+/// unchanged.
+struct ColumnSubstitution<'p> {
+    columns: &'p [ColumnId],
+    definitions: &'p [PlanExpr],
+}
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
     for ColumnSubstitution<'_>
 {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
-        let definition = self.0.iter().find(|(id, _)| id == column);
-        Ok(definition.map_or(Expr::Column(*column), |(_, expr)| (*expr).clone()))
+        let position = self.columns.iter().position(|id| id == column);
+        let definition = position.and_then(|position| self.definitions.get(position));
+        Ok(definition.map_or(Expr::Column(*column), Clone::clone))
     }
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
@@ -295,35 +345,34 @@ fn node_count(expr: &PlanExpr) -> usize {
     count
 }
 
-/// Inlines column definitions. Returns the pushable and the retained predicates.
-fn substitute_columns(
+/// Restates conditions on an operator's output `columns` in terms of its input, by inlining their
+/// `definitions`. If `y` is defined as `x + 1`, for example, `y > 5` is pushed as `x + 1 > 5`.
+fn inline_definitions(
     conditions: Vec<PlanExpr>,
-    substitutions: &[(ColumnId, &PlanExpr)],
-) -> (Vec<PlanExpr>, Vec<PlanExpr>) {
-    let (mut pushed, mut retained) = (Vec::new(), Vec::new());
+    columns: &[ColumnId],
+    definitions: &[PlanExpr],
+) -> DividedConditions {
+    let mut divided = DividedConditions::default();
     for condition in conditions {
         let referenced = ColumnSet::from_expr(&condition);
-        let mut definitions = substitutions.iter().filter(|(id, _)| referenced.contains(*id));
-        let needs_rewrite = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
-        // Inlining a definition with a subquery would run that subquery twice. A predicate with a
+        let mut used = columns.iter().zip(definitions).filter(|(id, _)| referenced.contains(**id));
+        let needs_rewrite = used.clone().any(|(id, expr)| *expr != Expr::Column(*id));
+        // Inlining a subquery or a volatile call would evaluate it twice. A condition with a
         // subquery of its own is retained too, because substitution does not reach into it.
-        let inlines_subquery =
-            definitions.any(|(_, expr)| has_subquery(expr) || has_volatile_call(expr));
+        let repeats_evaluation =
+            used.any(|(_, expr)| has_subquery(expr) || has_volatile_call(expr));
         if !needs_rewrite {
-            pushed.push(condition);
-        } else if inlines_subquery || has_subquery(&condition) {
-            retained.push(condition);
+            divided.pushed.push(condition);
+        } else if repeats_evaluation || has_subquery(&condition) {
+            divided.retained.push(condition);
         } else {
-            match condition.rewrite(&mut ColumnSubstitution(substitutions)) {
-                // Nested projections could grow the predicate exponentially.
-                Ok(rewritten)
-                    if node_count(&rewritten) <= node_count(&condition) + MAX_INLINING_GROWTH =>
-                {
-                    pushed.push(rewritten);
-                }
-                _ => retained.push(condition),
+            // Nested projections could grow the condition exponentially.
+            let max_nodes = node_count(&condition) + MAX_INLINING_GROWTH;
+            match condition.rewrite(&mut ColumnSubstitution { columns, definitions }) {
+                Ok(inlined) if node_count(&inlined) <= max_nodes => divided.pushed.push(inlined),
+                _ => divided.retained.push(condition),
             }
         }
     }
-    (pushed, retained)
+    divided
 }

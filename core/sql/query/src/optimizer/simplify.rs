@@ -1,7 +1,11 @@
 //! Reduces conditions to comparisons of bare columns with literals, which can select shards.
 //!
 //! Applications send optional filters such as `$1::bigint IS NULL OR k = $1::bigint`. The binder
-//! cannot fold these, because a literal would lose the cast's type. Here types no longer matter.
+//! cannot fold these, because a literal would lose the cast's type. Once binding is over, types no
+//! longer matter, so this pass evaluates every constant operand, selects the branch of a CASE or
+//! COALESCE whose outcome is known, and drops the terms that cannot affect an AND or OR.
+//!
+//! With the argument 7, the filter above becomes `false OR k = 7`, and then `k = 7`.
 
 use super::compile_scalar;
 use super::key_lists::as_key_list;
@@ -11,11 +15,28 @@ use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{Dialect, Type, Value};
 
+/// The context in which the expressions of one statement are simplified.
 pub(super) struct Simplifier<'c> {
+    /// The statement's columns, by ID.
     pub(super) columns: &'c [ColumnInfo],
     pub(super) dialect: Dialect,
 }
 
+/// The operator that joins a list of conditions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Connective {
+    And,
+    Or,
+}
+
+impl Connective {
+    /// The value of a term that has no effect, which is also the value of an empty list.
+    fn neutral_truth(self) -> bool {
+        self == Self::And
+    }
+}
+
+/// Moves an expression out of its tree, and leaves NULL in its place.
 fn take(expr: &mut PlanExpr) -> PlanExpr {
     core::mem::replace(expr, Expr::Literal(Value::Null))
 }
@@ -26,7 +47,7 @@ fn is_constant(expr: &PlanExpr) -> bool {
     result
 }
 
-/// Whether a literal condition accepts rows.
+/// Whether a literal condition accepts rows; `None` for any other condition.
 fn constant_truth(condition: &PlanExpr) -> Option<bool> {
     match condition.literal()? {
         Value::Null => Some(false),
@@ -55,11 +76,13 @@ impl Simplifier<'_> {
 
     fn simplify_operator(&self, plan: &mut LogicalPlan) {
         if let Some(conditions) = plan.conditions_mut() {
-            self.simplify_terms(conditions, /* is_and */ true);
+            self.simplify_terms(conditions, Connective::And);
         }
         match &mut plan.operation {
-            LogicalOp::Values(rows) => rows.iter_mut().flatten().for_each(|it| self.fold(it)),
-            LogicalOp::Project(_, exprs) => exprs.iter_mut().for_each(|it| self.simplify_value(it)),
+            LogicalOp::Values(rows) => rows.iter_mut().flatten().for_each(|expr| self.fold(expr)),
+            LogicalOp::Project(_, exprs) => {
+                exprs.iter_mut().for_each(|expr| self.simplify_value(expr))
+            }
             _ => {}
         }
         plan.rewrite_subqueries(&mut |query| self.simplify_query(query));
@@ -67,17 +90,21 @@ impl Simplifier<'_> {
     }
 
     /// Flattens the terms of an AND or OR, and drops those that cannot affect its result.
-    fn simplify_terms(&self, terms: &mut Vec<PlanExpr>, is_and: bool) {
+    fn simplify_terms(&self, terms: &mut Vec<PlanExpr>, connective: Connective) {
         for mut term in core::mem::take(terms) {
             self.simplify_condition(&mut term);
-            match (constant_truth(&term), term) {
-                (Some(truth), _) if truth == is_and => {}
-                (Some(_), decisive) => {
-                    terms.clear();
-                    return terms.push(decisive);
+            if let Some(truth) = constant_truth(&term) {
+                if truth == connective.neutral_truth() {
+                    continue;
                 }
-                (_, Expr::And(nested)) if is_and => terms.extend(nested),
-                (_, Expr::Or(nested)) if !is_and => terms.extend(nested),
+                // False decides an AND, and true decides an OR.
+                *terms = alloc::vec![term];
+                return;
+            }
+            match (connective, term) {
+                (Connective::And, Expr::And(nested)) | (Connective::Or, Expr::Or(nested)) => {
+                    terms.extend(nested);
+                }
                 (_, term) => terms.push(term),
             }
         }
@@ -86,27 +113,35 @@ impl Simplifier<'_> {
     /// Preserves the rows for which `condition` is true, but may exchange false and NULL.
     fn simplify_condition(&self, condition: &mut PlanExpr) {
         self.simplify_value(condition);
-        let is_and = matches!(condition, Expr::And(_));
+        let connective =
+            if matches!(condition, Expr::And(_)) { Connective::And } else { Connective::Or };
         match condition {
             Expr::And(terms) | Expr::Or(terms) => {
-                self.simplify_terms(terms, is_and);
+                self.simplify_terms(terms, connective);
                 if terms.len() < 2 {
-                    *condition = terms.pop().unwrap_or(Expr::Literal(Value::Boolean(is_and)));
+                    let neutral = Expr::Literal(Value::Boolean(connective.neutral_truth()));
+                    *condition = terms.pop().unwrap_or(neutral);
                 }
             }
             Expr::IsTruth { operand, truth: true, negated: false } => {
                 *condition = take(operand);
                 self.simplify_condition(condition);
             }
+            // `x IS NOT DISTINCT FROM 5` accepts the same rows as `x = 5`.
             Expr::IsDistinct { operands, negated: true } => {
-                self.simplify_values([&mut operands.0, &mut operands.1]);
-                if operands.1.literal().is_some_and(|it| !it.is_null()) {
+                let (left, right) = &mut **operands;
+                self.simplify_values([&mut *left, &mut *right]);
+                if right.literal().is_some_and(|value| !value.is_null()) {
                     *condition = Expr::Compare(Comparison::Equal, operands.clone());
                 }
             }
-            Expr::Compare(_, operands) => self.simplify_values([&mut operands.0, &mut operands.1]),
+            Expr::Compare(_, operands) => {
+                let (left, right) = &mut **operands;
+                self.simplify_values([left, right]);
+            }
             Expr::Between { operands, .. } => {
-                self.simplify_values([&mut operands.0, &mut operands.1, &mut operands.2]);
+                let (tested, low, high) = &mut **operands;
+                self.simplify_values([tested, low, high]);
             }
             Expr::In { operand, list, .. } => {
                 self.simplify_values(list.iter_mut().chain([&mut **operand]));
@@ -120,9 +155,10 @@ impl Simplifier<'_> {
     }
 
     fn simplify_values<'e>(&self, exprs: impl IntoIterator<Item = &'e mut PlanExpr>) {
-        exprs.into_iter().for_each(|it| self.simplify_value(it));
+        exprs.into_iter().for_each(|expr| self.simplify_value(expr));
     }
 
+    /// Simplifies an expression whose exact value matters, unlike that of a condition.
     fn simplify_value(&self, expr: &mut PlanExpr) {
         while let Some(selected) = self.take_selected_operand(expr) {
             *expr = selected;
@@ -136,7 +172,7 @@ impl Simplifier<'_> {
             Expr::Cast(operand, to) if !self.dialect.is_sqlite() => {
                 let Expr::Column(id) = **operand else { return None };
                 // Only a stored value is certain to have the representation of its column's type.
-                let info = self.columns.get(id as usize).filter(|it| it.source.is_some())?;
+                let info = self.columns.get(id as usize).filter(|info| info.source.is_some())?;
                 is_identity_cast(info.data_type?, *to).then(|| take(operand))
             }
             Expr::Call(Function::Coalesce, args) => {
@@ -162,7 +198,8 @@ impl Simplifier<'_> {
         }
     }
 
-    /// Errors are deferred to execution, which may never reach the expression.
+    /// Replaces a constant expression by its value. Errors are deferred to execution, which may
+    /// never reach the expression.
     fn fold(&self, expr: &mut PlanExpr) {
         if expr.literal().is_none()
             && is_constant(expr)

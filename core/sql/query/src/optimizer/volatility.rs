@@ -1,21 +1,26 @@
-//! Finds calls of `random()` and the like, which no rewrite may copy or move.
+//! Finds calls of *volatile* functions, such as `random()` and `nextval()`, which may return a
+//! different value each time. No rewrite may copy or move such a call, because that would change
+//! how often it is evaluated.
 
 use crate::functions::Body;
 use crate::plan::{Expr, Function, LogicalPlan, PlanExpr};
 
-/// Ignores subqueries.
+/// Whether `expr` calls a volatile function outside its subqueries.
 pub fn has_volatile_call<C, Q>(expr: &Expr<C, Q>) -> bool {
-    any_node(expr, &|it| match it {
+    any_node(expr, &|node| match node {
         Expr::Call(Function::Builtin(builtin), _) => matches!(builtin.body, Body::Volatile(_)),
-        _ => matches!(it, Expr::Call(Function::Sequence(_), _)),
+        Expr::Call(Function::Sequence(_), _) => true,
+        _ => false,
     })
 }
 
+/// Whether `expr` or any of its subqueries calls a volatile function.
 pub fn is_volatile(expr: &PlanExpr) -> bool {
     has_volatile_call(expr)
-        || any_node(expr, &|it| it.subquery().is_some_and(|query| is_volatile_plan(query)))
+        || any_node(expr, &|node| node.subquery().is_some_and(|query| is_volatile_plan(query)))
 }
 
+/// Whether any expression in `plan` or its inputs is volatile.
 #[must_use]
 pub fn is_volatile_plan(plan: &LogicalPlan) -> bool {
     let mut found = false;

@@ -1,4 +1,8 @@
-//! In-place traversal of logical plans. Whatever these functions skip stays unoptimized.
+//! In-place traversal of logical plans, for the optimizer's rewrites.
+//!
+//! Each method reaches one level: the conditions, the inputs or the subqueries of an operator. A
+//! rewrite recurses by calling itself from the visitor. Whatever these methods skip stays correct,
+//! but is not optimized.
 
 use super::{has_subquery, push_down_filters};
 use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
@@ -11,6 +15,7 @@ type PlanVisitor<'v> = &'v mut dyn FnMut(&mut LogicalPlan);
 impl LogicalPlan {
     /// Filters the output by `conditions`, and pushes all filters down.
     pub(super) fn push_down(&mut self, conditions: Vec<PlanExpr>) {
+        // `push_down_filters` takes the plan by value, so an empty plan briefly stands in for it.
         let empty = Self { operation: LogicalOp::Values(Vec::new()), columns: Vec::new() };
         *self = push_down_filters(core::mem::replace(self, empty), conditions);
     }
@@ -24,6 +29,7 @@ impl LogicalPlan {
         }
     }
 
+    /// `None` unless the operator is a filter or join.
     pub(super) fn conditions_mut(&mut self) -> Option<&mut Vec<PlanExpr>> {
         match &mut self.operation {
             LogicalOp::Filter(_, exprs) | LogicalOp::InnerJoin(_, exprs) => Some(exprs),
@@ -32,6 +38,7 @@ impl LogicalPlan {
         }
     }
 
+    /// Visits the direct inputs of this operator.
     pub(super) fn rewrite_inputs(&mut self, visit: PlanVisitor<'_>) {
         match &mut self.operation {
             LogicalOp::Filter(input, _)
@@ -44,8 +51,12 @@ impl LogicalPlan {
             LogicalOp::InnerJoin(inputs, _) | LogicalOp::Set(_, inputs) => {
                 inputs.iter_mut().for_each(visit);
             }
-            LogicalOp::Lateral(it) => [&mut it.left, &mut it.right].into_iter().for_each(visit),
-            LogicalOp::OuterJoin(it) => [&mut it.left, &mut it.right].into_iter().for_each(visit),
+            LogicalOp::Lateral(join) => {
+                [&mut join.left, &mut join.right].into_iter().for_each(visit)
+            }
+            LogicalOp::OuterJoin(join) => {
+                [&mut join.left, &mut join.right].into_iter().for_each(visit)
+            }
             LogicalOp::Aggregate(aggregation) => visit(&mut aggregation.input),
             LogicalOp::Recursive(recursive) => {
                 visit(&mut recursive.base_term);
@@ -57,7 +68,7 @@ impl LogicalPlan {
 
     /// Visits the subqueries in the expressions of this operator.
     pub(super) fn rewrite_subqueries(&mut self, visit: PlanVisitor<'_>) {
-        let mut rewriter = SubqueryRewriter(visit);
+        let mut rewriter = SubqueryRewriter { visit };
         let rewrite = |expr: &mut PlanExpr| {
             if has_subquery(expr)
                 && let Ok(rewritten) = expr.rewrite(&mut rewriter)
@@ -73,7 +84,7 @@ impl LogicalPlan {
             }
             LogicalOp::Aggregate(aggregation) => {
                 let calls = aggregation.calls.iter_mut();
-                let exprs = calls.flat_map(|it| it.argument.iter_mut().chain(&mut it.filter));
+                let exprs = calls.flat_map(|call| call.argument.iter_mut().chain(&mut call.filter));
                 exprs.chain(&mut aggregation.keys).for_each(rewrite);
             }
             _ => self.conditions_mut().into_iter().flatten().for_each(rewrite),
@@ -81,7 +92,10 @@ impl LogicalPlan {
     }
 }
 
-struct SubqueryRewriter<'v>(PlanVisitor<'v>);
+/// Copies an expression, and applies `visit` to the copy of each subquery.
+struct SubqueryRewriter<'v> {
+    visit: PlanVisitor<'v>,
+}
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for SubqueryRewriter<'_> {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
@@ -90,7 +104,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Su
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
         let mut query = query.clone();
-        self.0(&mut query);
+        (self.visit)(&mut query);
         Ok(query)
     }
 }

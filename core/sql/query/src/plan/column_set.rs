@@ -1,11 +1,16 @@
-//! Sets of columns.
+//! Sets of column IDs, with which the optimizer and the planner track the columns that an
+//! expression reads and those that an operator must deliver.
 
 use super::{ColumnId, LogicalPlan, PlanExpr};
 use alloc::vec::Vec;
 
-/// A bitset of column IDs.
+const WORD_BITS: u32 = u64::BITS;
+
+/// A set of column IDs. It is a bitset, because a statement numbers its columns from zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ColumnSet(Vec<u64>);
+pub struct ColumnSet {
+    words: Vec<u64>,
+}
 
 impl ColumnSet {
     #[must_use]
@@ -32,13 +37,14 @@ impl ColumnSet {
     }
 
     pub fn insert(&mut self, id: ColumnId) {
-        let word = id as usize / 64;
-        if word >= self.0.len() {
-            self.0.resize(word + 1, 0);
+        let index = (id / WORD_BITS) as usize;
+        if index >= self.words.len() {
+            self.words.resize(index + 1, 0);
         }
-        self.0[word] |= 1 << (id % 64);
+        self.words[index] |= 1 << (id % WORD_BITS);
     }
 
+    /// Adds the columns that `expr` references, including those in its subqueries.
     pub fn add_expr(&mut self, expr: &PlanExpr) {
         if let PlanExpr::Column(id) = expr {
             self.insert(*id);
@@ -50,13 +56,14 @@ impl ColumnSet {
     }
 
     fn add_plan(&mut self, plan: &LogicalPlan) {
-        plan.for_each_expr(&mut |it| self.add_expr(it));
+        plan.for_each_expr(&mut |expr| self.add_expr(expr));
         plan.for_each_input(&mut |input| self.add_plan(input));
     }
 
     #[must_use]
     pub fn contains(&self, id: ColumnId) -> bool {
-        self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
+        let word = self.words.get((id / WORD_BITS) as usize);
+        word.is_some_and(|word| word & (1 << (id % WORD_BITS)) != 0)
     }
 
     #[must_use]
@@ -66,6 +73,6 @@ impl ColumnSet {
 
     /// Iterates in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = ColumnId> {
-        (0..self.0.len() as u32 * 64).filter(|id| self.contains(*id))
+        (0..self.words.len() as u32 * WORD_BITS).filter(|id| self.contains(*id))
     }
 }

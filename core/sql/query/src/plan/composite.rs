@@ -1,11 +1,17 @@
-//! Operations on arrays and records that have their own syntax.
+//! Operations on arrays and records that have their own syntax, such as `a[1]` or `x = ANY (a)`.
+//!
+//! The binder represents each as a function call, so that expression trees need no extra kinds of
+//! node. `executor/composite.rs` evaluates them.
 
 use crate::functions::Builtin;
 use shardlab_sql_syntax::ast::LikeOptions;
 use shardlab_sql_value::Type;
 use shardlab_sql_value::operator::Comparison;
 
-/// In the arguments of a slice, `true` stands for an omitted bound.
+/// An operation on an array or a record. Each variant describes the arguments of its call.
+///
+/// In the arguments of a slice, the value `true` stands for an omitted bound, as in `a[2:]`. NULL
+/// cannot do so, because a NULL bound makes the result NULL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompositeOp {
     /// `ARRAY[…]` with items of this type.
@@ -18,7 +24,8 @@ pub enum CompositeOp {
     SetElement(Type),
     /// Takes the arguments of `Slice`, then an array of new elements.
     SetSlice(Type),
-    /// Takes a value and an array.
+    /// Takes a value and an array, and applies `test` to the value and each element. The operation
+    /// is ALL if `all` is set, and otherwise ANY.
     Quantified { test: ElementTest, all: bool },
     /// Takes a record that supplies the names and types of the fields, then their values.
     Record,
@@ -47,6 +54,7 @@ impl CompositeOp {
         }
     }
 
+    /// The name under which EXPLAIN shows the call.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Array(_) => "ARRAY",

@@ -1,4 +1,5 @@
-//! Expression formatting for EXPLAIN.
+//! Formats expressions as SQL-like text for EXPLAIN. The text is meant for people: it is
+//! abbreviated, and cannot always be parsed again.
 
 use super::{ColumnInfo, Expr, PlanExpr};
 use crate::functions::is_operator;
@@ -7,7 +8,9 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_sql_value::Value;
 
+/// The length beyond which an expression is cut off, so that a long IN list stays readable.
 const MAX_CHARS: usize = 160;
+const MAX_UTF8_BYTES_PER_CHAR: usize = 4;
 
 /// Formats `expr` as SQL, truncated to `MAX_CHARS`.
 #[must_use]
@@ -21,8 +24,8 @@ pub fn format_expr(expr: &PlanExpr, columns: &[ColumnInfo]) -> String {
 }
 
 fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
-    // Skip output that would be truncated. A character takes at most four bytes in UTF-8.
-    if text.len() > 4 * MAX_CHARS {
+    // Skip output that would be truncated anyway.
+    if text.len() > MAX_UTF8_BYTES_PER_CHAR * MAX_CHARS {
         return;
     }
     let format_operand = |child: &PlanExpr| {
@@ -47,16 +50,13 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         }
         Expr::Chain { first, rest } => {
             let rest = rest.iter().take(MAX_CHARS);
-            let rest = rest.map(|(op, it)| format!(" {} {}", op.symbol(), format_operand(it)));
+            let rest =
+                rest.map(|(op, operand)| format!(" {} {}", op.symbol(), format_operand(operand)));
             format_operand(first) + &rest.collect::<String>()
         }
         Expr::Compare(op, operands) => {
-            format!(
-                "{} {} {}",
-                format_operand(&operands.0),
-                op.symbol(),
-                format_operand(&operands.1)
-            )
+            let (left, right) = &**operands;
+            format!("{} {} {}", format_operand(left), op.symbol(), format_operand(right))
         }
         Expr::And(exprs) => join(exprs, " AND "),
         Expr::Or(exprs) => join(exprs, " OR "),
@@ -71,21 +71,14 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
             format!("{} IS {}{truth}", format_operand(inner), not_prefix(*negated))
         }
         Expr::IsDistinct { operands, negated } => {
-            format!(
-                "{} IS {}DISTINCT FROM {}",
-                format_operand(&operands.0),
-                not_prefix(*negated),
-                format_operand(&operands.1)
-            )
+            let (left, right) = &**operands;
+            let not = not_prefix(*negated);
+            format!("{} IS {not}DISTINCT FROM {}", format_operand(left), format_operand(right))
         }
         Expr::Between { operands, negated } => {
-            format!(
-                "{} {}BETWEEN {} AND {}",
-                format_operand(&operands.0),
-                not_prefix(*negated),
-                format_operand(&operands.1),
-                format_operand(&operands.2)
-            )
+            let (tested, low, high) = &**operands;
+            let [tested, low, high] = [tested, low, high].map(format_operand);
+            format!("{tested} {}BETWEEN {low} AND {high}", not_prefix(*negated))
         }
         Expr::In { operand: inner, list, negated } => {
             format!("{} {}IN ({})", format_operand(inner), not_prefix(*negated), join(list, ", "))
@@ -97,12 +90,9 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
             format!("{} {}IN (SubPlan)", format_operand(inner), not_prefix(*negated))
         }
         Expr::Like(operands, options) => {
-            format!(
-                "{} {}LIKE {}",
-                format_operand(&operands.0),
-                not_prefix(options.negated),
-                format_operand(&operands.1)
-            )
+            let (subject, pattern, _escape) = &**operands;
+            let not = not_prefix(options.negated);
+            format!("{} {not}LIKE {}", format_operand(subject), format_operand(pattern))
         }
         Expr::Case { .. } => "CASE".to_string(),
         Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),

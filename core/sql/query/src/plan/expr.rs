@@ -1,4 +1,8 @@
 //! Expression trees after name resolution (binding), shared by logical and physical plans.
+//!
+//! The two kinds of plan differ only in how they refer to columns and subqueries. A logical plan
+//! uses column IDs and nested logical plans, whereas a physical plan uses row offsets and compiled
+//! subplans. One generic type serves both, and [`Expr::rewrite`] converts between them.
 
 use super::Function;
 use crate::executor::KeyInterner;
@@ -53,7 +57,8 @@ pub enum Expr<C, Q> {
         list: Vec<Self>,
         negated: bool,
     },
-    /// Whether the operands form one of the keys, which contain no NULL. NULL if any operand is.
+    /// Whether the operands form one of the keys in a hash set. This is the fast form of a long IN
+    /// list. No key contains NULL, and the result is NULL if any operand is.
     InKeys(Vec<Self>, Rc<KeyInterner>),
     /// If `query` has several columns, `operand` is a call that packs as many values into a record.
     InSubquery {
@@ -61,7 +66,7 @@ pub enum Expr<C, Q> {
         query: Q,
         negated: bool,
     },
-    /// `[NOT]` LIKE: text, pattern, escape.
+    /// `[NOT] LIKE`. The operands are the text, the pattern and the ESCAPE character, if any.
     Like(Box<(Self, Self, Option<Self>)>, LikeOptions),
     /// CASE. Each arm is a (WHEN, THEN) pair.
     Case {
@@ -80,9 +85,25 @@ pub enum Expr<C, Q> {
     Exists(Q),
 }
 
-/// Maps the columns and subqueries of an expression.
+/// The comparison `column op value`, as found by [`Expr::as_column_comparison`].
+#[derive(Clone, Copy, Debug)]
+pub struct ColumnComparison<'e, C> {
+    pub column: &'e C,
+    pub op: Comparison,
+    pub value: &'e Value,
+}
+
+/// A call of a set-returning function, such as `generate_series(1, 10)`.
+pub(crate) struct SetReturningCall<'e, E> {
+    pub(crate) builtin: &'static Builtin,
+    pub(crate) args: &'e [E],
+}
+
+/// Tells [`Expr::rewrite`] how to turn an `Expr<C, Q>` into an `Expr<C2, Q2>`.
 pub trait ExprRewriter<C, Q, C2, Q2> {
+    /// Returns the expression that replaces a column reference.
     fn column(&mut self, column: &C) -> SqlResult<Expr<C2, Q2>>;
+    /// Converts a subquery. `rewrite` does not look into subqueries itself.
     fn query(&mut self, query: &Q) -> SqlResult<Q2>;
     /// Called before descending; `Some` replaces the whole subtree.
     fn replace_subtree(&mut self, _expr: &Expr<C, Q>) -> Option<Expr<C2, Q2>> {
@@ -91,6 +112,7 @@ pub trait ExprRewriter<C, Q, C2, Q2> {
 }
 
 impl<C, Q> Expr<C, Q> {
+    /// Copies the tree, with its columns and subqueries replaced as `rewriter` says.
     pub fn rewrite<C2, Q2>(
         &self,
         rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
@@ -111,7 +133,7 @@ impl<C, Q> Expr<C, Q> {
             Self::Column(column) => return rewriter.column(column),
             Self::Chain { first, rest } => {
                 let first = rewrite_boxed(first, rewriter)?;
-                let rest = rest.iter().map(|(op, it)| Ok((*op, it.rewrite(rewriter)?)));
+                let rest = rest.iter().map(|(op, term)| Ok((*op, term.rewrite(rewriter)?)));
                 Expr::Chain { first, rest: rest.collect::<SqlResult<_>>()? }
             }
             Self::Compare(op, operands) => {
@@ -155,18 +177,19 @@ impl<C, Q> Expr<C, Q> {
             },
             Self::Like(operands, options) => {
                 let (text, pattern, escape) = &**operands;
-                let escape = escape.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
+                let escape = escape.as_ref().map(|expr| expr.rewrite(rewriter)).transpose()?;
                 Expr::Like(
                     (text.rewrite(rewriter)?, pattern.rewrite(rewriter)?, escape).into(),
                     *options,
                 )
             }
             Self::Case { operand, arms, otherwise } => {
-                let operand = operand.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                let operand =
+                    operand.as_ref().map(|expr| rewrite_boxed(expr, rewriter)).transpose()?;
                 let arms =
                     arms.iter().map(|arm| rewrite_pair(arm, rewriter)).collect::<SqlResult<_>>()?;
                 let otherwise =
-                    otherwise.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                    otherwise.as_ref().map(|expr| rewrite_boxed(expr, rewriter)).transpose()?;
                 Expr::Case { operand, arms, otherwise }
             }
             Self::Convert(operand, target) => {
@@ -190,11 +213,12 @@ impl<C, Q> Expr<C, Q> {
             Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
             Self::Chain { first, rest } => {
                 visit(first);
-                rest.iter().for_each(|(_, it)| visit(it));
+                rest.iter().for_each(|(_, term)| visit(term));
             }
             Self::Compare(_, operands) | Self::IsDistinct { operands, .. } => {
-                visit(&operands.0);
-                visit(&operands.1);
+                let (left, right) = &**operands;
+                visit(left);
+                visit(right);
             }
             Self::And(exprs) | Self::Or(exprs) | Self::Call(_, exprs) => {
                 exprs.iter().for_each(visit);
@@ -206,9 +230,10 @@ impl<C, Q> Expr<C, Q> {
             | Self::Coerce(operand, _)
             | Self::InSubquery { operand, .. } => visit(operand),
             Self::Between { operands, .. } => {
-                visit(&operands.0);
-                visit(&operands.1);
-                visit(&operands.2);
+                let (tested, low, high) = &**operands;
+                visit(tested);
+                visit(low);
+                visit(high);
             }
             Self::InKeys(operands, _) => operands.iter().for_each(visit),
             Self::In { operand, list, .. } => {
@@ -216,17 +241,18 @@ impl<C, Q> Expr<C, Q> {
                 list.iter().for_each(visit);
             }
             Self::Like(operands, _) => {
-                visit(&operands.0);
-                visit(&operands.1);
-                operands.2.iter().for_each(visit);
+                let (text, pattern, escape) = &**operands;
+                visit(text);
+                visit(pattern);
+                escape.iter().for_each(visit);
             }
             Self::Case { operand, arms, otherwise } => {
-                operand.iter().for_each(|it| visit(it));
+                operand.iter().for_each(|expr| visit(expr));
                 for (when, then) in arms {
                     visit(when);
                     visit(then);
                 }
-                otherwise.iter().for_each(|it| visit(it));
+                otherwise.iter().for_each(|expr| visit(expr));
             }
         }
     }
@@ -241,21 +267,25 @@ impl<C, Q> Expr<C, Q> {
         }
     }
 
-    /// Matches the comparison of a column with a literal, in either order.
-    pub fn as_column_comparison(&self) -> Option<(&C, Comparison, &Value)> {
+    /// Matches the comparison of a column with a literal, in either order: `5 < x` gives `x > 5`.
+    pub fn as_column_comparison(&self) -> Option<ColumnComparison<'_, C>> {
         let Self::Compare(op, operands) = self else { return None };
         match &**operands {
-            (Self::Column(column), Self::Literal(value)) => Some((column, *op, value)),
-            (Self::Literal(value), Self::Column(column)) => Some((column, op.commuted(), value)),
+            (Self::Column(column), Self::Literal(value)) => {
+                Some(ColumnComparison { column, op: *op, value })
+            }
+            (Self::Literal(value), Self::Column(column)) => {
+                Some(ColumnComparison { column, op: op.commuted(), value })
+            }
             _ => None,
         }
     }
 
-    /// The function and arguments, if this calls a set-returning function.
-    pub(crate) fn as_set_call(&self) -> Option<(&'static Builtin, &[Self])> {
+    /// Matches a call of a set-returning function.
+    pub(crate) fn as_set_call(&self) -> Option<SetReturningCall<'_, Self>> {
         match self {
             Self::Call(Function::Builtin(builtin), args) if builtin.returns_set() => {
-                Some((builtin, args))
+                Some(SetReturningCall { builtin, args })
             }
             _ => None,
         }
@@ -270,5 +300,5 @@ fn rewrite_all<C, Q, C2, Q2>(
     exprs: &[Expr<C, Q>],
     rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
 ) -> SqlResult<Vec<Expr<C2, Q2>>> {
-    exprs.iter().map(|it| it.rewrite(rewriter)).collect()
+    exprs.iter().map(|expr| expr.rewrite(rewriter)).collect()
 }

@@ -1,7 +1,13 @@
-//! Built-in scalar, aggregate and window functions.
+//! The scalar, aggregate and window functions that a plan can call, and their names in SQL.
+//!
+//! The binder looks functions up here by name, and the executor implements them. Most scalar
+//! functions of PostgreSQL have no variant of their own: they are typed overloads in the module
+//! `functions`, which `Function::Builtin` refers to. The other variants are SQLite's dynamically
+//! typed functions, and those that need special treatment, such as the lazy `coalesce`.
 
 use super::CompositeOp;
 use crate::functions::{Builtin, builtins};
+use core::ops::RangeInclusive;
 use shardlab_sql_syntax::SequenceFunction;
 use shardlab_sql_value::{Dialect, Type};
 
@@ -23,12 +29,24 @@ impl Dialects {
     }
 }
 
+/// A function that was found by name, with the numbers of arguments that it accepts.
+#[derive(Clone, Copy, Debug)]
+pub struct Signature<F> {
+    pub function: F,
+    pub min_args: usize,
+    pub max_args: usize,
+}
+
 /// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
+    /// `nextval` and its relatives, which the gateway performs.
     Sequence(SequenceFunction),
+    /// Whether a key belongs to a given partition of a table that is partitioned by hash.
     SatisfiesHashPartition,
+    /// An overload from the module `functions`.
     Builtin(&'static Builtin),
+    /// An operation on an array or a record.
     Composite(CompositeOp),
     Abs,
     Coalesce,
@@ -59,7 +77,8 @@ pub enum Function {
     Zipf,
 }
 
-/// Name, function, dialects, minimum and maximum arity.
+/// Each row holds a name, the function, the dialects that have that name, and the minimum and
+/// maximum number of arguments. The first row of a function gives its name in EXPLAIN.
 const FUNCTIONS: &[(&str, Function, Dialects, usize, usize)] = &[
     ("abs", Function::Abs, Dialects::All, 1, 1),
     ("@", Function::Abs, Dialects::Postgres, 1, 1),
@@ -94,31 +113,24 @@ const FUNCTIONS: &[(&str, Function, Dialects, usize, usize)] = &[
 ];
 
 impl Function {
-    /// Returns the function with its minimum and maximum arity.
+    /// Finds the function called `name` in `dialect`. Does not search the `Builtin` overloads.
     #[must_use]
-    pub fn from_name(
-        name: &str,
-        arg_count: usize,
-        dialect: Dialect,
-    ) -> Option<(Self, usize, usize)> {
+    pub fn from_name(name: &str, arg_count: usize, dialect: Dialect) -> Option<Signature<Self>> {
         let &(_, function, _, min_args, max_args) =
             FUNCTIONS.iter().find(|(candidate, _, dialects, ..)| {
                 *candidate == name && dialects.contains(dialect)
             })?;
         // With a single argument, `min` and `max` are aggregates.
         let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
-        (!is_aggregate).then_some((function, min_args, max_args))
+        (!is_aggregate).then_some(Signature { function, min_args, max_args })
     }
 
     /// Names of all scalar, aggregate and window functions.
     pub fn names() -> impl Iterator<Item = &'static str> {
+        let scalars = FUNCTIONS.iter().map(|(name, ..)| *name);
+        let aggregates = AGGREGATES.iter().map(|(name, ..)| *name);
         let windows = WINDOW_FUNCTIONS.iter().map(|(name, ..)| *name);
-        FUNCTIONS
-            .iter()
-            .map(|(name, ..)| *name)
-            .chain(AGGREGATES.iter().map(|(name, ..)| *name))
-            .chain(windows)
-            .chain(builtins().map(|it| it.name))
+        scalars.chain(aggregates).chain(windows).chain(builtins().map(|builtin| builtin.name))
     }
 
     #[must_use]
@@ -134,6 +146,7 @@ impl Function {
     }
 }
 
+/// An aggregate function, which reduces the rows of a group to one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Aggregate {
     Count,
@@ -150,7 +163,7 @@ pub enum Aggregate {
     BoolOr,
     /// The first value seen; used for selected columns that are neither grouped nor aggregated.
     First,
-    /// HyperLogLog estimate.
+    /// The number of distinct values, estimated with a HyperLogLog sketch.
     ApproxDistinct,
     Variance {
         /// Sample rather than population variance.
@@ -164,12 +177,15 @@ pub enum Aggregate {
     /// Collects items of this type.
     ArrayAgg(Type),
     JsonAgg {
+        /// `json` or `jsonb`.
         result: Type,
         /// PostgreSQL starts a new line for each array or record.
         is_multiline: bool,
     },
+    /// Builds an object of this type, which is `json` or `jsonb`.
     JsonObjectAgg(Type),
     Percentile {
+        /// Whether to interpolate between neighboring inputs, as `percentile_cont` does.
         continuous: bool,
         input: Type,
     },
@@ -177,7 +193,7 @@ pub enum Aggregate {
     Regression(Statistic),
 }
 
-/// A statistic of pairs of numbers.
+/// A statistic of pairs `(y, x)`, named after PostgreSQL's `regr_*`, `covar_*` and `corr`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
     Count,
@@ -200,6 +216,7 @@ impl Statistic {
     }
 }
 
+/// A function that is called with an OVER clause and computes one value for each row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WindowFunction {
     /// An aggregate over the rows of the frame.
@@ -217,7 +234,7 @@ pub enum WindowFunction {
     CumeDist,
 }
 
-/// Name, function, minimum and maximum arity.
+/// Each row holds a name, the function, and the minimum and maximum number of arguments.
 const WINDOW_FUNCTIONS: [(&str, WindowFunction, usize, usize); 11] = [
     ("row_number", WindowFunction::RowNumber, 0, 0),
     ("rank", WindowFunction::Rank, 0, 0),
@@ -233,16 +250,17 @@ const WINDOW_FUNCTIONS: [(&str, WindowFunction, usize, usize); 11] = [
 ];
 
 impl WindowFunction {
-    /// Returns the function with its minimum and maximum arity.
+    /// Finds a function that exists only as a window function, and so no aggregate.
     #[must_use]
-    pub fn from_name(name: &str) -> Option<(Self, usize, usize)> {
+    pub fn from_name(name: &str) -> Option<Signature<Self>> {
         let &(_, function, min_args, max_args) =
             WINDOW_FUNCTIONS.iter().find(|(candidate, ..)| *candidate == name)?;
-        Some((function, min_args, max_args))
+        Some(Signature { function, min_args, max_args })
     }
 }
 
-/// Name, aggregate, dialects. The binder fills in the details that depend on the input type.
+/// Each row holds a name, the aggregate, and the dialects that have that name. The binder fills in
+/// the details that depend on the input type.
 const AGGREGATES: &[(&str, Aggregate, Dialects)] = &[
     ("count", Aggregate::Count, Dialects::All),
     ("sum", Aggregate::Sum, Dialects::All),
@@ -315,7 +333,7 @@ impl Aggregate {
     #[must_use]
     pub fn name(self) -> &'static str {
         let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
-        // Only `First` is missing from the table, because SQL cannot call it by name.
+        // `First` is missing from the table, because SQL cannot call it by name.
         AGGREGATES
             .iter()
             .find(|(_, function, _)| *function == canonical)
@@ -328,7 +346,8 @@ impl Aggregate {
         !self.is_buffered()
     }
 
-    /// Whether the result is computed from all of a group's input, in order.
+    /// Whether the result is computed from all of a group's input, in order, so that the executor
+    /// must buffer that input.
     #[must_use]
     pub fn is_buffered(self) -> bool {
         self.is_ordered_set()
@@ -351,16 +370,16 @@ impl Aggregate {
         matches!(self, Self::Percentile { .. } | Self::Mode)
     }
 
-    /// The minimum and maximum number of arguments, including that of WITHIN GROUP.
-    pub(crate) fn arity(self, dialect: Dialect) -> (usize, usize) {
+    /// The accepted numbers of arguments, including that of WITHIN GROUP.
+    pub(crate) fn arity(self, dialect: Dialect) -> RangeInclusive<usize> {
         match self {
-            Self::Count => (0, 1),
-            Self::StringAgg if dialect.is_sqlite() => (1, 2),
+            Self::Count => 0..=1,
+            Self::StringAgg if dialect.is_sqlite() => 1..=2,
             Self::StringAgg
             | Self::JsonObjectAgg(_)
             | Self::Percentile { .. }
-            | Self::Regression(_) => (2, 2),
-            _ => (1, 1),
+            | Self::Regression(_) => 2..=2,
+            _ => 1..=1,
         }
     }
 

@@ -18,56 +18,73 @@ impl<C: PartialEq, Q: PartialEq> PartialEq for Expr<C, Q> {
         // Each pattern names all fields, so a new variant or field does not compile until it is
         // compared here.
         match self {
-            Self::Literal(value) => matches!(other, Self::Literal(v) if value.is_identical(v)),
-            Self::Column(column) => matches!(other, Self::Column(c) if column == c),
-            Self::Chain { first, rest } => {
-                matches!(other, Self::Chain { first: f, rest: r } if (first, rest) == (f, r))
-            }
-            Self::Compare(op, pair) => matches!(other, Self::Compare(o, p) if (op, pair) == (o, p)),
-            Self::And(terms) => matches!(other, Self::And(t) if terms == t),
-            Self::Or(terms) => matches!(other, Self::Or(t) if terms == t),
-            Self::Not(operand) => matches!(other, Self::Not(o) if operand == o),
-            Self::Negate(operand) => matches!(other, Self::Negate(o) if operand == o),
-            Self::BitNot(operand) => matches!(other, Self::BitNot(o) if operand == o),
+            Self::Literal(value) => matches!(other,
+                Self::Literal(other_value) if value.is_identical(other_value)),
+            Self::Column(column) => matches!(other,
+                Self::Column(other_column) if column == other_column),
+            Self::Chain { first, rest } => matches!(other,
+                Self::Chain { first: other_first, rest: other_rest }
+                    if first == other_first && rest == other_rest),
+            Self::Compare(op, operands) => matches!(other,
+                Self::Compare(other_op, other_operands)
+                    if op == other_op && operands == other_operands),
+            Self::And(terms) => matches!(other, Self::And(other_terms) if terms == other_terms),
+            Self::Or(terms) => matches!(other, Self::Or(other_terms) if terms == other_terms),
+            Self::Not(operand) => matches!(other,
+                Self::Not(other_operand) if operand == other_operand),
+            Self::Negate(operand) => matches!(other,
+                Self::Negate(other_operand) if operand == other_operand),
+            Self::BitNot(operand) => matches!(other,
+                Self::BitNot(other_operand) if operand == other_operand),
             Self::IsNull { operand, negated } => matches!(other,
-                Self::IsNull { operand: o, negated: n } if (operand, negated) == (o, n)),
+                Self::IsNull { operand: other_operand, negated: other_negated }
+                    if operand == other_operand && negated == other_negated),
             Self::IsTruth { operand, truth, negated } => matches!(other,
-                Self::IsTruth { operand: o, truth: t, negated: n }
-                    if (operand, truth, negated) == (o, t, n)),
+                Self::IsTruth { operand: other_operand, truth: other_truth, negated: other_negated }
+                    if operand == other_operand
+                        && truth == other_truth
+                        && negated == other_negated),
             Self::IsDistinct { operands, negated } => matches!(other,
-                Self::IsDistinct { operands: o, negated: n } if (operands, negated) == (o, n)),
+                Self::IsDistinct { operands: other_operands, negated: other_negated }
+                    if operands == other_operands && negated == other_negated),
             Self::Between { operands, negated } => matches!(other,
-                Self::Between { operands: o, negated: n } if (operands, negated) == (o, n)),
+                Self::Between { operands: other_operands, negated: other_negated }
+                    if operands == other_operands && negated == other_negated),
             Self::In { operand, list, negated } => matches!(other,
-                Self::In { operand: o, list: l, negated: n }
-                    if (operand, list, negated) == (o, l, n)),
+                Self::In { operand: other_operand, list: other_list, negated: other_negated }
+                    if operand == other_operand && list == other_list && negated == other_negated),
             // The keys are only ever tested for equality, so equal keys are interchangeable.
-            Self::InKeys(operands, keys) => {
-                matches!(other, Self::InKeys(o, k) if (operands, keys) == (o, k))
-            }
+            Self::InKeys(operands, keys) => matches!(other,
+                Self::InKeys(other_operands, other_keys)
+                    if operands == other_operands && keys == other_keys),
             Self::InSubquery { operand, query, negated } => matches!(other,
-                Self::InSubquery { operand: o, query: q, negated: n }
-                    if (operand, query, negated) == (o, q, n)),
-            Self::Like(operands, options) => {
-                matches!(other, Self::Like(o, p) if (operands, options) == (o, p))
-            }
+                Self::InSubquery {
+                    operand: other_operand,
+                    query: other_query,
+                    negated: other_negated,
+                } if operand == other_operand && query == other_query && negated == other_negated),
+            Self::Like(operands, options) => matches!(other,
+                Self::Like(other_operands, other_options)
+                    if operands == other_operands && options == other_options),
             Self::Case { operand, arms, otherwise } => matches!(other,
-                Self::Case { operand: o, arms: a, otherwise: e }
-                    if (operand, arms, otherwise) == (o, a, e)),
-            Self::Cast(operand, target) => {
-                matches!(other, Self::Cast(o, t) if (operand, target) == (o, t))
-            }
-            Self::Convert(operand, target) => {
-                matches!(other, Self::Convert(o, t) if (operand, target) == (o, t))
-            }
-            Self::Coerce(operand, target) => {
-                matches!(other, Self::Coerce(o, t) if (operand, target) == (o, t))
-            }
-            Self::Call(function, args) => {
-                matches!(other, Self::Call(f, a) if (function, args) == (f, a))
-            }
-            Self::ScalarSubquery(query) => matches!(other, Self::ScalarSubquery(q) if query == q),
-            Self::Exists(query) => matches!(other, Self::Exists(q) if query == q),
+                Self::Case { operand: other_operand, arms: other_arms, otherwise: other_else }
+                    if operand == other_operand && arms == other_arms && otherwise == other_else),
+            Self::Cast(operand, target) => matches!(other,
+                Self::Cast(other_operand, other_target)
+                    if operand == other_operand && target == other_target),
+            Self::Convert(operand, target) => matches!(other,
+                Self::Convert(other_operand, other_target)
+                    if operand == other_operand && target == other_target),
+            Self::Coerce(operand, target) => matches!(other,
+                Self::Coerce(other_operand, other_target)
+                    if operand == other_operand && target == other_target),
+            Self::Call(function, args) => matches!(other,
+                Self::Call(other_function, other_args)
+                    if function == other_function && args == other_args),
+            Self::ScalarSubquery(query) => matches!(other,
+                Self::ScalarSubquery(other_query) if query == other_query),
+            Self::Exists(query) => matches!(other,
+                Self::Exists(other_query) if query == other_query),
         }
     }
 }

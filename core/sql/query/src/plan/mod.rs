@@ -1,7 +1,21 @@
-//! Logical plans: relational operators, before choosing where they run or the join order.
+//! Logical plans: trees of relational operators that say what a query computes, but not where the
+//! operators run or in which order tables are joined.
 //!
-//! Column IDs are unique within a statement. Operators can therefore move without rewriting their
-//! expressions, and correlated subqueries reference outer columns directly.
+//! The binder builds a logical plan from the syntax tree, the optimizer rewrites it, and the
+//! distributed planner turns it into physical plans. For example,
+//! `SELECT name FROM users WHERE age > 30` becomes:
+//!
+//! ```text
+//! Project [#1]            columns: #1
+//!   Filter [#2 > 30]      columns: #0 #1 #2 #3
+//!     Scan users          columns: #0 (id), #1 (name), #2 (age), #3 (row ID)
+//! ```
+//!
+//! Expressions refer to a column by its ID, which is unique within the statement, and not by its
+//! position in a row. Operators can therefore move without rewriting their expressions, and a
+//! correlated subquery refers to the columns of the enclosing query directly.
+//!
+//! A condition is stored as a list of its conjuncts, which the optimizer can move one by one.
 
 mod column_set;
 mod composite;
@@ -13,8 +27,9 @@ mod identity;
 pub use column_set::ColumnSet;
 pub use composite::{CompositeOp, ElementTest};
 pub use display::format_expr;
-pub use expr::{Expr, ExprRewriter};
-pub use function::{Aggregate, Function, Statistic, WindowFunction};
+pub(crate) use expr::SetReturningCall;
+pub use expr::{ColumnComparison, Expr, ExprRewriter};
+pub use function::{Aggregate, Function, Signature, Statistic, WindowFunction};
 
 use crate::catalog::Table;
 use alloc::boxed::Box;
@@ -24,11 +39,13 @@ use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{FrameBound, FrameExclusion, FrameUnit, SetOperator};
 use shardlab_sql_value::{Type, Value};
 
+/// Identifies a column within one statement. It indexes the statement's list of [`ColumnInfo`].
 pub type ColumnId = u32;
 
 /// An expression that refers to columns by ID and whose subqueries are logical plans.
 pub type PlanExpr = Expr<ColumnId, Box<LogicalPlan>>;
 
+/// An operator with its inputs, and the columns that it produces.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogicalPlan {
     pub operation: LogicalOp,
@@ -36,15 +53,18 @@ pub struct LogicalPlan {
     pub columns: Vec<ColumnId>,
 }
 
+/// A relational operator. Its inputs are nested plans.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LogicalOp {
+    /// Rows that are given as expressions.
     Values(Vec<Vec<PlanExpr>>),
-    /// The last output column is the row ID.
+    /// Reads a table. The last output column is the hidden row ID.
     Scan(Rc<Table>),
-    /// Input and conjuncts.
+    /// Keeps the input rows that satisfy all conjuncts.
     Filter(Box<LogicalPlan>, Vec<PlanExpr>),
+    /// Computes one expression for each output column.
     Project(Box<LogicalPlan>, Vec<PlanExpr>),
-    /// Inputs and join conjuncts. The distributed planner chooses the join order.
+    /// Joins any number of inputs on the conjuncts. The distributed planner chooses the join order.
     InnerJoin(Vec<LogicalPlan>, Vec<PlanExpr>),
     OuterJoin(Box<OuterJoin>),
     Aggregate(Box<Aggregation>),
@@ -62,6 +82,7 @@ pub enum LogicalOp {
         count: Option<u64>,
     },
     Distinct(Box<LogicalPlan>),
+    /// Keeps the first input row for each value of these columns.
     DistinctOn(Box<LogicalPlan>, Vec<ColumnId>),
     Lateral(Box<LateralJoin>),
     /// UNION, INTERSECT or EXCEPT of the inputs.
@@ -71,17 +92,21 @@ pub enum LogicalOp {
     WorkTable(u32),
 }
 
+/// A join that evaluates its right side once for each row of its left side.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LateralJoin {
     pub left: LogicalPlan,
     /// May reference columns of `left`.
     pub right: LogicalPlan,
-    /// Preserves left rows without a match.
+    /// Whether a left row without a match is padded with NULLs, as in `LEFT JOIN LATERAL`.
     pub preserve_unmatched: bool,
 }
 
+/// `WITH RECURSIVE`: evaluates `base_term`, and then `recursive_term` on the latest rows until it
+/// finds no more.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecursiveCte {
+    /// The ID by which `LogicalOp::WorkTable` refers to this CTE.
     pub id: u32,
     /// The non-recursive term.
     pub base_term: LogicalPlan,
@@ -96,10 +121,12 @@ pub struct RecursiveCte {
 pub struct OuterJoin {
     pub left: LogicalPlan,
     pub right: LogicalPlan,
+    /// Whether this is a FULL join. Otherwise it is a LEFT join.
     pub full: bool,
     pub on: Vec<PlanExpr>,
 }
 
+/// Groups the input by `keys` and evaluates `calls` on each group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Aggregation {
     pub input: LogicalPlan,
@@ -108,6 +135,7 @@ pub struct Aggregation {
     pub calls: Vec<AggregateCall>,
 }
 
+/// One call of an aggregate function, such as `sum(DISTINCT x) FILTER (WHERE y)`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AggregateCall {
     pub function: Aggregate,
@@ -117,8 +145,17 @@ pub struct AggregateCall {
     pub second_argument: Option<PlanExpr>,
     pub distinct: bool,
     pub filter: Option<PlanExpr>,
-    /// Expression, descending, nulls first. Empty unless the aggregate is buffered.
-    pub order_by: Vec<(PlanExpr, bool, bool)>,
+    /// Empty unless the result depends on the order of the input (see `Aggregate::is_buffered`).
+    pub order_by: Vec<OrderKey<PlanExpr>>,
+}
+
+/// One item of the ORDER BY clause of an aggregate or a window. `E` is a logical or a physical
+/// expression.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OrderKey<E> {
+    pub expr: E,
+    pub descending: bool,
+    pub nulls_first: bool,
 }
 
 impl AggregateCall {
@@ -134,25 +171,33 @@ impl AggregateCall {
     }
 
     pub(crate) fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
-        let order = self.order_by.iter().map(|(expr, ..)| expr);
+        let order = self.order_by.iter().map(|key| &key.expr);
         self.argument.iter().chain(&self.second_argument).chain(&self.filter).chain(order)
     }
 }
 
+/// One call of a window function, together with its OVER clause.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WindowCall {
     pub function: WindowFunction,
-    /// For `WindowFunction::Aggregate`: the aggregate and its DISTINCT flag. Its arguments are in
-    /// `args`.
-    pub aggregate: Option<(Aggregate, bool)>,
+    /// Set if `function` is `WindowFunction::Aggregate`. The aggregate's arguments are in `args`.
+    pub aggregate: Option<WindowAggregate>,
     pub args: Vec<PlanExpr>,
     pub filter: Option<PlanExpr>,
     pub partition_by: Vec<PlanExpr>,
-    /// ORDER BY: expression, descending, nulls first.
-    pub order_by: Vec<(PlanExpr, bool, bool)>,
+    pub order_by: Vec<OrderKey<PlanExpr>>,
     pub frame: WindowFrame,
 }
 
+/// An aggregate function that is called with an OVER clause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WindowAggregate {
+    pub function: Aggregate,
+    pub distinct: bool,
+}
+
+/// The rows around the current one that a window function sees, as in
+/// `ROWS BETWEEN 2 PRECEDING AND CURRENT ROW`.
 #[derive(Clone, Debug)]
 pub struct WindowFrame {
     pub unit: FrameUnit,
@@ -164,9 +209,8 @@ pub struct WindowFrame {
 impl Default for WindowFrame {
     /// `RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW`.
     fn default() -> Self {
-        let unit = FrameUnit::Range;
         Self {
-            unit,
+            unit: FrameUnit::Range,
             start: FrameBound::UnboundedPreceding,
             end: FrameBound::CurrentRow,
             exclusion: FrameExclusion::NoOthers,
@@ -178,22 +222,23 @@ impl Aggregation {
     /// Number of columns that hold the calls' partial states, such as the sum and count of `avg`.
     #[must_use]
     pub fn state_width(&self) -> usize {
-        self.calls.iter().map(|it| it.function.state_width()).sum()
+        self.calls.iter().map(|call| call.function.state_width()).sum()
     }
 }
 
 impl WindowCall {
     pub fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
-        let order = self.order_by.iter().map(|(expr, ..)| expr);
+        let order = self.order_by.iter().map(|key| &key.expr);
         self.args.iter().chain(&self.filter).chain(&self.partition_by).chain(order)
     }
 
     pub fn exprs_mut(&mut self) -> impl Iterator<Item = &mut PlanExpr> {
-        let order = self.order_by.iter_mut().map(|(expr, ..)| expr);
+        let order = self.order_by.iter_mut().map(|key| &mut key.expr);
         self.args.iter_mut().chain(&mut self.filter).chain(&mut self.partition_by).chain(order)
     }
 }
 
+/// One item of a query's ORDER BY clause. The binder has made its expression a column of the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SortKey {
     pub column: ColumnId,
@@ -201,14 +246,24 @@ pub struct SortKey {
     pub nulls_first: bool,
 }
 
+/// The name, type and origin of the column with a given [`ColumnId`].
 #[derive(Clone, Debug)]
 pub struct ColumnInfo {
     pub name: String,
     /// `None` if not statically known.
     pub data_type: Option<Type>,
-    /// For a column read directly from a table: the table, the column's position in it, and the ID
-    /// of the scan's first column, which tells apart several scans of one table.
-    pub source: Option<(Rc<Table>, usize, ColumnId)>,
+    /// `None` if the column is computed, and not read directly from a table.
+    pub source: Option<ColumnSource>,
+}
+
+/// The table column that a scan reads.
+#[derive(Clone, Debug)]
+pub struct ColumnSource {
+    pub table: Rc<Table>,
+    /// The column's position in the table. The row ID follows the declared columns.
+    pub position: usize,
+    /// The ID of the scan's first column, which tells apart several scans of one table.
+    pub first_column_id: ColumnId,
 }
 
 impl LogicalPlan {
@@ -269,7 +324,7 @@ impl LogicalPlan {
         if let LogicalOp::Scan(_) = self.operation {
             visit(self);
         }
-        self.for_each_expr(&mut |it| visit_subquery_scans(it, visit));
+        self.for_each_expr(&mut |expr| visit_subquery_scans(expr, visit));
         self.for_each_input(&mut |input| input.for_each_scan(visit));
     }
 }

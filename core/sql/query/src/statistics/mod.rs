@@ -1,9 +1,15 @@
-//! Planner statistics. ANALYZE collects value distributions. Writes maintain row counts, and
-//! distinct-value estimates from a k-minimum-values sketch (Bar-Yossef et al., 2002).
+//! The statistics from which the planner estimates how many rows an operator produces.
 //!
-//! The gateway (the node that plans queries) keeps the k smallest hashes of each column, sorted. If
-//! the largest is the fraction h of the hash space, the estimate is (k - 1) / h. Deletions are not
-//! tracked.
+//! Each gateway (a node that plans queries) keeps three kinds. Shards report their *row counts* in
+//! their responses. `ANALYZE` samples a table and summarizes each column as a [`Distribution`].
+//! The *number of distinct values* in each column is updated with every written row.
+//!
+//! Counting distinct values exactly would take as much memory as the values themselves, so a
+//! k-minimum-values sketch estimates it (Bar-Yossef et al., 2002). The sketch keeps only the k
+//! smallest hashes of a column's values. Hashes are spread evenly, so the more distinct values
+//! there are, the smaller the k-th one is. If it lies at the fraction h of the hash space, the
+//! estimate is (k - 1) / h. For example, with k = 64 and h = 1%, there are about 6,300 distinct
+//! values. Two sketches merge by keeping the k smallest hashes of both. Deletions are not tracked.
 
 mod distribution;
 
@@ -26,9 +32,11 @@ const SKETCH_SIZE: usize = 64;
 /// The statistics of each column of a table.
 #[derive(Clone, Debug, Default)]
 pub struct Statistics {
+    /// For each column, the `SKETCH_SIZE` smallest hashes of its values, in ascending order.
     sketches: Rc<Vec<Vec<u32>>>,
     /// Empty until the table is analyzed.
     distributions: Rc<[Distribution]>,
+    /// Decides whose distributions are newer when the statistics of two gateways merge.
     analyzed_at: Timestamp,
 }
 
@@ -45,10 +53,10 @@ fn hash_value(value: &Value) -> u32 {
     (hasher.finish() >> 32) as u32
 }
 
+/// Adds `hash` to a sketch if it is new and among the `SKETCH_SIZE` smallest.
 fn insert_hash(min_hashes: &mut Vec<u32>, hash: u32) {
-    if min_hashes.get(SKETCH_SIZE - 1).is_none_or(|last| hash < *last)
-        && let Err(position) = min_hashes.binary_search(&hash)
-    {
+    let is_small_enough = min_hashes.get(SKETCH_SIZE - 1).is_none_or(|largest| hash < *largest);
+    if is_small_enough && let Err(position) = min_hashes.binary_search(&hash) {
         min_hashes.truncate(SKETCH_SIZE - 1);
         min_hashes.insert(position, hash);
     }
@@ -58,11 +66,13 @@ fn insert_hash(min_hashes: &mut Vec<u32>, hash: u32) {
 /// merging is idempotent.
 #[derive(Clone, Debug, Default)]
 pub struct Estimates {
+    /// The version of the catalog whose tables these estimates describe.
     pub schema_version: Timestamp,
-    /// By table and shard.
+    /// For each table name, the number of rows on each shard.
     pub row_counts: BTreeMap<String, Vec<u64>>,
     /// The `RowCounts::version` of each entry of `row_counts`.
     count_versions: BTreeMap<(Rc<str>, usize), u64>,
+    /// The column statistics for each table name.
     pub sketches: BTreeMap<String, Statistics>,
 }
 
@@ -74,6 +84,7 @@ impl Estimates {
         }
     }
 
+    /// Takes over the table sizes that `shard` has reported, unless newer ones are known.
     pub fn record_counts(&mut self, shard: usize, counts: &RowCounts) {
         for (table, count) in &counts.tables {
             self.record_count(table, shard, counts.version, *count);
@@ -81,15 +92,18 @@ impl Estimates {
     }
 
     fn record_count(&mut self, table: &Rc<str>, shard: usize, version: u64, count: u64) {
-        let Some(known) = self.row_counts.get_mut(&**table).and_then(|it| it.get_mut(shard)) else {
-            return;
-        };
+        let counts = self.row_counts.get_mut(&**table);
+        let Some(known_count) = counts.and_then(|by_shard| by_shard.get_mut(shard)) else { return };
         let known_version = self.count_versions.entry((Rc::clone(table), shard)).or_default();
+        // Reports can arrive out of order.
         if version > *known_version {
-            (*known_version, *known) = (version, count);
+            *known_version = version;
+            *known_count = count;
         }
     }
 
+    /// Adapts the estimates to a schema change. Column statistics are stored by position, so they
+    /// survive only if the table is the same one and has at most gained columns at its end.
     pub fn change_catalog(&mut self, old: &Catalog, new: &Catalog) {
         self.schema_version = new.version;
         self.sketches.retain(|name, _| {
@@ -105,7 +119,8 @@ impl Estimates {
         }
     }
 
-    /// Estimates for a later schema replace those for an earlier one.
+    /// Adds the knowledge of `other` to `this`. Estimates for a later schema replace those for an
+    /// earlier one. Both are behind `Rc`, so that replacing needs no copy.
     pub fn merge(this: &mut Rc<Self>, other: &Rc<Self>) {
         if other.schema_version > this.schema_version {
             *this = Rc::clone(other);
@@ -124,6 +139,7 @@ impl Estimates {
 }
 
 impl Statistics {
+    /// Replaces the distributions by those of `sample`.
     pub fn analyze(&mut self, sample: &[Row], now: Timestamp) {
         // The last value of a row is its ID.
         let width = sample.first().map_or(0, |row| row.len() - 1);
@@ -134,6 +150,7 @@ impl Statistics {
         self.analyzed_at = now;
     }
 
+    /// The distribution of the column at this position; `None` if it has not been analyzed.
     #[must_use]
     pub fn distribution(&self, column: usize) -> Option<&Distribution> {
         self.distributions.get(column)
@@ -154,6 +171,7 @@ impl Statistics {
         }
     }
 
+    /// Adds the values of written rows to the sketches.
     pub fn observe(&mut self, rows: &[Row]) {
         let columns = Rc::make_mut(&mut self.sketches);
         for row in rows {
@@ -168,8 +186,12 @@ impl Statistics {
     #[must_use]
     pub fn distinct_count(&self, column: usize) -> Option<u64> {
         let min_hashes = self.sketches.get(column)?;
-        let estimate = |last: &u32| ((SKETCH_SIZE as u64 - 1) << 32) / u64::from(*last);
-        Some(min_hashes.get(SKETCH_SIZE - 1).map_or(min_hashes.len() as u64, estimate))
+        let Some(kth_hash) = min_hashes.get(SKETCH_SIZE - 1) else {
+            // The sketch is not full, so it holds the hash of every value.
+            return Some(min_hashes.len() as u64);
+        };
+        // This is (k - 1) / h, where h = kth_hash / 2^32.
+        Some(((SKETCH_SIZE as u64 - 1) << u32::BITS) / u64::from(*kth_hash))
     }
 }
 
@@ -178,6 +200,7 @@ impl Statistics {
 pub struct RowCounts {
     /// Grows with each command that the shard applies.
     pub version: u64,
+    /// Each table's name with its number of rows.
     pub tables: Vec<(Rc<str>, u64)>,
 }
 
@@ -189,14 +212,14 @@ mod tests {
 
     #[test]
     fn distinct_count_is_exact_when_small_and_close_when_large() {
-        let row = |i: i64| {
-            let text = Value::text(&format!("user{}", i % 7_000));
-            Row::from([Value::Integer(i % 25), Value::Integer(i), text])
+        let row = |number: i64| {
+            let text = Value::text(&format!("user{}", number % 7_000));
+            Row::from([Value::Integer(number % 25), Value::Integer(number), text])
         };
         let mut statistics = Statistics::default();
         statistics.observe(&(0..50_000).map(row).collect::<Vec<_>>());
         let [low_cardinality, unique_integers, distinct_strings] =
-            [0, 1, 2].map(|i| statistics.distinct_count(i).unwrap());
+            [0, 1, 2].map(|column| statistics.distinct_count(column).unwrap());
         assert_eq!(low_cardinality, 25);
         assert!(
             (35_000..70_000).contains(&unique_integers)

@@ -33,8 +33,11 @@ pub struct IndexRange {
     pub high: Vec<PhysicalExpr>,
 }
 
-/// Whether a statement locks a scan's rows. A recheck refreshes only locked scans, so the other side
-/// of a self-join stays at the snapshot, as in PostgreSQL's EvalPlanQual.
+/// Whether a statement locks a scan's rows.
+///
+/// After waiting for a lock, a statement checks its conditions again on the newest version of the
+/// row. Only locked scans see that version, so the other side of a self-join stays at the snapshot,
+/// as in PostgreSQL's EvalPlanQual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScanRole {
     Unlocked,

@@ -1,8 +1,13 @@
 //! A columnar cache over the row store, for vectorized scans.
 //!
-//! Chunks and their columns are built on demand, and a write invalidates only the affected chunk.
-//! Clones of a shard share chunks. Rows are authoritative: a column that is not materialized is
-//! read from them.
+//! Shards store whole rows, but a scan that filters or sums a few columns is much faster on one
+//! array per column. So a table's rows are divided, in row ID order, into *chunks*, and a chunk
+//! builds the vector of a column when a scan first needs it. The rows stay authoritative: a column
+//! without a vector is read from them.
+//!
+//! A write drops only the chunk of its row. For example, if the chunks hold the rows 1 to 4,096 and
+//! 4,097 to 8,192, an update of row 5,000 drops the second, and the next scan rebuilds just that
+//! gap. Clones of a shard share their chunks.
 
 use crate::executor::ColumnVector;
 use alloc::rc::Rc;
@@ -11,6 +16,7 @@ use core::ops::Bound;
 use shardlab_sql_value::{Row, Value};
 use shardlab_storage::{CowTree, OrderedStore};
 
+/// Large enough to amortize the overhead per chunk, and small enough to rebuild after a write.
 const MAX_CHUNK_ROWS: usize = 4096;
 
 /// Smaller tables are scanned row by row, which is faster than building a chunk.
@@ -39,6 +45,7 @@ impl Chunk {
         Self { rows: rows.into(), columns: Vec::new() }
     }
 
+    /// The vector of the column at `position`; `None` if it has not been built.
     #[must_use]
     pub fn column(&self, position: usize) -> Option<&ColumnVector<'static>> {
         self.columns.get(position)?.as_deref()
@@ -63,10 +70,12 @@ impl Chunk {
         }
     }
 
-    /// The IDs of the first and last row.
-    fn row_id_range(&self) -> (i64, i64) {
-        let row_id = |row: Option<&Row>| row.map_or(0, super::row_id);
-        (row_id(self.rows.first()), row_id(self.rows.last()))
+    fn first_row_id(&self) -> i64 {
+        self.rows.first().map_or(0, super::row_id)
+    }
+
+    fn last_row_id(&self) -> i64 {
+        self.rows.last().map_or(0, super::row_id)
     }
 }
 
@@ -79,11 +88,11 @@ impl ChunkCache {
     /// Drops the chunk affected by a write to this row.
     pub fn invalidate(&mut self, row_id: i64) {
         self.is_complete = false;
-        let after = self.chunks.partition_point(|chunk| chunk.row_id_range().0 <= row_id);
+        let after = self.chunks.partition_point(|chunk| chunk.first_row_id() <= row_id);
         let Some(position) = after.checked_sub(1) else { return };
         let chunk = &self.chunks[position];
         // Rebuild a partly filled chunk so that it absorbs appended rows.
-        if row_id <= chunk.row_id_range().1 || chunk.rows.len() < MAX_CHUNK_ROWS {
+        if row_id <= chunk.last_row_id() || chunk.rows.len() < MAX_CHUNK_ROWS {
             self.chunks.remove(position);
         }
     }
@@ -91,7 +100,7 @@ impl ChunkCache {
     /// Whether `materialize` has nothing to do.
     pub fn is_materialized(&self, row_count: usize, columns: &[usize]) -> bool {
         if self.is_complete {
-            self.chunks.iter().all(|it| it.has_columns(columns))
+            self.chunks.iter().all(|chunk| chunk.has_columns(columns))
         } else {
             row_count < MIN_TABLE_ROWS
         }
@@ -113,17 +122,17 @@ impl ChunkCache {
             return;
         }
         let old_chunks = core::mem::take(&mut self.chunks);
+        // `None` once a chunk ends with the largest possible row ID.
         let mut gap_start = Some(i64::MIN);
         let mut new_chunks = Vec::new();
         // Each iteration fills the gap before `chunk`. The final `None` stands for the table's end.
         for chunk in old_chunks.into_iter().map(Some).chain([None]) {
-            let row_id_range = chunk.as_ref().map(|chunk| chunk.row_id_range());
-            let gap = gap_start
+            let gap_end = chunk.as_ref().map(|chunk| chunk.first_row_id());
+            let mut gap = gap_start
                 .into_iter()
                 .flat_map(|gap_start| rows.iter_from(Bound::Included(&gap_start)))
-                .map(|(_, row)| row);
-            let mut gap = gap
-                .take_while(|row| row_id_range.is_none_or(|(first, _)| super::row_id(row) < first));
+                .map(|(_, row)| row)
+                .take_while(|row| gap_end.is_none_or(|end| super::row_id(row) < end));
             loop {
                 let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();
                 if rows.is_empty() {
@@ -131,7 +140,7 @@ impl ChunkCache {
                 }
                 new_chunks.push(Rc::new(Chunk { rows, columns: Vec::new() }));
             }
-            gap_start = row_id_range.and_then(|(_, last)| last.checked_add(1));
+            gap_start = chunk.as_ref().and_then(|chunk| chunk.last_row_id().checked_add(1));
             new_chunks.extend(chunk);
         }
         self.chunks = new_chunks;

@@ -1,5 +1,13 @@
 //! The logical shards of a cluster: those it started with, and those split off since.
 //!
+//! Applying a table's sharding rule to a larger number of shards could move nearly every row.
+//! Instead, the rule always places a key among the *initial* shards, and each later shard is
+//! described by a *split*, which selects the keys that moved to it. To find a key's shard, start
+//! with the rule's answer and replay the splits in order.
+//!
+//! For example, a cluster starts with s0 and s1, and then splits s1 at the key 100. If the rule
+//! puts the keys 70 and 150 on s1, then 70 stays there and 150 moves to the new shard s2.
+//!
 //! A split is a function of the shard key alone, so co-located tables stay co-located.
 
 use super::ShardingRule;
@@ -9,6 +17,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_sql_value::Value;
 
+/// The history of a cluster's shards.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Layout {
     pub initial_shards: usize,
@@ -26,7 +35,7 @@ pub enum Split {
     Half(usize),
     /// The keys of `shard` from `value` on.
     At { rule: ShardingRule, shard: usize, value: Value },
-    /// The keys that equal `value`.
+    /// The keys that equal `value`, which isolates one tenant on a shard of its own.
     Tenant { rule: ShardingRule, value: Value },
 }
 
@@ -62,15 +71,20 @@ impl SplitRule {
         })
     }
 
+    /// The shard that holds `key` after all splits.
     pub(super) fn shard(&self, key: &[Value]) -> usize {
         let mut shard = self.declared.shard(key, self.layout.initial_shards);
-        let (hash, mut shared_shards, mut is_isolated) =
-            (hash_key(key), self.layout.initial_shards as u64, false);
+        let hash = hash_key(key);
+        // The number of shards so far that are not reserved for a single tenant.
+        let mut shared_shards = self.layout.initial_shards as u64;
+        let mut is_isolated = false;
         for (new_shard, split) in self.splits() {
             let is_tenant = matches!(split, Split::Tenant { .. });
             shared_shards += u64::from(!is_tenant);
+            // A pseudo-random number that is fixed for this key and split.
             let draw = mix(hash ^ mix(new_shard as u64));
             let moves = match split {
+                // The n-th shard takes each key with probability 1/n, which keeps the shares equal.
                 Split::Rebalance => !is_isolated && draw.is_multiple_of(shared_shards),
                 Split::Half(source) => shard == *source && draw.is_multiple_of(2),
                 Split::At { shard: source, value, .. } => {
@@ -79,14 +93,15 @@ impl SplitRule {
                 Split::Tenant { value, .. } => key.first() == Some(value),
             };
             if moves {
-                (shard, is_isolated) = (new_shard, is_isolated || is_tenant);
+                shard = new_shard;
+                is_isolated |= is_tenant;
             }
         }
         shard
     }
 
     /// The shards that now hold the keys of the initial `shards` whose first column is within the
-    /// inclusive bounds.
+    /// inclusive bounds. A bound of `None` leaves that side open.
     pub(crate) fn successors(
         &self,
         mut shards: Vec<usize>,
@@ -94,6 +109,8 @@ impl SplitRule {
         high: Option<&Value>,
     ) -> Vec<usize> {
         let reaches = |value| high.is_none_or(|high| high >= value);
+        // In the comparisons with `low`, `None` is less than every value, as an open bound should
+        // be.
         for (new_shard, split) in self.splits() {
             let gains_keys = match split {
                 Split::Rebalance => !shards.is_empty(),
@@ -101,9 +118,10 @@ impl SplitRule {
                 Split::At { shard, value, .. } => shards.contains(shard) && reaches(value),
                 Split::Tenant { value, .. } => low <= Some(value) && reaches(value),
             };
+            // Drop the shards that have given up every key within the bounds.
             match split {
                 Split::At { shard, value, .. } if low >= Some(value) => {
-                    shards.retain(|it| it != shard);
+                    shards.retain(|candidate| candidate != shard);
                 }
                 Split::Tenant { value, .. } if low == Some(value) && high == low => shards.clear(),
                 _ => {}

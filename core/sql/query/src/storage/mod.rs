@@ -1,6 +1,9 @@
 //! The description of stored rows that planning and execution need: which shard holds a row, how
 //! a scan reaches it, and the chunks in which a scan returns it.
 //!
+//! The crate root defines *shard key*, *reference table* and *row ID*. Two tables are *co-located*
+//! if equal keys are on the same shard in both, so that a join on those keys moves no rows.
+//!
 //! The store itself, with its versions and locks, belongs to the database above this crate.
 
 mod access_path;

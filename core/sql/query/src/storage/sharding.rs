@@ -1,4 +1,14 @@
-//! Row placement by hash, consistent hashing (Karger et al., 1997), range or list.
+//! Sharding rules, which map a row's shard key to the shard that stores the row.
+//!
+//! The gateway uses a rule to route each written row, and the planner to skip the shards that
+//! cannot hold a match. The rules make different trade-offs:
+//!
+//! - *Hash* spreads keys evenly, but a range of keys touches every shard.
+//! - *Ring* is consistent hashing (Karger et al., 1997). Each shard owns many points, called
+//!   tokens, on a circle of hashes, and a key belongs to the first token at or after its hash.
+//! - *Range* keeps neighboring keys together. With the split points 10 and 20 on three shards, the
+//!   key 15 is on the second shard, and `key < 20` need not visit the third.
+//! - *List* names the values of each shard, such as the countries of a region.
 
 use super::{SplitRule, VendorHash};
 use alloc::rc::Rc;
@@ -24,14 +34,13 @@ pub enum ShardingRule {
     Vendor(VendorHash, Rc<[Type]>),
     /// Consistent hashing: sorted tokens, each with its shard.
     Ring(Rc<[(u64, u64)]>),
-    /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
-    /// may be a key prefix.
-    /// Ranges are assigned to shards round-robin.
+    /// Sorted split points, each the inclusive start of a range. NULL sorts first, and a split
+    /// point may be a key prefix. Ranges are assigned to shards round-robin.
     Range(Vec<Vec<Value>>),
     /// List `i` holds the values of shard `i`, modulo the shard count. Unlisted values count as one
     /// more list at the end.
     List(Vec<Vec<Value>>),
-    /// In two steps: a partition, then a shard of that partition.
+    /// Chooses a group of shards by one rule, and then a shard of that group by another.
     Subpartitioned(Rc<Subpartitioning>),
     /// Another rule, after shards were added to the cluster.
     Split(Rc<SplitRule>),
@@ -56,6 +65,7 @@ pub struct Subpartitioning {
 }
 
 impl Subpartitioning {
+    /// The number of partitions that fit into `shards` shards, and at least one.
     #[must_use]
     pub fn partition_count(&self, shards: usize) -> usize {
         (shards / self.shards_per_partition.max(1)).max(1)
@@ -64,8 +74,9 @@ impl Subpartitioning {
     /// The shards of a partition. Leftover shards make some partitions larger.
     #[must_use]
     pub fn partition_shards(&self, partition: usize, shards: usize) -> Range<usize> {
-        partition * shards / self.partition_count(shards)
-            ..(partition + 1) * shards / self.partition_count(shards)
+        let partition_count = self.partition_count(shards);
+        let first_shard = |partition: usize| partition * shards / partition_count;
+        first_shard(partition)..first_shard(partition + 1)
     }
 }
 
@@ -99,6 +110,7 @@ pub(super) fn hash_key(key: &[Value]) -> u64 {
     hasher.finish()
 }
 
+/// The tokens (virtual nodes) of each shard on a ring. More tokens even out the shards' shares.
 const VNODES_PER_SHARD: u64 = 128;
 
 impl ShardingRule {
@@ -140,19 +152,22 @@ impl ShardingRule {
             Self::Ring(tokens) => {
                 let hash = hash_key(key);
                 let next = tokens.get(tokens.partition_point(|(token, _)| *token < hash));
+                // A hash beyond the last token wraps around to the first.
                 next.or(tokens.first()).map_or(0, |(_, shard)| *shard as usize % shards)
             }
-            Self::Range(bounds) => bounds.partition_point(|bound| **bound <= *key) % shards,
+            Self::Range(bounds) => {
+                let range_index = bounds.partition_point(|bound| **bound <= *key);
+                range_index % shards
+            }
             Self::Subpartitioned(levels) => {
                 let (outer, inner) = key.split_at(levels.outer_column_count.min(key.len()));
-                let partition_shards = levels.partition_shards(
-                    levels.outer.shard(outer, levels.partition_count(shards)),
-                    shards,
-                );
+                let partition = levels.outer.shard(outer, levels.partition_count(shards));
+                let partition_shards = levels.partition_shards(partition, shards);
                 partition_shards.start + levels.inner.shard(inner, partition_shards.len())
             }
             Self::List(lists) => {
-                lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
+                let list_index = lists.iter().position(|list| list.contains(value));
+                list_index.unwrap_or(lists.len()) % shards
             }
             Self::Split(split) => split.shard(key),
             Self::Reference | Self::Unsharded => 0,
@@ -179,14 +194,20 @@ impl ShardingRule {
             return split.successors(initial, low.first(), high.first());
         }
         let Self::Range(bounds) = self else { return (0..shards).collect() };
-        let first = bounds.partition_point(|bound| **bound <= *low);
-        let last = bounds
-            .partition_point(|bound| **bound < *high || !high_exclusive && bound.starts_with(high));
-        if first > last {
+        // Range `i` ends just before split point `i`, so counting split points gives a range's
+        // index.
+        let first_range = bounds.partition_point(|bound| **bound <= *low);
+        let last_range = bounds.partition_point(|bound| {
+            **bound < *high || (!high_exclusive && bound.starts_with(high))
+        });
+        if first_range > last_range {
             return Vec::new();
         }
         let mut is_selected = alloc::vec![false; shards];
-        (first..=last).take(shards).for_each(|range| is_selected[range % shards] = true);
+        // Ranges are assigned round-robin, so `shards` consecutive ones cover every shard.
+        for range_index in (first_range..=last_range).take(shards) {
+            is_selected[range_index % shards] = true;
+        }
         (0..shards).filter(|shard| is_selected[*shard]).collect()
     }
 
@@ -214,7 +235,7 @@ mod tests {
 
     #[test]
     fn range_pruning_matches_point_routing() {
-        let bounds = [10, 20, 30, 40].map(|it| vec![Value::Integer(it)]).to_vec();
+        let bounds = [10, 20, 30, 40].map(|bound| vec![Value::Integer(bound)]).to_vec();
         let rule = ShardingRule::Range(bounds);
         for shards in 1..7 {
             for low in 0..50 {
@@ -225,7 +246,8 @@ mod tests {
                         /* high_exclusive */ false,
                         shards,
                     );
-                    let expected = (low..=high).map(|it| rule.shard(&[Value::Integer(it)], shards));
+                    let expected =
+                        (low..=high).map(|key| rule.shard(&[Value::Integer(key)], shards));
                     let mut expected: vec::Vec<usize> = expected.collect();
                     expected.sort_unstable();
                     expected.dedup();

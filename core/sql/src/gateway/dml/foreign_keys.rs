@@ -179,8 +179,7 @@ pub(crate) fn distinct_keys<'r>(
         if key.iter().any(Value::is_null) {
             continue;
         }
-        let (_, is_new) = seen.intern(&key);
-        if is_new {
+        if seen.intern(&key).is_new {
             keys.push(key);
         }
     }
@@ -242,8 +241,7 @@ impl Link<'_> {
                     let trimmed = Value::text(text.trim_end_matches(' '));
                     key[index] = trimmed;
                 }
-                let (_, is_new) = seen.intern(&key[..]);
-                is_new
+                seen.intern(&key[..]).is_new
             });
         }
     }

@@ -202,9 +202,8 @@ impl WriteExecution {
         let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
         for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
             for ProbedRow { row, .. } in rows {
-                let (_, is_new) = existing_keys[*index_position]
-                    .intern(&table.indexes[*index_position].key(&row));
-                if is_new {
+                let key = table.indexes[*index_position].key(&row);
+                if existing_keys[*index_position].intern(&key).is_new {
                     existing_rows[*index_position].push((*shard, row));
                 }
             }

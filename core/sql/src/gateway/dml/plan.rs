@@ -115,7 +115,8 @@ impl SessionContext<'_> {
         let keep_explain_tree = is_explain || self.gateway.settings.keep_explain_trees;
         let mut planner = Planner::new(
             shards,
-            (&self.gateway.estimates.row_counts, &self.gateway.estimates.sketches),
+            &self.gateway.estimates.row_counts,
+            &self.gateway.estimates.sketches,
             column_info,
             dialect,
             keep_explain_tree,

@@ -32,7 +32,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::bind::{DeferredOutputs, RowProjection};
 use shardlab_sql_query::catalog::{Index, Table};
-use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_query::executor::{Interned, KeyInterner};
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
@@ -461,7 +461,7 @@ impl WriteExecution {
             }
             for (index_position, key) in &keys {
                 let (seen, positions) = &mut new_keys[*index_position];
-                let (key_id, is_new) = seen.intern(key);
+                let Interned { id: key_id, is_new } = seen.intern(key);
                 if is_new {
                     positions.push(inserted.len());
                 } else {

@@ -23,7 +23,7 @@ use core::cell::Cell;
 use core::ops::Range;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::distributed_planner::{
-    DistributedPlan, Exchange, ExplainNode, Stage, StageKind,
+    DistributedPlan, Exchange, ExplainNode, Repartition, Stage, StageKind,
 };
 use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
 use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
@@ -336,7 +336,7 @@ impl QueryExecution {
         let Some(results) = &self.stage_outputs[exchange.source_stage] else {
             return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
         };
-        let Some((sharding, shard_count)) = &exchange.repartition else {
+        let Some(Repartition { sharding, shard_count }) = &exchange.repartition else {
             return vec![Rc::clone(results)];
         };
         let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shard_count];

@@ -64,10 +64,7 @@ impl RecursionState {
                 .hint("add a termination condition, or use UNION instead of UNION ALL"));
         }
         if !union_all {
-            iteration_rows.retain(|row| {
-                let (_, is_new) = self.seen.intern(row);
-                is_new
-            });
+            iteration_rows.retain(|row| self.seen.intern(row).is_new);
         }
         memory.charge_rows(iteration_rows)?;
         if !union_all {

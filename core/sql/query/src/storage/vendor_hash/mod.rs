@@ -1,5 +1,10 @@
 //! The hash sharding functions of other databases, reproduced bit for bit so that simulated data
-//! skew matches those systems. Vitess calls such a function a vindex.
+//! skew matches those systems.
+//!
+//! Each product hashes the shard key to a fixed-width number, and then maps that number to a shard.
+//! PostgreSQL takes the remainder, and the others give each shard an equal range. For example, with
+//! four shards, Cassandra's first shard owns the lowest quarter of the signed 64-bit tokens.
+//! Vitess calls its hash functions *vindexes*, and their results *keyspace IDs*.
 
 mod cassandra;
 mod mongodb;
@@ -34,6 +39,12 @@ pub enum VendorHash {
     VitessNumeric,
     /// The vindex `reverse_bits`.
     VitessReverseBits,
+}
+
+/// One value of a shard key, with the type as which it is hashed.
+struct KeyPart {
+    value: Value,
+    key_type: Type,
 }
 
 impl VendorHash {
@@ -91,18 +102,23 @@ impl VendorHash {
     /// Returns the key's shard. Most of the products reject NULL, but it is accepted here.
     pub(super) fn shard(self, key_types: &[Type], key: &[Value], shards: u64) -> u64 {
         // Cast so that 5.0 routes like 5. A value that cannot be cast matches no key.
-        let convert = |(value, key_type): (&Value, &Type)| {
-            (cast(value, *key_type, Dialect::Postgres).unwrap_or(Value::Null), *key_type)
+        let convert = |(value, &key_type): (&Value, &Type)| KeyPart {
+            value: cast(value, key_type, Dialect::Postgres).unwrap_or(Value::Null),
+            key_type,
         };
-        let key: SmallVec<[(Value, Type); 2]> = key.iter().zip(key_types).map(convert).collect();
-        let Some((first, first_type)) = key.first() else { return 0 };
+        let key: SmallVec<[KeyPart; 2]> = key.iter().zip(key_types).map(convert).collect();
+        let Some(KeyPart { value: first, key_type: first_type }) = key.first() else { return 0 };
         match self {
-            Self::Postgres => partition_hash(key.iter().map(|it| (&it.0, it.1))) % shards,
+            Self::Postgres => {
+                partition_hash(key.iter().map(|part| (&part.value, part.key_type))) % shards
+            }
             Self::Citus if first.is_null() => 0,
             Self::Citus => {
                 // Citus slices the signed range; flipping the sign bit makes it start at zero.
                 let token = postgres::hash(first, *first_type, /* seed */ 0) as u32 ^ (1 << 31);
-                (u64::from(token) / ((1 << 32) / shards).max(1)).min(shards - 1)
+                let tokens_per_shard = ((1 << 32) / shards).max(1);
+                // The last shard also takes the remainder of the division.
+                (u64::from(token) / tokens_per_shard).min(shards - 1)
             }
             Self::MongoDb => token_range(mongodb_hash(first, *first_type), shards),
             Self::Cassandra => token_range(cassandra::token(&key), shards),
@@ -126,7 +142,8 @@ impl VendorHash {
         // bytes matter. Shard `i` starts at the prefix `floor(i * 2^bits / shards)`: 0x00, 0x55 and
         // 0xaa for three shards. The formula finds the last shard that starts at or below the ID.
         let bits = if shards <= 256 { 8 } else { 16 };
-        (((keyspace_id >> (64 - bits)) + 1) * shards - 1) >> bits
+        let prefix = keyspace_id >> (u64::BITS - bits);
+        ((prefix + 1) * shards - 1) >> bits
     }
 }
 
@@ -137,6 +154,7 @@ fn vitess_hash(key: i64) -> u64 {
     u64::from_be_bytes(block.into())
 }
 
+/// The 16 bytes of a UUID, which this engine holds as text.
 fn uuid_bytes(text: &str) -> Vec<u8> {
     decode_hex(&text.replace('-', "")).unwrap_or_default()
 }

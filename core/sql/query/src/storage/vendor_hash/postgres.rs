@@ -1,4 +1,9 @@
 //! PostgreSQL's hash functions, which Citus also uses.
+//!
+//! Each type first reduces a value to bytes in such a way that equal values get equal bytes: for
+//! example, the NUMERIC values 1.5 and 1.50 differ only in zeros that are dropped. Bob Jenkins's
+//! lookup3 then hashes the bytes. The results must match PostgreSQL's bit for bit, so the constants
+//! and steps here follow its source and have no meaning of their own.
 
 use super::uuid_bytes;
 use alloc::string::ToString;
@@ -10,13 +15,20 @@ const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
 /// Added by PostgreSQL's `hash_combine64`, even for a single key column.
 const HASH_COMBINE_CONSTANT: u64 = 0x49a0_f4dd_15e5_a8e3;
 
-/// The hash by which PostgreSQL assigns a row to a partition. NULL keys are skipped.
+/// The hash by which PostgreSQL assigns a row to a partition, given the value and type of each key
+/// column. NULL keys are skipped.
 pub(crate) fn partition_hash<'v>(keys: impl Iterator<Item = (&'v Value, Type)>) -> u64 {
-    keys.filter(|(key, _)| !key.is_null()).fold(0, |hash: u64, (key, key_type)| {
-        hash ^ [HASH_COMBINE_CONSTANT, hash << 54, hash >> 7]
-            .into_iter()
-            .fold(self::hash(key, key_type, PARTITION_SEED), u64::wrapping_add)
-    })
+    let mut row_hash = 0;
+    for (key, key_type) in keys.filter(|(key, _)| !key.is_null()) {
+        row_hash = combine(row_hash, hash(key, key_type, PARTITION_SEED));
+    }
+    row_hash
+}
+
+/// PostgreSQL's `hash_combine64`.
+fn combine(row_hash: u64, column_hash: u64) -> u64 {
+    let shifted = (row_hash << 54).wrapping_add(row_hash >> 7);
+    row_hash ^ column_hash.wrapping_add(HASH_COMBINE_CONSTANT).wrapping_add(shifted)
 }
 
 /// PostgreSQL's 64-bit hash of a value. With the seed 0, its low half is the 32-bit hash.
@@ -46,6 +58,7 @@ fn hash_integer(number: i64, seed: u64) -> u64 {
     lookup3(&(folded as u32).to_le_bytes(), seed)
 }
 
+/// Equal floats must hash alike, so 0 and -0 share one hash, and so do all NaNs.
 fn hash_float(number: f64, seed: u64) -> u64 {
     const CANONICAL_NAN: u64 = 0x7ff8 << 48;
     if number == 0.0 {
@@ -59,21 +72,29 @@ fn hash_float(number: f64, seed: u64) -> u64 {
 fn hash_numeric(number: &Decimal, seed: u64) -> u64 {
     let text = number.abs().to_string();
     let (integer, fraction) = text.split_once('.').unwrap_or((&text, ""));
-    let parse = |group: &[u8]| group.iter().fold(0, |sum, it| sum * 10 + u16::from(it - b'0'));
-    let pad = |group: &[u8]| parse(group) * 10_u16.pow(4 - group.len() as u32);
+    // Each base-10,000 digit is a group of four decimal digits, counted from the decimal point.
+    let parse =
+        |group: &[u8]| group.iter().fold(0, |sum, ascii| sum * 10 + u16::from(ascii - b'0'));
+    let parse_padded = |group: &[u8]| parse(group) * 10_u16.pow(4 - group.len() as u32);
     let mut digits: Vec<u16> = integer.as_bytes().rchunks(4).rev().map(parse).collect();
-    digits.extend(fraction.as_bytes().chunks(4).map(pad));
-    let Some(first) = digits.iter().position(|it| *it != 0) else { return seed.wrapping_sub(1) };
-    let last = digits.iter().rposition(|it| *it != 0).unwrap_or(first);
-    let bytes: Vec<u8> = digits[first..=last].iter().flat_map(|it| it.to_le_bytes()).collect();
+    digits.extend(fraction.as_bytes().chunks(4).map(parse_padded));
+
+    let Some(first) = digits.iter().position(|digit| *digit != 0) else {
+        // PostgreSQL's hash of zero.
+        return seed.wrapping_sub(1);
+    };
+    let last = digits.iter().rposition(|digit| *digit != 0).unwrap_or(first);
+    let significant = &digits[first..=last];
+    let bytes: Vec<u8> = significant.iter().flat_map(|digit| digit.to_le_bytes()).collect();
     let exponent = integer.len().div_ceil(4) as i64 - 1 - first as i64;
     lookup3(&bytes, seed) ^ exponent as u64
 }
 
-/// Bob Jenkins's lookup3 (2006), in PostgreSQL's variant for little-endian machines.
+/// Bob Jenkins's lookup3 (2006), in PostgreSQL's variant for little-endian machines. It adds each
+/// block of 12 bytes to a state of three words, and mixes the state after each block.
 fn lookup3(bytes: &[u8], seed: u64) -> u64 {
     let add = |state: &mut [u32; 3], words: [u32; 3]| {
-        state.iter_mut().zip(words).for_each(|(it, word)| *it = it.wrapping_add(word));
+        state.iter_mut().zip(words).for_each(|(sum, word)| *sum = sum.wrapping_add(word));
     };
     let words = |block: &[u8]| {
         let mut words = [0; 3];
