@@ -147,7 +147,7 @@ fn sample_descriptions_match_their_snapshots() {
         "quorum-hints",
         "raft-bug-figure-8",
         "weights",
-        "region-locks",
+        "region-versions",
         "sql-joins",
         "storage-bug-ack",
         "txn-deadlock",

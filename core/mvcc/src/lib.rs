@@ -1,7 +1,7 @@
 //! Concurrency control structures of one shard: a lock table and a history of superseded versions.
 //!
 //! Both are plain values without I/O or clocks, so they can be part of a replicated state machine.
-//! SQL shards and key-value regions both use them.
+//! SQL shards use both, and key-value regions use the history.
 //!
 //! # Example
 //!

@@ -117,15 +117,6 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         });
     }
 
-    /// Releases the locks that `owner` holds on one key.
-    pub fn release_key(&mut self, owner: O, key: &K) {
-        let Some(claims) = self.granted.get_mut(key) else { return };
-        claims.retain(|claim| claim.owner != owner);
-        if claims.is_empty() {
-            self.granted.remove(key);
-        }
-    }
-
     fn conflicting_holders(&self, owner: O, key: &K, mode: LockMode) -> impl Iterator<Item = O> {
         let claims = self.granted.get(key).into_iter().flatten();
         claims

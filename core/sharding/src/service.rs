@@ -131,9 +131,6 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
 
     /// Runs between `ingest` and checksum verification.
     fn after_ingest(_: &mut IncomingShard<Self>, _: &MigrationChunk<Self>) {}
-
-    /// Runs when the group starts serving a migrated shard.
-    fn on_installed(_: &mut Self::State, _: &Self::Shard) {}
 }
 
 /// Marks a service whose messages can be sent over a real network.

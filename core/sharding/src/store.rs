@@ -339,7 +339,6 @@ impl<S: Service> GroupStore<S> {
             *copy = IncomingShard::default();
             return Some(InstallResult::ChecksumMismatch);
         }
-        S::on_installed(&mut self.state, &copy.data);
         let data = Rc::new(core::mem::take(&mut copy.data));
         // Only `bugs.serve_early` serves the shard before this point.
         let starts_serving = !self.serves(shard);

@@ -117,7 +117,6 @@ fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
             "membership-converged",
             "converged",
             "settled",
-            "unlocked",
             "bank-total",
             "no-orphaned-locks",
             "serializable-transfers",

@@ -384,7 +384,7 @@ impl<S: Service> MaelstromNode<S> {
                 let value: Json = serde_json::from_str(text).unwrap_or(Json::Null);
                 self.reply(&client, &msg_id, json!({ "type": "read_ok", "value": value }));
             }
-            Outcome::Written(_) | Outcome::Committed => {
+            Outcome::Written(_) => {
                 let kind = if is_cas { "cas_ok" } else { "write_ok" };
                 self.reply(&client, &msg_id, json!({ "type": kind }));
             }
@@ -399,7 +399,7 @@ impl<S: Service> MaelstromNode<S> {
                     "the current value does not match `from`",
                 );
             }
-            Outcome::Refused | Outcome::RolledBack => {
+            Outcome::Refused => {
                 self.reply_error(&client, &msg_id, UNAVAILABLE, "request rejected");
             }
             // The operation may have taken effect. `Rows` answers scans, which are never submitted.

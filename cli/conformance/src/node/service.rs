@@ -186,8 +186,6 @@ impl Service for Sharded {
             // No circuit breaker and no stale reads.
             breaker_threshold: None,
             read_staleness: None,
-            // The fraction of puts that the client would extend into two-key transactions.
-            txn_ppm: 0,
         };
         shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, router_config)))
     }

@@ -3,11 +3,9 @@
 use super::bugs::Bug;
 use super::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
-use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData, TxnLock};
+use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData};
 use super::display;
-use super::store::{
-    CopyState, GroupState, GroupStore, IncomingShard, InstallResult, SnapshotRead, TxnStepResult,
-};
+use super::store::{CopyState, GroupState, GroupStore, IncomingShard, InstallResult, SnapshotRead};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -51,10 +49,6 @@ pub enum KvOutput {
     SnapshotRead(Rc<SnapshotRead>),
     /// MVCC garbage collection ran.
     GarbageCollected { horizon: MvccTimestamp, dropped_versions: u64 },
-    /// A step of a cross-shard transaction was applied.
-    TxnStep(Rc<TxnStepResult>),
-    /// The request was blocked by this lock.
-    BlockedByLock(Rc<TxnLock>),
 }
 
 tagged!(KvOutput {
@@ -62,8 +56,6 @@ tagged!(KvOutput {
     1 NotServed(payload),
     2 SnapshotRead(payload),
     3 GarbageCollected { horizon, dropped_versions },
-    4 TxnStep(payload),
-    5 BlockedByLock(payload),
 });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -85,22 +77,12 @@ impl Service for KvService {
         let store = &mut replica.store;
         match command {
             KvCommand::Client(request) => {
-                // `step` is set if the request is part of a cross-shard transaction.
-                let result = match (
-                    &request.step,
-                    request.timestamp.filter(|_| request.operation.kind.is_read()),
-                ) {
-                    (Some(step), _) => Self::apply_txn_step(store, request, step),
-                    (None, Some(read_ts)) => {
-                        let read = Self::read_at(store, request, read_ts).map(Rc::new);
-                        ApplyResult::Service(
-                            read.map_or_else(KvOutput::NotServed, KvOutput::SnapshotRead),
-                        )
-                    }
-                    (None, None) => to_apply_result(Self::execute(store, request)),
+                let Some(read_ts) = request.timestamp.filter(|_| request.operation.kind.is_read())
+                else {
+                    return to_apply_result(Self::execute(store, request));
                 };
-                // A scan or snapshot read that covers a transaction's lock becomes `BlockedByLock`.
-                Self::check_read_locks(store, request, result)
+                let read = Self::read_at(store, request, read_ts).map(Rc::new);
+                ApplyResult::Service(read.map_or_else(KvOutput::NotServed, KvOutput::SnapshotRead))
             }
             KvCommand::CollectGarbage(horizon) => {
                 ApplyResult::Service(KvOutput::GarbageCollected {
@@ -140,7 +122,7 @@ impl Service for KvService {
         max_bytes: u64,
     ) -> Option<(KvBatch, CopyCursor)> {
         let (items, end) = shard.next_batch(cursor, max_bytes)?;
-        Some((KvBatch::new(shard, items), end))
+        Some((KvBatch::new(items), end))
     }
 
     fn completed_rounds(cursor: &CopyCursor) -> u32 {
@@ -152,7 +134,7 @@ impl Service for KvService {
     }
 
     fn ingest(copy: &mut ShardData, batch: &KvBatch, state: &GroupState) {
-        copy.ingest(&batch.items, &batch.txn_commit_timestamps, state.keeps_versions());
+        copy.ingest(&batch.items, state.keeps_versions());
     }
 
     fn is_batch_empty(batch: &KvBatch) -> bool {
@@ -198,10 +180,6 @@ impl Service for KvService {
         display::describe_output(group, output)
     }
 
-    fn output_trigger(output: &KvOutput) -> Option<&'static str> {
-        display::output_trigger(output)
-    }
-
     fn state_digest(state: &GroupState) -> u64 {
         StableHasher::of(&state.bugs)
     }
@@ -229,10 +207,6 @@ impl Service for KvService {
             true => ControlFlow::Break(Self::install_special(store, chunk)),
             false => ControlFlow::Continue(()),
         }
-    }
-
-    fn on_installed(state: &mut GroupState, shard: &ShardData) {
-        state.may_hold_locks |= !shard.locks().is_empty();
     }
 
     fn after_ingest(copy: &mut IncomingShard, chunk: &MigrationChunk) {
@@ -267,9 +241,6 @@ fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResul
         }
         // The client has since issued a later request.
         Ok((_, ExecResult::Stale)) => ApplyResult::NoOp,
-        Ok((_, ExecResult::BlockedByLock(lock))) => {
-            ApplyResult::Service(KvOutput::BlockedByLock(lock))
-        }
         Err(shard) => ApplyResult::Service(KvOutput::NotServed(shard)),
     }
 }

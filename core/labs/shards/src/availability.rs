@@ -199,9 +199,6 @@ pub(super) fn outage(
             is_holder_down |= ledger.usage(ledger_id(*group)).keys > 0;
         }
     }
-    if monitor.groups_with_acknowledged_locks().any(|group| !healthy_groups.contains(&group)) {
-        return Some(NO_QUORUM);
-    }
     states.retain(|(group, _)| healthy_groups.contains(group));
     let handoffs = || states.iter().flat_map(|(_, state)| state.store.outgoing_shards());
     if !is_holder_down && handoffs().next().is_none() {

@@ -36,8 +36,6 @@ pub enum Bug {
     LoseReadTimestamp = 10,
     /// A split drops the right half's maximum read timestamp.
     SplitLosesReadTimestamp = 11,
-    /// A split drops the right half's locks.
-    SplitLosesLocks = 12,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -82,7 +80,6 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "split-loses-read-timestamps",
         "a split drops the new region's maximum read timestamp",
     ),
-    (Bug::SplitLosesLocks, "split-loses-locks", "a split drops the new region's locks"),
 ];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

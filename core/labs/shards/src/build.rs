@@ -114,7 +114,7 @@ impl Setup for Spec {
         layout
     }
 
-    /// The node that the runtime credits with cluster-wide events; not a transaction coordinator.
+    /// The node that the runtime credits with cluster-wide events.
     fn coordinator(layout: &ClusterLayout) -> NodeId {
         layout.controllers.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -343,12 +343,7 @@ impl Spec {
         };
         let sharding = ShardingConfig {
             preloaded_shards: preloaded_shards(&layout.initial_config, node, items),
-            initial_state: GroupState {
-                features,
-                bugs,
-                preload_node: Some(preload_node),
-                may_hold_locks: false,
-            },
+            initial_state: GroupState { features, bugs, preload_node: Some(preload_node) },
             poll_interval: self.poll_interval,
             verify_checksums: self.verify_checksums,
             moves_replicas: features.group_per_shard,
@@ -358,7 +353,6 @@ impl Spec {
         ServerConfig {
             sharding: Rc::new(sharding),
             preloaded: if node == preload_node { items.into() } else { Rc::default() },
-            lock_ttl: self.lock_ttl,
             strategy: self.strategy,
             policy: self.planner_policy(),
             features,

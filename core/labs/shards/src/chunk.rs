@@ -1,8 +1,8 @@
 //! Migration chunks and the resumable copy cursor.
 //!
 //! A migration copies a shard from a *source* Raft group to a *target* group. Besides keys, it
-//! moves *client state*: each client's deduplication entries, which keep a retried request from
-//! executing twice, and its transaction locks.
+//! moves *client state*: each client's deduplication entry, which keeps a retried request from
+//! executing twice.
 //!
 //! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
 //! writes since the previous round began. The target replicates the cursor through its log and the
@@ -16,7 +16,7 @@
 //! version `to_version`. Later keys are at least as new as the previous round's `to_version`.
 
 use super::app::KvService;
-use super::data::{BackdatedVersion, ClientId, ClientStates, ShardData};
+use super::data::{ClientId, ClientStates, ShardData};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -35,7 +35,7 @@ pub struct CopyCursor {
     pub to_version: u64,
     /// The last key copied in this round; `None` between rounds.
     pub last_key: Option<Key>,
-    /// Deduplication and lock state of clients with lower IDs has already been sent.
+    /// The deduplication entries of clients with lower IDs have already been sent.
     pub next_client: ClientId,
 }
 
@@ -80,10 +80,7 @@ pub type InstalledShard = shardlab_sharding::chunk::InstalledShard<KvService>;
 pub struct KvBatch {
     /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
-    /// Commit timestamps of those `items` that transactions wrote. Such a version is *backdated*:
-    /// it is visible from its commit timestamp, which precedes the timestamp in its version number.
-    pub txn_commit_timestamps: Vec<BackdatedVersion>,
-    /// Deduplication and lock state too large for `handoff`, sent ahead in a chunk of its own.
+    /// Deduplication entries too many for `handoff`, sent ahead in a chunk of their own.
     pub client_states: Option<Rc<ClientStates>>,
     /// Set on the reply to an on-demand fetch, which does not advance the cursor.
     pub requested_key: Option<Key>,
@@ -92,24 +89,21 @@ pub struct KvBatch {
 
 impl KvBatch {
     #[must_use]
-    pub fn new(data: &ShardData, items: Vec<Item>) -> Self {
-        let txn_commit_timestamps = data.backdated_versions_of_items(&items);
-        Self { items: items.into(), txn_commit_timestamps, ..Self::default() }
+    pub fn new(items: Vec<Item>) -> Self {
+        Self { items: items.into(), ..Self::default() }
     }
 
     /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let items: u64 = self.items.iter().map(Item::bytes).sum();
-        items
-            + BackdatedVersion::SIMULATED_BYTES * self.txn_commit_timestamps.len() as u64
-            + self.client_states.as_ref().map_or(0, |clients| clients.bytes())
+        items + self.client_states.as_ref().map_or(0, |clients| clients.bytes())
     }
 
     /// The batch's part of the shard's checksum.
     #[must_use]
     pub fn checksum(&self) -> u64 {
-        checksum(self.items.iter()).wrapping_add(checksum(self.txn_commit_timestamps.iter()))
+        checksum(self.items.iter())
     }
 
     #[must_use]

@@ -1,15 +1,13 @@
-//! Shard contents: keys, versions, locks and the deduplication table.
+//! Shard contents: keys, versions and the deduplication table.
 //!
 //! These migrate together, so a retry at the new owner returns the original outcome.
 
 mod handoff;
-mod locks;
 mod mvcc;
 mod split_merge;
 
 pub use handoff::{ClientStates, HandoffState};
-pub use locks::{TxnId, TxnLock, TxnStatus, TxnStep};
-pub use mvcc::{BackdatedVersion, MvccTimestamp, ReadWindow, is_next_version};
+pub use mvcc::{MvccTimestamp, ReadWindow, is_next_version};
 
 use super::chunk::CopyCursor;
 use super::configuration::ShardId;
@@ -36,17 +34,13 @@ pub struct ClientRequest {
     pub region: Option<ShardId>,
     /// With MVCC: the read timestamp, or the leader's clock for a write.
     pub timestamp: Option<MvccTimestamp>,
-    /// The commit protocol step, such as a prewrite, if the request belongs to a transaction.
-    pub step: Option<Rc<TxnStep>>,
 }
 
 impl ClientRequest {
     /// Size excluding client ID and sequence number.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.operation.bytes()
-            + self.timestamp.map_or(0, |_| size_of::<u64>() as u64)
-            + self.step.as_deref().map_or(0, TxnStep::bytes)
+        self.operation.bytes() + self.timestamp.map_or(0, |_| size_of::<u64>() as u64)
     }
 }
 
@@ -59,9 +53,6 @@ impl Hash for ClientRequest {
         if let Some(timestamp) = self.timestamp {
             timestamp.hash(state);
         }
-        if let Some(step) = &self.step {
-            step.hash(state);
-        }
     }
 }
 
@@ -71,7 +62,6 @@ pub struct ShardData {
     items: CowMap<Rc<Item>>,
     /// Superseded versions, kept for snapshot reads.
     mvcc: Option<Rc<mvcc::MvccState>>,
-    locks: Option<Rc<locks::TxnState>>,
     /// The GC horizon, below which snapshots cannot be read, and the highest read timestamp, which
     /// later writes must exceed so that snapshot reads stay repeatable.
     read_window: ReadWindow,
@@ -90,7 +80,6 @@ pub enum ExecResult {
     Duplicate(Outcome),
     /// The client has since issued a later request.
     Stale,
-    BlockedByLock(Rc<TxnLock>),
 }
 
 impl ShardData {
@@ -121,10 +110,8 @@ impl ShardData {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         const HEADER_BYTES: u64 = 16;
-        let lock_bytes = self.locks.as_ref().map_or(0, |it| it.bytes());
         let (_, old_version_bytes) = self.history_size();
         HEADER_BYTES
-            + lock_bytes
             + self.item_bytes
             + old_version_bytes
             + handoff::DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
@@ -195,12 +182,7 @@ impl ShardData {
 
     /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),
     /// superseded versions are retained.
-    ///
-    /// Under MVCC, a version is normally visible from the time of its write, which its number
-    /// encodes. A transaction's write is visible from its commit timestamp instead, which can be
-    /// earlier; `backdated` gives the commit timestamps of such versions.
-    pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
-        backdated.iter().for_each(|it| self.record_commit_timestamp(it));
+    pub fn ingest(&mut self, items: &[Item], keep_versions: bool) {
         for item in items {
             let older = match self.item(&item.key).map(|stored| stored.version) {
                 Some(stored) if stored == item.version => None,
@@ -233,9 +215,6 @@ impl ShardData {
             if *op > request.op {
                 return ExecResult::Stale;
             }
-        }
-        if let Some(lock) = self.lock(&request.operation.key) {
-            return ExecResult::BlockedByLock(lock.clone());
         }
         let outcome = self.execute(&request.operation, request.timestamp);
         self.dedup_table.insert(request.client, (request.op, outcome.clone()));
@@ -291,7 +270,7 @@ mod tests {
         let text = |value: &str| Value::Text(value.into());
         let operation =
             Op { kind, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
-        ClientRequest { client: 1, op, operation, region: None, timestamp: None, step: None }
+        ClientRequest { client: 1, op, operation, region: None, timestamp: None }
     }
 
     #[test]

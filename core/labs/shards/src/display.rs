@@ -10,8 +10,6 @@
 //! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
 //! if they involve no message.
 
-mod locks;
-
 use super::app::KvOutput;
 use super::chunk::KvBatch;
 use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
@@ -64,7 +62,7 @@ fn format_operation(operation: &Op) -> String {
 
 pub(crate) fn batch_summary(batch: &KvBatch) -> String {
     match (batch.key_count(), batch.items.len() as u64) {
-        // Deduplication entries and locks, which migrate with the shard.
+        // Deduplication entries, which migrate with the shard.
         _ if batch.client_states.is_some() => String::from("a batch of per-client state"),
         (keys, versions) if keys == versions => pluralize(keys, "key"),
         (keys, versions) => format!("{versions} versions of {}", pluralize(keys, "key")),
@@ -87,10 +85,6 @@ fn format_snapshot_read(read: &SnapshotRead) -> String {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Execute(operation) => format_operation(operation),
-        // A transaction always has exactly two operations.
-        Request::Transaction(operations) => {
-            format!("{} and {}", format_operation(&operations[0]), format_operation(&operations[1]))
-        }
         Request::SnapshotRead(operation, staleness) => {
             format!("{} as of {staleness} ago", format_operation(operation))
         }
@@ -123,19 +117,17 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                     at.to_duration()
                 )
             }
-            None => format!("{}: {}", group_name(*id), locks::request(request)),
+            None => format!("{}: {}", group_name(*id), format_operation(&request.operation)),
         },
         Message::Forward(forwarded) => {
             format!(
                 "{}, for {}: {}",
                 group_name(forwarded.group),
                 nodes.name(forwarded.client),
-                locks::request(&forwarded.request)
+                format_operation(&forwarded.request.operation)
             )
         }
         Message::Response { outcome, .. } => format_outcome(outcome),
-        Message::TxnResponse(result) => locks::status(result),
-        Message::Locked { key, .. } => format!("{} is locked by another transaction", key.text()),
         Message::NotLeader { group: id, leader, .. } => match leader {
             Some(leader) => format!("{} leads {}", nodes.name(*leader), group_name(*id)),
             None => format!("not the leader of {}", group_name(*id)),
@@ -265,12 +257,6 @@ pub(crate) fn describe_output(
                 ),
             )
         }
-        KvOutput::TxnStep(step) => locks::describe_applied_step(&group_name(id), step),
-        KvOutput::BlockedByLock(lock) => (
-            TimelineLane::Network,
-            "locked",
-            format!("{}: a request is blocked by the lock on {}", group_name(id), lock.key.text()),
-        ),
         KvOutput::GarbageCollected { horizon, dropped_versions: count } => {
             let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
             (
@@ -285,11 +271,6 @@ pub(crate) fn describe_output(
             format!("{} does not serve s{}", group_name(id), shard.0),
         ),
     }
-}
-
-pub(crate) fn output_trigger(output: &KvOutput) -> Option<&'static str> {
-    let KvOutput::TxnStep(step) = output else { return None };
-    locks::trigger(step)
 }
 
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.

@@ -89,8 +89,6 @@ pub struct ShardTile {
     pub region: Option<RegionView>,
     /// Migration phase and percentage of keys copied.
     pub migration_progress: Option<(MigrationPhase, u64)>,
-    /// Keys locked by transactions, according to the group's leader.
-    pub locked_key_names: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -249,11 +247,8 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
         view.cluster.nodes().filter_map(|it| machine_view(&view, it)).collect();
     let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
     let regions = regions(&view, metrics, now);
-    let (groups, leader_stores) =
-        (metrics.groups.keys(), stores_of_leaders(&view).collect::<BTreeMap<_, _>>());
-    let groups = groups
-        .map(|id| group_view(*id, leader_stores.get(id).copied(), metrics, &regions, &machines))
-        .collect();
+    let groups =
+        metrics.groups.keys().map(|id| group_view(*id, metrics, &regions, &machines)).collect();
     let configurations = metrics.configurations.iter().rev().take(MAX_CONFIGURATIONS_SHOWN);
     Some(ShardedStoreView {
         name: String::from(view.cluster.name()),
@@ -281,16 +276,6 @@ fn stores_of_leaders<'v>(
     replicas
         .filter(|(_, it)| it.node().role() == Role::Leader)
         .map(|(id, it)| (id, &it.state().store))
-}
-
-fn locked_keys(store: &GroupStore, shard: ShardId, role: ShardRole) -> Vec<String> {
-    let data = match role {
-        ShardRole::HandedOff => {
-            store.outgoing_shards().filter(|it| it.shard == shard).last().map(|it| &it.data)
-        }
-        ShardRole::Served | ShardRole::Awaited => store.shard(shard).map(|it| &it.data),
-    };
-    data.iter().flat_map(|it| it.locks()).map(|it| String::from(it.key.text())).collect()
 }
 
 fn regions(
@@ -359,7 +344,6 @@ fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachin
 
 fn group_view(
     id: GroupId,
-    leader_store: Option<&GroupStore>,
     metrics: &ShardMetrics,
     regions: &BTreeMap<ShardId, RegionView>,
     machines: &[ShardMachineView],
@@ -398,15 +382,12 @@ fn group_view(
                 let migration_progress = migration.and_then(|migration| {
                     Some((MigrationPhase::of(migration)?, percent_copied(migration)))
                 });
-                let locked_key_names =
-                    leader_store.map_or_else(Vec::new, |store| locked_keys(store, shard_id, role));
                 ShardTile {
                     shard: shard_name(shard_id),
                     role,
                     peer_group,
                     region,
                     migration_progress,
-                    locked_key_names,
                 }
             })
             .collect(),

@@ -1,13 +1,11 @@
-//! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
+//! Invariants: single ownership, convergence and snapshot consistency.
 //!
 //! A *group* is a Raft group that serves shards. A *configuration*, numbered by its epoch, assigns
 //! shards to groups. A node is *drained* once it has been told to give up its replicas. A group's
 //! `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it is up.
 
-mod atomicity;
 mod checkers;
 mod final_state;
-mod locks;
 mod misplaced_writes;
 mod snapshots;
 mod stuck_groups;
@@ -36,11 +34,6 @@ pub enum ShardInvariant {
     /// A snapshot read sees exactly the writes up to its timestamp, and no write to a key that it
     /// covered later commits at or below that timestamp.
     SnapshotConsistency,
-    /// A transaction, which in this lab writes a primary and a secondary key as in Percolator,
-    /// writes both at one timestamp or neither.
-    TxnAtomicity,
-    /// At the end every lock was committed or rolled back, unless its transaction is in flight.
-    LocksReleased,
 }
 
 type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
@@ -152,18 +145,6 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     Some(format!("the disks of g{} hold an unfinished migration", group.0))
 }
 
-/// Whether a current group has lost committed entries. A former group deletes its log on purpose.
-fn has_truncated_member(input: CheckerInput<'_>) -> bool {
-    input.metrics.latest_config().is_some_and(|config| {
-        config.groups.iter().any(|group| input.monitor.truncated_groups.contains(&group.id))
-    })
-}
-
-fn lock_violation(input: CheckerInput<'_>) -> Option<String> {
-    // A skipped log entry may have released the lock.
-    input.monitor.locks.violation(input.now).filter(|_| !input.monitor.has_skipped_entries)
-}
-
 /// What a reader of a `settled` verdict should know besides the number of migrations.
 fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
     let (state, config) = (&input.monitor.final_state, input.metrics.latest_config());
@@ -181,33 +162,18 @@ fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
         .collect()
 }
 
-fn describe_released_locks(clusters: &[CheckerInput<'_>]) -> String {
-    let acquired: u64 = clusters.iter().map(|input| input.metrics.locks.acquired).sum();
-    let held: usize = clusters.iter().map(|input| input.monitor.locks.held_count()).sum();
-    let has_abandoned =
-        clusters.iter().any(|input| input.monitor.locks.has_abandoned_lock(input.now));
-    let acquired = pluralize(acquired, "lock");
-    match held {
-        0 => format!("{acquired} acquired, all released"),
-        _ if has_abandoned => format!("{acquired} acquired, {held} still held"),
-        _ => format!("{acquired} acquired, all released except {held} still in flight"),
-    }
-}
-
 impl Invariant<Process> for ShardInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
         Some(match keyword {
             "one-owner" => Self::OneOwner,
             "settled" => Self::Settled,
             "stable-snapshots" => Self::SnapshotConsistency,
-            "atomic-pairs" => Self::TxnAtomicity,
-            "unlocked" => Self::LocksReleased,
             _ => return None,
         })
     }
 
     fn is_checked_at_end(self) -> bool {
-        matches!(self, Self::Settled | Self::LocksReleased)
+        self == Self::Settled
     }
 
     fn holds(self, input: CheckerInput<'_>) -> bool {
@@ -215,8 +181,6 @@ impl Invariant<Process> for ShardInvariant {
             Self::OneOwner => input.monitor.dual_ownership.is_none(),
             Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
-            Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
-            Self::LocksReleased => lock_violation(input).is_none(),
         }
     }
 
@@ -267,28 +231,6 @@ impl Invariant<Process> for ShardInvariant {
                 let is_trivial = checker.is_none_or(|checker| checker.reads_of_written_keys == 0);
                 is_trivial.then_some("no snapshot read covered a key that had been written")
             }
-            Self::TxnAtomicity if metrics.locks.committed() == 0 => {
-                Some("no transaction committed")
-            }
-            Self::TxnAtomicity if monitor.has_lost_keys => {
-                Some("keys were lost, and may have been half of a transaction")
-            }
-            Self::TxnAtomicity if monitor.snapshot_violation().is_some() => {
-                Some("a snapshot read was wrong, and may have seen half of a transaction")
-            }
-            // The ledger counts only acknowledged writes as lost, but any commit must be atomic.
-            Self::TxnAtomicity => has_truncated_member(input).then_some(
-                "a group lost committed log entries, which may have held half of a transaction",
-            ),
-            Self::LocksReleased if metrics.locks.acquired == 0 => Some("no key was locked"),
-            Self::LocksReleased if monitor.final_state.has_doubtful_lock => {
-                Some("a group lost committed log entries, and its disks still hold a lock")
-            }
-            Self::LocksReleased if monitor.locks.has_abandoned_lock(input.now) => {
-                Some("the run ended before an abandoned lock could expire and be resolved")
-            }
-            Self::LocksReleased => (metrics.locks.acquired == monitor.locks.held_count() as u64)
-                .then_some("no lock was released"),
         }
     }
 
@@ -341,30 +283,6 @@ impl Invariant<Process> for ShardInvariant {
                     }
                 }
             }
-            Self::TxnAtomicity => {
-                match clusters.iter().find_map(|input| input.monitor.atomicity.violation.as_ref()) {
-                    Some((message, _)) => String::from(&**message),
-                    None => {
-                        let transactions: u64 =
-                            clusters.iter().map(|input| input.metrics.locks.committed()).sum();
-                        let transactions = pluralize(transactions, "transaction");
-                        match clusters
-                            .iter()
-                            .map(|input| input.monitor.atomicity.unresolved_secondary_count())
-                            .sum::<usize>()
-                        {
-                            0 => format!("{transactions} committed, none partially"),
-                            pending => format!(
-                                "{transactions} committed, {pending} with the secondary key still pending"
-                            ),
-                        }
-                    }
-                }
-            }
-            Self::LocksReleased => {
-                let violation = clusters.iter().find_map(|input| lock_violation(*input));
-                violation.unwrap_or_else(|| describe_released_locks(clusters))
-            }
         }
     }
 
@@ -375,12 +293,10 @@ impl Invariant<Process> for ShardInvariant {
                 .iter()
                 .filter_map(|input| input.monitor.dual_ownership.map(|it| it.seq))
                 .collect(),
-            Self::Settled | Self::LocksReleased => Vec::new(),
-            Self::SnapshotConsistency | Self::TxnAtomicity => {
-                let violations = clusters.iter().filter_map(|input| match self {
-                    Self::SnapshotConsistency => input.monitor.snapshot_violation(),
-                    _ => input.monitor.atomicity.violation.as_ref(),
-                });
+            Self::Settled => Vec::new(),
+            Self::SnapshotConsistency => {
+                let violations =
+                    clusters.iter().filter_map(|input| input.monitor.snapshot_violation());
                 let mut events: Vec<u32> = violations.flat_map(|(_, events)| *events).collect();
                 events.dedup();
                 events

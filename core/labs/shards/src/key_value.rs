@@ -1,7 +1,7 @@
 //! Connects the sharded store to the runtime's key-value client, to the `load` statement, and to
 //! the ledger, which is the runtime's record of the nodes that hold each key.
 
-use super::router::{ClientConfig, RouterConfig, is_supported_txn};
+use super::router::{ClientConfig, RouterConfig};
 use super::{Config, Process, Request, Spec, keywords};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -37,8 +37,6 @@ impl KeyValueHooks<Process> for Hooks {
             initial_config,
             breaker_threshold: spec.breaker_threshold,
             read_staleness: spec.read_staleness,
-            // The share of workload puts, per million, that become two-key transactions.
-            txn_ppm: spec.txn_ppm,
         };
         let config =
             ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
@@ -49,12 +47,8 @@ impl KeyValueHooks<Process> for Hooks {
         let op = match operation {
             ClientOperation::Get(key) => Op::get(key.clone()),
             ClientOperation::Put(key, value) => Op::put(key.clone(), value.clone()),
-            // The only supported multi-key operation is a blind two-key write.
             ClientOperation::Batch(ops, None) => match &**ops {
                 [op] => op.clone(),
-                [first, second] if is_supported_txn(first, second) => {
-                    return Some(Request::Transaction([first.clone(), second.clone()].into()));
-                }
                 _ => return None,
             },
             // A mode asks for a snapshot read; `mode.get` downcasts it to the staleness.

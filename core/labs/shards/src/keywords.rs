@@ -3,8 +3,7 @@
 //! Text after a colon is a usage example. A *group* is a Raft group that stores shards, and a
 //! *region* is a shard that covers a key range, as in TiKV. The controller publishes numbered
 //! *configurations*, which assign shards to groups. A *move* migrates a shard from its source group
-//! to its target group. A *pair* is a two-key transaction; as in Percolator, it commits when the
-//! key chosen as its *primary* does.
+//! to its target group.
 
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::concat_keywords;
@@ -63,15 +62,6 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     ("versions", "retention time of old MVCC versions: versions 5s"),
     ("reads", "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago"),
-    (
-        "pairs",
-        "fraction of workload puts that become two-key transactions like \"put x 1 and put y \
-         2\": pairs 30%",
-    ),
-    (
-        "lock-ttl",
-        "time after which a lock is rolled back unless its primary committed: lock-ttl 1s",
-    ),
     ("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
     (
         "breaker",
@@ -87,13 +77,8 @@ pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: sna
 /// Events on which a scenario's `when` statement can trigger an action.
 pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
 
-const STORE_EVENTS: &[KeywordDoc] = &[
-    ("region-split", "a region splits"),
-    ("region-merged", "two regions merge"),
-    ("pair-locked", "a two-key transaction has locked both keys"),
-    ("pair-committed", "a two-key transaction commits its primary key"),
-    ("lock-resolved", "a leader has rolled a lock forward or back"),
-];
+const STORE_EVENTS: &[KeywordDoc] =
+    &[("region-split", "a region splits"), ("region-merged", "two regions merge")];
 
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::count(
@@ -145,36 +130,6 @@ pub const METRICS: &[MetricDoc] = &[
         "snapshot-too-old",
         "snapshot reads rejected for being below the GC horizon",
         "{count} snapshot [read was|reads were] rejected as too old",
-    ),
-    MetricDoc::count(
-        "committed-pairs",
-        "two-key transactions whose primary key committed",
-        "{count} two-key transaction[s] committed",
-    ),
-    MetricDoc::count(
-        "lock-conflicts",
-        "requests blocked by a lock",
-        "{count} request[s] ran into a lock",
-    ),
-    MetricDoc::count(
-        "locks-rolled-forward",
-        "locks that a leader rolled forward because their primary committed",
-        "{count} [lock was|locks were] rolled forward",
-    ),
-    MetricDoc::count(
-        "locks-rolled-back",
-        "locks that a leader rolled back",
-        "{count} [lock was|locks were] rolled back",
-    ),
-    MetricDoc::count(
-        "locks-split",
-        "locks transferred to a new region by a split",
-        "{count} lock[s] moved to a new region in a split",
-    ),
-    MetricDoc::count(
-        "locks-moved",
-        "locks transferred to another group by a migration",
-        "{count} lock[s] moved to another group",
     ),
     MetricDoc::time(
         "write-outage",
@@ -307,20 +262,6 @@ pub const INVARIANTS: &[InvariantDoc] = &[
                commits at or below it",
         held: "every snapshot read matched the committed history",
         violated: "a snapshot read disagreed with the committed history",
-    },
-    InvariantDoc {
-        keyword: "atomic-pairs",
-        help: "a two-key transaction writes both keys at one timestamp or neither, and no snapshot \
-               sees only one",
-        held: "two-key transactions were all or nothing",
-        violated: "a two-key transaction was not atomic",
-    },
-    InvariantDoc {
-        keyword: "unlocked",
-        help: "at the end, every lock has been committed or rolled back, unless its transaction is \
-               still in flight",
-        held: "no lock was left behind",
-        violated: "a lock was left behind",
     },
 ];
 

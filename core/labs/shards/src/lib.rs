@@ -6,11 +6,11 @@
 //! by a cached configuration and refresh it when rejected (`router`).
 //!
 //! A migration moves a shard from a *source* group to a *target* group in chunks (`chunk`), by one
-//! of five strategies (`strategy`). Versions, locks and the deduplication table move with the keys,
-//! so a retry at the target is not executed twice (`data`). Other shards stay available.
+//! of five strategies (`strategy`). Versions and the deduplication table move with the keys, so a
+//! retry at the target is not executed twice (`data`). Other shards stay available.
 //!
-//! Not implemented: reads that bypass the log, and transactions other than blind two-key writes
-//! (`data::locks`).
+//! Not implemented: reads that bypass the log, and writes to more than one key. The SQL lab runs
+//! transactions on the same controller and migration protocol.
 //!
 //! **Invariant:** the source deletes a shard only after the target has committed all of it.
 #![no_std]

@@ -13,7 +13,6 @@ use super::data::ClientRequest;
 use super::region::balance::BalanceStep;
 use super::region::plan::{GroupReport, HoldReason};
 use super::routing_hint::RoutingHint;
-use super::store::TxnStepResult;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
@@ -104,12 +103,6 @@ pub enum Message {
     /// Reply to `GetLoad` from a server that leads no group.
     NoLoadReport,
     Forward(Box<ForwardedRequest>),
-    TxnResponse(Rc<TxnStepResult>),
-    /// The request with this sequence number hit a lock on the key.
-    Locked {
-        op: u32,
-        key: Key,
-    },
     /// Controller to a group's leader: hand leadership to another node. The request holds only for
     /// `term`, so that a delayed duplicate cannot depose the node when it leads again.
     TransferLeader {
@@ -131,8 +124,6 @@ tagged!(Message {
     7 LoadReport(payload),
     8 NoLoadReport,
     9 Forward(payload),
-    10 TxnResponse(payload),
-    11 Locked { op, key },
     12 Sharding(payload),
     13 TransferLeader { group, to, term },
 });
@@ -159,7 +150,6 @@ impl Message {
             | Self::TransferLeader { .. }
             | Self::NoLoadReport => HEADER_BYTES + 8,
             Self::LoadReport(report) => HEADER_BYTES + 32 * report.shards.len() as u64,
-            Self::TxnResponse(_) | Self::Locked { .. } => HEADER_BYTES + 24,
         }
     }
 
@@ -184,8 +174,7 @@ impl Message {
             Self::Request(_, request) if request.operation.kind.is_read() => "read",
             Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
-            Self::Response { .. } | Self::TxnResponse(_) => "response",
-            Self::Locked { .. } => "locked",
+            Self::Response { .. } => "response",
             Self::NotLeader { .. } => "not leader",
             Self::NotServed { .. } => "not served",
             Self::DualWriteAck { .. } => "dual write ack",
@@ -201,10 +190,8 @@ impl Message {
         match self {
             Self::Sharding(message) => message.class(),
             Self::Request(..) | Self::Forward(_) | Self::Fetch { .. } => MessageClass::Request,
-            Self::Response { .. } | Self::TxnResponse(_) => MessageClass::Response,
-            Self::NotLeader { .. } | Self::NotServed { .. } | Self::Locked { .. } => {
-                MessageClass::Reject
-            }
+            Self::Response { .. } => MessageClass::Response,
+            Self::NotLeader { .. } | Self::NotServed { .. } => MessageClass::Reject,
             Self::GetLoad { .. }
             | Self::LoadReport(_)
             | Self::NoLoadReport
@@ -250,8 +237,6 @@ pub enum Request {
     },
     /// Reads as of this long ago.
     SnapshotRead(Op, Duration),
-    /// Atomic blind writes to two distinct keys.
-    Transaction(Box<[Op; 2]>),
 }
 
 tagged!(Request {
@@ -259,7 +244,6 @@ tagged!(Request {
     1 SetWorkload(payload),
     2 Controller { id, command },
     3 SnapshotRead(a, b),
-    4 Transaction(payload),
 });
 
 #[derive(Clone, Debug)]

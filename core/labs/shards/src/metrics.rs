@@ -13,7 +13,6 @@
 
 mod attribution;
 mod leaders;
-mod locks;
 mod regions;
 
 use super::app::{ApplyResult, KvOutput};
@@ -128,7 +127,6 @@ pub struct ShardMetrics {
     collected_versions: u64,
     /// Reads refused because GC had passed their snapshot timestamp.
     too_old_reads: u64,
-    pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.
     pub unattributed_cpu_time: Duration,
     /// The longest downtime of a migration, and the `seq` of the event that ended it.
@@ -536,7 +534,6 @@ impl MetricsCollector for ShardMetrics {
         if !self.applied.advance(group, index) {
             return;
         }
-        self.locks.record(result);
         match result {
             ApplyResult::Configured(next) => self.on_configured(next, at, seq, common),
             ApplyResult::Bootstrapped(bootstrap) => self.on_bootstrapped(bootstrap, at, common),
@@ -546,16 +543,6 @@ impl MetricsCollector for ShardMetrics {
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
                 self.record_operation((group, read.shard), &read.outcome, at, common);
-            }
-            ApplyResult::Service(KvOutput::TxnStep(step)) => {
-                if let Some((item, _)) = step.written() {
-                    self.record_operation(
-                        (group, step.shard),
-                        &Outcome::Written(Rc::new(item)),
-                        at,
-                        common,
-                    );
-                }
             }
             ApplyResult::Service(KvOutput::GarbageCollected {
                 dropped_versions: count, ..
@@ -582,7 +569,6 @@ impl MetricsCollector for ShardMetrics {
             }
             ApplyResult::Service(KvOutput::Executed { .. })
             | ApplyResult::Rejected(..)
-            | ApplyResult::Service(KvOutput::BlockedByLock(_))
             | ApplyResult::NoOp => {}
         }
         if group != CONTROLLER {
@@ -591,7 +577,6 @@ impl MetricsCollector for ShardMetrics {
                 result,
                 ApplyResult::Service(KvOutput::Executed { .. })
                     | ApplyResult::Service(KvOutput::SnapshotRead(_))
-                    | ApplyResult::Service(KvOutput::TxnStep(_))
             );
             self.monitor.record_commit((group, index), is_client_operation, bytes, at);
         }
@@ -777,12 +762,7 @@ impl MetricsCollector for ShardMetrics {
                     .unwrap_or(0),
             ),
             _ => {
-                let Some(gauge_index) = GAUGES.iter().position(|it| it.metric == name) else {
-                    return locks::LockMetrics::metric(
-                        name,
-                        &mut clusters.clone().map(|metrics| &metrics.locks),
-                    );
-                };
+                let gauge_index = GAUGES.iter().position(|gauge| gauge.metric == name)?;
                 let peak = |metrics: &Self| metrics.gauge_peak(gauge_index, now);
                 (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)
             }

@@ -16,9 +16,7 @@ impl ReadAttribution<Process> for Hooks {
             }
             Message::Response { op, .. }
             | Message::NotLeader { op, .. }
-            | Message::Locked { op, .. }
             | Message::NotServed { op, .. } => MessageRole::Response(*op),
-            Message::TxnResponse(result) => MessageRole::Response(result.request.op),
             Message::Sharding(_)
             | Message::Forward(_)
             | Message::Fetch { .. }

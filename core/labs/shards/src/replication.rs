@@ -25,7 +25,6 @@ use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::{App, Durable, EntryData, Index, Log, Membership};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
-use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Item, Key, Value, Version};
 
 /// A key whose acknowledged version no group stores on enough running nodes.
@@ -47,11 +46,7 @@ pub(super) fn acknowledged_disk<'w>(
 }
 
 /// Whether `replicas` running nodes host the group and can all reach each other.
-pub(super) fn is_fully_connected(
-    cluster: ClusterView<'_, Process>,
-    group: GroupId,
-    replicas: usize,
-) -> bool {
+fn is_fully_connected(cluster: ClusterView<'_, Process>, group: GroupId, replicas: usize) -> bool {
     let is_member = |node: &NodeId| match cluster.running_machine(*node) {
         Some(Process::Server(server)) => server.replica(group).is_some(),
         Some(Process::Client(_)) | None => false,
@@ -181,16 +176,6 @@ impl SurvivingLogs {
         self.data_groups().filter_map(newest_state).collect()
     }
 
-    /// The state of each data group without the entries that no replica has `applied` yet. Unlike
-    /// the newest state, it reflects nothing that the trace has yet to report.
-    pub(super) fn applied_states(&self, applied: &AppliedIndexes) -> Vec<Rc<ReplicaState>> {
-        let applied_state = |group: GroupId| {
-            let newest = self.newest_disk(group)?;
-            Some(replay_through(newest, &newest.log, applied.highest(group)))
-        };
-        self.data_groups().filter_map(applied_state).collect()
-    }
-
     fn newest_disk(&self, group: GroupId) -> Option<&Durable<ShardsApp>> {
         self.0.get(&group)?.iter().max_by_key(|disk| disk.log.last())
     }
@@ -244,7 +229,7 @@ pub(super) fn lost_deletes(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) 
 
 /// The shards that a replica serves or has yet to hand over. A region that is left over from a
 /// skipped merge is omitted, because no request reaches it.
-pub(super) fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
+fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
     let config = state.store.configuration().filter(|config| config.regions.is_some());
     let local = state
         .store
@@ -261,21 +246,12 @@ fn replay_group(disks: &[Durable<ShardsApp>]) -> Vec<Rc<ReplicaState>> {
 
 /// Applies the disk's log to its snapshot, up to the first entry that conflicts with `newest`.
 fn replay(disk: &Durable<ShardsApp>, newest: &Log<ShardsApp>) -> Rc<ReplicaState> {
-    replay_through(disk, newest, disk.log.last().index)
-}
-
-/// Like `replay`, but applies no entry after `last_index`.
-fn replay_through(
-    disk: &Durable<ShardsApp>,
-    newest: &Log<ShardsApp>,
-    last_index: Index,
-) -> Rc<ReplicaState> {
     let (applied, mut state) = match &disk.snapshot {
         Some(snapshot) => (snapshot.last_included.index, snapshot.state.clone()),
         None => (Index(0), ShardsApp::initial_state()),
     };
     for (index, entry) in disk.log.iter_from(applied.next()) {
-        if index > last_index || newest.term(index).is_some_and(|term| term != entry.term) {
+        if newest.term(index).is_some_and(|term| term != entry.term) {
             break;
         }
         if let EntryData::Command(command) = &entry.data {

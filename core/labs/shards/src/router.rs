@@ -9,10 +9,7 @@
 //! A scan proceeds in *rounds*: each asks one region, or all shards under hash partitioning.
 //!
 //! A region is a shard of a range-partitioned store; hash-partitioned stores have none. An
-//! `op: u32` is an operation's sequence number. In a two-key transaction, the first key is the
-//! primary, as in Percolator.
-
-mod txn;
+//! `op: u32` is an operation's sequence number.
 
 use super::breaker::CircuitBreaker;
 use super::configuration::{Configuration, ReplicaGroup, ShardId};
@@ -32,8 +29,6 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::Key;
 
-pub use self::txn::{OneOrTwo, is_supported_txn};
-
 pub type ClientConfig = client::Config<RouterConfig>;
 
 #[derive(Clone, Debug)]
@@ -44,8 +39,6 @@ pub struct RouterConfig {
     pub breaker_threshold: Option<u32>,
     /// If set, reads use a snapshot this far in the past.
     pub read_staleness: Option<Duration>,
-    /// Workload puts per million that become two-key transactions.
-    pub txn_ppm: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -60,8 +53,6 @@ pub struct ShardRouter {
     previous_owners: Rc<BTreeMap<ShardId, ReplicaGroup>>,
     /// Configuration requests sent; used to rotate through the controllers.
     refresh_count: usize,
-    /// Transactions whose secondary key may still be locked, keyed by sequence number.
-    unresolved: BTreeMap<u32, txn::UnresolvedTxn>,
     /// The last value observed for each key, for generating workload operations.
     value_cache: ValueCache,
     breaker: CircuitBreaker,
@@ -80,8 +71,6 @@ pub struct PendingRequest {
     unanswered: BTreeMap<GroupId, ()>,
     /// The `NotServed` replies to this request, from which the next group to try is chosen.
     rejections: BTreeMap<ShardId, Rejections>,
-    /// In a transaction, the minimum commit timestamp that locking the primary key returned.
-    min_commit_ts: MvccTimestamp,
 }
 
 /// Every so many redirects, the client backs off instead of retrying at once.
@@ -268,8 +257,8 @@ impl Router for ShardRouter {
     type Process = Process;
     type Event = ShardEvent;
     type Config = RouterConfig;
-    type Ops = OneOrTwo<Op>;
-    type Outcomes = OneOrTwo<Outcome>;
+    type Ops = [Op; 1];
+    type Outcomes = [Outcome; 1];
     /// The staleness of a snapshot read.
     type Mode = Duration;
     type RouteState = PendingRequest;
@@ -287,7 +276,6 @@ impl Router for ShardRouter {
             route_overrides: BTreeMap::new(),
             previous_owners: Rc::default(),
             refresh_count: 0,
-            unresolved: BTreeMap::new(),
             value_cache: ValueCache::default(),
             breaker: CircuitBreaker::new(config.router.breaker_threshold),
             timeout: config.timeout,
@@ -306,11 +294,8 @@ impl Router for ShardRouter {
 
     fn client_command(request: Request) -> ClientCommand<Self> {
         match request {
-            Request::Execute(op) => ClientCommand::Execute([op].into(), None),
-            Request::Transaction(ops) => ClientCommand::Execute(OneOrTwo::Two(ops), None),
-            Request::SnapshotRead(op, staleness) => {
-                ClientCommand::Execute([op].into(), Some(staleness))
-            }
+            Request::Execute(op) => ClientCommand::Execute([op], None),
+            Request::SnapshotRead(op, staleness) => ClientCommand::Execute([op], Some(staleness)),
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
             Request::Controller { .. } => ClientCommand::Other,
         }
@@ -326,59 +311,27 @@ impl Router for ShardRouter {
         self.value_cache.generate_op((kind, key), workload, write_count, rng)
     }
 
-    /// Turns a share of the workload's puts into transactions by adding a put to a second key.
-    fn generate_batch(
-        &mut self,
-        op: Op,
-        workload: &Workload,
-        write_count: &mut u64,
-        rng: &mut Rng,
-    ) -> OneOrTwo<Op> {
-        if self.settings.txn_ppm > 0
-            && op.kind == OpKind::Put
-            && rng.bernoulli(self.settings.txn_ppm)
-        {
-            let key = workload.keys.key(workload.keys.sample(
-                OpKind::Put,
-                rng,
-                *write_count,
-                // This client's index and the number of clients.
-                workload.client_slot,
-            ));
-            if key != op.key {
-                return OneOrTwo::Two(Box::new([
-                    op,
-                    self.generate_op((OpKind::Put, key), workload, write_count, rng),
-                ]));
-            }
-        }
-        [op].into()
-    }
-
     fn begin(
         &mut self,
         op: u32,
-        ops: &OneOrTwo<Op>,
+        [client_op]: &[Op; 1],
         staleness: Option<Duration>,
         ctx: &mut ProcessContext<'_>,
     ) -> PendingRequest {
-        let (client_op, txn_step) = self.first_step(ops, ctx);
         let region = self.region(&client_op.key);
         // All retries and scan rounds share one read timestamp.
         let staleness =
             staleness.or(self.settings.read_staleness).filter(|_| client_op.kind.is_read());
         let timestamp = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
-        let (scan, unanswered) = (ScanCursor::for_op(&client_op), BTreeMap::new());
+        let (scan, unanswered) = (ScanCursor::for_op(client_op), BTreeMap::new());
         PendingRequest {
             request: Rc::new(ClientRequest {
                 client: self.client,
                 op,
-                operation: client_op,
+                operation: client_op.clone(),
                 region,
                 timestamp,
-                step: txn_step,
             }),
-            min_commit_ts: MvccTimestamp(0),
             redirects: 0,
             timeout_started_at: ctx.now,
             scan,
@@ -410,7 +363,6 @@ impl Router for ShardRouter {
                             operation: client_op,
                             region,
                             timestamp,
-                            step: None,
                         }),
                         ctx,
                     );
@@ -435,7 +387,7 @@ impl Router for ShardRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<OneOrTwo<Outcome>>)> {
+    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
         match message {
             Message::Response { op, outcome: Outcome::Rows(rows) } => {
                 let PendingRequest { scan: Some(scan), unanswered, .. } =
@@ -466,20 +418,7 @@ impl Router for ShardRouter {
             }
             Message::Response { op, outcome } => {
                 self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
-                Some((op, ResponseAction::Complete([outcome].into())))
-            }
-            Message::TxnResponse(result) => {
-                self.mark_resolved(&result);
-                let op = result.request.op;
-                Some((op, self.on_txn_response(from, &result, in_flight.get_mut(&op)?, ctx)?))
-            }
-            // A transaction holds a lock on `key`. Removing the sender's groups from `unanswered`
-            // makes a scan's retry ask them again.
-            Message::Locked { op, key } => {
-                let pending = &mut in_flight.get_mut(&op)?.route_state;
-                pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
-                self.on_response(&key, from);
-                Some((op, ResponseAction::RetryAfter(RETRY_BACKOFF)))
+                Some((op, ResponseAction::Complete([outcome])))
             }
             Message::NotLeader { op, group, leader } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -563,12 +502,13 @@ impl Router for ShardRouter {
         self.refresh_config(ctx);
     }
 
-    fn should_fail_fast(&self, ops: &OneOrTwo<Op>, now: Time) -> bool {
-        let ops = ops.as_ref();
-        let scatters = ops.iter().any(|op| self.configuration.needs_scatter(op.kind));
+    fn should_fail_fast(&self, [op]: &[Op; 1], now: Time) -> bool {
+        let scatters = self.configuration.needs_scatter(op.kind);
         let is_needed = |group: GroupId| match scatters {
-            true => self.configuration.shards().any(|it| self.serving_group(it) == Some(group)),
-            false => ops.iter().any(|op| self.serving_group_of_key(&op.key) == Some(group)),
+            true => {
+                self.configuration.shards().any(|shard| self.serving_group(shard) == Some(group))
+            }
+            false => self.serving_group_of_key(&op.key) == Some(group),
         };
         self.breaker.open_groups(now).any(is_needed)
     }

@@ -8,7 +8,6 @@ mod callbacks;
 mod dual_write;
 mod forward;
 mod planner;
-mod resolve;
 
 use super::app::{ApplyResult, KvCommand, KvOutput, KvService, ShardCommand, ShardsApp};
 use super::bugs::BugSet;
@@ -41,7 +40,6 @@ pub type PendingRequest = (NodeId, Rc<ClientRequest>);
 pub struct ServerConfig {
     /// The keys loaded before the run, for the runtime to read. Empty on all nodes but one.
     pub preloaded: Rc<[Item]>,
-    pub lock_ttl: Duration,
     pub strategy: MigrationStrategy,
     /// `None` disables automatic splitting, merging and balancing.
     pub policy: Option<PlannerPolicy>,
@@ -62,8 +60,6 @@ pub struct KvHandler {
     /// Start of each shard's pre-cutover write pause.
     writes_paused_since: BTreeMap<(GroupId, ShardId), Time>,
     paused_writes: Vec<dual_write::PausedWrite>,
-    /// Transaction locks that this server resolves if they outlive `lock_ttl`.
-    watched_locks: Vec<resolve::WatchedLock>,
     load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
     /// Decides on automatic splits, merges and moves from the servers' load reports.
     planner: planner::Planner,
@@ -89,7 +85,6 @@ impl KvHandler {
             incoming_dual_writes: Vec::new(),
             writes_paused_since: BTreeMap::new(),
             paused_writes: Vec::new(),
-            watched_locks: Vec::new(),
             load_trackers: BTreeMap::new(),
             planner: planner::Planner::new(ctx.now),
         };
@@ -217,11 +212,6 @@ impl KvHandler {
         ctx: &mut ProcessContext<'_>,
     ) {
         let waiter = pending.as_ref().map(|(client, request)| (*client, request.op));
-        if let ApplyResult::Service(KvOutput::TxnStep(_))
-        | ApplyResult::Service(KvOutput::BlockedByLock(_)) = result
-        {
-            return Self::respond_txn(server, group, waiter, result, ctx);
-        }
         // `mirror_write` returns true if the response must wait for a migration's target.
         if Self::mirror_write(server, group, waiter, result, ctx) {
             return;
@@ -279,9 +269,7 @@ impl KvHandler {
                 server.handler.planner.record_report(from, Some(&report), ctx.now);
             }
             Message::NoLoadReport => server.handler.planner.record_report(from, None, ctx.now),
-            Message::TxnResponse(result) => Self::on_txn_status(server, &result, ctx.id),
             Message::Sharding(_)
-            | Message::Locked { .. }
             | Message::Request(..)
             | Message::Forward(_)
             | Message::Response { .. }

@@ -17,6 +17,7 @@ use shardlab_base::Duration;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_raft::timing::TimingOptions;
+use shardlab_runtime::scenario::removed;
 
 pub const MAX_MACHINES: u64 = 100;
 const MAX_INITIAL_GROUPS: u64 = 100;
@@ -60,10 +61,6 @@ pub struct Spec {
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forward_requests: bool,
-    /// Workload puts per million that become two-key transactions (the `pairs` option).
-    pub txn_ppm: u32,
-    /// Time after which a transaction's locks expire.
-    pub lock_ttl: Duration,
 }
 
 /// Reads `snapshot`, or `snapshot 2s ago`.
@@ -107,8 +104,6 @@ impl Default for Spec {
             version_retention: None,
             read_staleness: None,
             forward_requests: false,
-            txn_ppm: 0,
-            lock_ttl: Duration::seconds(1),
         }
     }
 }
@@ -155,14 +150,6 @@ impl Spec {
             "forward" => {
                 reader.next_token();
                 self.forward_requests = true;
-            }
-            "pairs" => {
-                reader.next_token();
-                self.txn_ppm = reader.fraction("a fraction of puts")?;
-            }
-            "lock-ttl" => {
-                reader.next_token();
-                self.lock_ttl = reader.duration("a lock TTL")?;
             }
             "versions" => {
                 reader.next_token();
@@ -227,6 +214,9 @@ impl Spec {
             reader.count("a count or an option", /* low */ 0, /* high */ 1_000_000)?
         };
         let option = reader.peek_text();
+        if let Some(token) = reader.peek() {
+            removed::reject(reader, token)?;
+        }
         if let "shards" | "shard" | "regions" | "region" = option {
             let by_range = option.starts_with("region");
             if self.has_explicit_count && by_range != self.by_range {
@@ -249,8 +239,8 @@ impl Spec {
                 return reader.fail(format!(
                     "unknown option `{other}`; expected one of: machines, groups, shards, \
                      regions, replicas, controllers, split-size, split-load, balance, poll, \
-                     moves, verify, forward, versions, reads, pairs, lock-ttl, snapshot, \
-                     election, heartbeat, breaker, timeout, deadline"
+                     moves, verify, forward, versions, reads, snapshot, election, heartbeat, \
+                     breaker, timeout, deadline"
                 ));
             }
         };

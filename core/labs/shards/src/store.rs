@@ -3,7 +3,6 @@
 #[cfg(test)]
 mod cancel_tests;
 mod incoming;
-mod locks;
 mod mvcc;
 mod regions;
 mod scan;
@@ -22,7 +21,6 @@ use shardlab_runtime::client::OpKind;
 use shardlab_storage::Key;
 
 pub use self::incoming::CopyState;
-pub use self::locks::TxnStepResult;
 pub use self::mvcc::SnapshotRead;
 pub use shardlab_sharding::store::{ConfigTransition, ShardPhase};
 
@@ -50,8 +48,6 @@ pub struct GroupState {
     pub bugs: BugSet,
     /// The node to which the metrics attribute preloaded keys until the group starts.
     pub preload_node: Option<NodeId>,
-    /// False until the first transaction lock, so that requests need not search for locks.
-    pub may_hold_locks: bool,
 }
 
 impl GroupState {

@@ -214,7 +214,7 @@ impl MigrationProtocol for AtomicSlot {
         let Some((items, end)) = streamed else {
             return CopyStep::scan(source.data, cursor, stopped, max_bytes);
         };
-        Some(CopyStep::new(source.data, KvBatch::new(source.data, items), end, stopped))
+        Some(CopyStep::new(source.data, KvBatch::new(items), end, stopped))
     }
 
     fn uses_stream(&self) -> bool {

@@ -29,7 +29,6 @@ fn assert_same_reads(history: &History, model: &Model, snapshot: u64) {
         let expected: Vec<_> = newer.map(|((_, at), version)| (*at, *version)).collect();
         assert_eq!(history.versions_after(&key, snapshot), expected);
         assert_eq!(history.visible_at(&key, snapshot), expected.first().map(|(_, it)| it));
-        assert_eq!(history.get(&key, snapshot), model.get(&(key, snapshot)));
     }
 }
 

@@ -81,14 +81,3 @@ fn partial_release_restores_the_earlier_mode() {
     assert!(request(&mut table, "bob", Share).is_empty());
     assert_eq!(request(&mut table, "bob", Update), ["ann"]);
 }
-
-#[test]
-fn releasing_a_key_keeps_other_keys_and_holders() {
-    let mut table = held_by_ann(Share);
-    request(&mut table, "bob", Share);
-    assert_eq!(table.try_acquire("ann", &'y', Update, 1), Ok(()));
-    table.release_key("ann", &'x');
-    assert!(table.holders(&'x').eq(["bob"]));
-    table.release_key("bob", &'x');
-    assert!(table.keys().eq(&['y']));
-}

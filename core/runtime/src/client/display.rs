@@ -29,8 +29,6 @@ pub fn format_outcome(outcome: &Outcome) -> String {
         Outcome::CasMismatch(value) => {
             format!("compare-and-swap failed: current value is {}", value.format())
         }
-        Outcome::Committed => String::from("transaction committed"),
-        Outcome::RolledBack => String::from("transaction rolled back"),
         Outcome::Refused => String::from("refused (not applied)"),
         Outcome::Unknown => String::from("timed out"),
     }
@@ -69,10 +67,9 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
             }
             (TimelineLane::Operation, "invoked", text)
         }
-        ClientEvent::Completed {
-            outcome: outcome @ (Outcome::Unknown | Outcome::RolledBack),
-            ..
-        } => (TimelineLane::Operation, "failed", format_outcome(outcome)),
+        ClientEvent::Completed { outcome: outcome @ Outcome::Unknown, .. } => {
+            (TimelineLane::Operation, "failed", format_outcome(outcome))
+        }
         ClientEvent::Completed { outcome, .. } => {
             (TimelineLane::Operation, "completed", format_outcome(outcome))
         }
@@ -96,9 +93,7 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
-        ClientEvent::Completed { outcome: Outcome::Unknown | Outcome::RolledBack, .. } => {
-            Some(("failed", node))
-        }
+        ClientEvent::Completed { outcome: Outcome::Unknown, .. } => Some(("failed", node)),
         ClientEvent::Completed { .. }
         | ClientEvent::Invoked(_)
         | ClientEvent::Redirected { .. }

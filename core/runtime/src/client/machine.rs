@@ -173,7 +173,7 @@ impl<R: Router> Client<R> {
             WritePattern::ReadModifyWrite => (Op::get(op.key.clone()), Some(Box::new(op))),
             WritePattern::Blind | WritePattern::Inserts => (op, None),
         };
-        let ops = self.router.generate_batch(op, workload, &mut self.write_count, ctx.rng);
+        let ops = [op].into();
         self.submit(
             QueuedOp { ops, mode: None, request_id: None, queued_at: ctx.now, follow_up },
             ctx,

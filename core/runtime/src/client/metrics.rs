@@ -238,9 +238,9 @@ impl ClientMetrics {
     ) -> Option<CompletedOp> {
         let pending = self.pending.remove(&(node, op_id))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
-        // Neither outcome reports a version, so the ledger cannot order the write, and later reads
-        // may legitimately see its effect.
-        let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
+        // A timeout reports no version, so the ledger cannot order the write, and later reads may
+        // legitimately see its effect.
+        let is_indeterminate = *outcome == Outcome::Unknown;
         if let Some(fingerprint) = pending.fingerprint.as_ref().filter(|_| !is_indeterminate) {
             self.settle_write(fingerprint);
         }
@@ -301,12 +301,7 @@ impl ClientMetrics {
                     self.stale_since(key, None, pending.latest_ack, at, &common.ledger);
             }
             Outcome::Rows(rows) => missed_write_at = self.scan_stale_since(&pending, rows, common),
-            Outcome::Absent
-            | Outcome::CasMismatch(_)
-            | Outcome::Refused
-            | Outcome::Unknown
-            | Outcome::Committed
-            | Outcome::RolledBack => {}
+            Outcome::Absent | Outcome::CasMismatch(_) | Outcome::Refused | Outcome::Unknown => {}
         }
         // A historical read contributes to staleness, but is no violation.
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
@@ -520,7 +515,7 @@ impl ClientMetrics {
     }
 
     /// Records an acknowledged write, against which later reads are checked.
-    pub fn record_acked_write(
+    fn record_acked_write(
         &mut self,
         item: &Item,
         (started_at, now): (Time, Time),

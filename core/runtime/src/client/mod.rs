@@ -140,10 +140,6 @@ pub enum Outcome {
     Unknown,
     /// The result of a scan.
     Rows(Rc<ScanRows>),
-    /// A write whose transaction committed. Unlike `Written`, it reports no version.
-    Committed,
-    /// Aborted with its transaction.
-    RolledBack,
 }
 
 tagged!(Outcome {
@@ -154,8 +150,6 @@ tagged!(Outcome {
     4 Refused,
     5 Unknown,
     6 Rows(payload),
-    7 Committed,
-    8 RolledBack,
 });
 
 impl Outcome {
@@ -163,7 +157,7 @@ impl Outcome {
     /// precondition may fail, but leaves a read without its data.
     #[must_use]
     pub fn is_failure(&self, kind: OpKind) -> bool {
-        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && kind.is_read()
+        *self == Self::Unknown || *self == Self::Refused && kind.is_read()
     }
 
     /// Simulated size on the wire. An outcome that returns no data is charged a flat 8 bytes.
@@ -173,12 +167,7 @@ impl Outcome {
             Self::Found(item) => item.bytes(),
             Self::Rows(rows) => rows.bytes(),
             Self::CasMismatch(value) => value.bytes(),
-            Self::Written(_)
-            | Self::Absent
-            | Self::Refused
-            | Self::Unknown
-            | Self::Committed
-            | Self::RolledBack => 8,
+            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown => 8,
         }
     }
 }

@@ -109,17 +109,6 @@ pub trait Router: Clone + Debug + Sized {
         Op { kind, key, value, expected: None }
     }
 
-    /// Lets a store add further `Op`s to a generated one. By default, the batch holds only `op`.
-    fn generate_batch(
-        &mut self,
-        op: Op,
-        _workload: &Workload,
-        _write_count: &mut u64,
-        _rng: &mut Rng,
-    ) -> Self::Ops {
-        [op].into()
-    }
-
     /// Creates the state that persists across the operation's retries.
     fn begin(
         &mut self,

@@ -97,9 +97,7 @@ impl ValueCache {
             Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
             Outcome::CasMismatch(value) => value.clone(),
             Outcome::Absent => Value::Tombstone,
-            // A transactional write does not report the item that it stored.
-            Outcome::Committed => op.value.clone().unwrap_or(Value::Tombstone),
-            Outcome::Refused | Outcome::RolledBack | Outcome::Unknown | Outcome::Rows(_) => return,
+            Outcome::Refused | Outcome::Unknown | Outcome::Rows(_) => return,
         };
         self.pending.push((op.key.position(), value));
         if self.pending.len() >= MAX_PENDING {

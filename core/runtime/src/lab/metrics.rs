@@ -187,10 +187,6 @@ impl RunMetrics {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
         let result =
             monitor.observe(event, world, nodes, cluster, &mut metrics.common, &mut metrics.lab);
-        for ack in core::mem::take(&mut metrics.common.implicit_acks) {
-            let interval = (ack.written_at, event.at);
-            metrics.client.record_acked_write(&ack.item, interval, &mut metrics.common);
-        }
         self.revision += u64::from(result.metrics_changed);
         result.violated
     }

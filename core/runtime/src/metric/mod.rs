@@ -25,15 +25,6 @@ pub use request_latency::RequestLatency;
 pub use series::{Series, SeriesBucket};
 use shardlab_base::NodeId;
 
-/// A write that counts as acknowledged although no client learns its version. An example is a
-/// Percolator-style secondary key, which commits in the background.
-#[derive(Clone, Debug)]
-pub struct ImplicitAck {
-    pub item: shardlab_storage::Item,
-    /// When the write was executed, which may be long before its acknowledgement.
-    pub written_at: shardlab_base::Time,
-}
-
 /// State shared by all metric collectors of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct CommonMetrics {
@@ -42,8 +33,6 @@ pub struct CommonMetrics {
     pub series: Series,
     /// For each node that joined or left after the start: whether it is a member now.
     pub membership: BTreeMap<NodeId, bool>,
-    /// The writes that the lab's monitor finds to be acknowledged by the event being processed.
-    pub implicit_acks: Vec<ImplicitAck>,
     /// The items that a replica stores in the trace event being processed. They are compared with
     /// the clients' writes, to notice a duplicate request that undoes a later write.
     pub stored_writes: Vec<shardlab_storage::Item>,

@@ -4,7 +4,8 @@
 //! resolves an alias only where it expects a keyword of that category, never in a name or a key.
 //! Completion, suggestions and the reference documentation show only canonical names. Aliases of
 //! the options of labs and of the nemesis (the random fault injector) are not in these tables; they
-//! are handled where those options are parsed.
+//! are handled where those options are parsed. The keywords of removed features, and their aliases,
+//! are listed in [`super::removed`].
 
 /// Pairs of (alias, canonical name).
 pub type AliasTable = &'static [(&'static str, &'static str)];
@@ -45,7 +46,6 @@ pub const BUGS: AliasTable = &[
     ("partial-answers", "silent-partial-results"),
     ("sloppy-strict", "hints-count-as-replicas"),
     ("split-forgets", "split-loses-dedup"),
-    ("split-unlocks", "split-loses-locks"),
     ("split-unseals", "split-loses-read-timestamps"),
     ("undo-twice", "compensate-twice"),
     ("untracked-searches", "no-predicate-locks"),
@@ -89,7 +89,6 @@ pub const INVARIANTS: AliasTable = &[
     ("stored", "majority-durable"),
     ("true-answers", "outcome-matches-reply"),
     ("true-past", "stable-snapshots"),
-    ("whole-pairs", "atomic-pairs"),
 ];
 
 /// Metrics in an `expect` statement, including commonly guessed names.
@@ -118,10 +117,6 @@ pub const METRICS: AliasTable = &[
     ("latency-p99", "p99"),
     ("latency-p999", "p999"),
     ("lock-cycles", "deadlocks"),
-    ("locks-back", "locks-rolled-back"),
-    ("locks-cut", "locks-split"),
-    ("locks-forward", "locks-rolled-forward"),
-    ("locks-met", "lock-conflicts"),
     ("median", "p50"),
     ("not-begun", "shed-operations"),
     ("questions", "shard-reads"),

@@ -166,8 +166,8 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
                 format!("this command requires a `{}` cluster", targeted.command.lab().keyword())
             }
             Command::Batch { ops, mode: None, .. } if ops.len() > 1 => String::from(
-                "this batch requires a consensus cluster, such as `raft 3 nodes`; a sharded \
-                 store can only batch puts or deletes of two distinct keys",
+                "this batch requires a consensus cluster, such as `raft 3 nodes`; for a \
+                 transaction across shards, use a `sql` cluster",
             ),
             _ => String::from("this command requires a consensus cluster, such as `raft 3 nodes`"),
         };

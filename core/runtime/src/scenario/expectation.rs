@@ -11,6 +11,7 @@ use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
 use super::keywords::{find_invariant, invariants, is_duration, metric_suffixes, metrics};
+use super::removed;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
@@ -207,6 +208,7 @@ pub(super) fn parse_metric(
         ));
     }
     let without_subject = Token { raw: word, ..token };
+    removed::reject(reader, without_subject)?;
     let mut known = Vec::from_iter(metrics(labs).map(KeywordEntry::keyword_doc));
     known.extend(invariants(labs).map(KeywordEntry::keyword_doc));
     reader.fail_unknown_keyword("metric", without_subject, &known)

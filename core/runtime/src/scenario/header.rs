@@ -7,6 +7,7 @@
 use super::ast::{LoadSource, LoadSpec, LocationSpec, Scenario};
 use super::cluster::parse_cluster;
 use super::expectation::parse_expectation;
+use super::removed;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -78,7 +79,10 @@ pub(super) fn parse_declaration(
             match reader.next_token() {
                 Some(token) => match scenario.labs.bug(token.raw) {
                     Some(bug) => scenario.bugs.push(bug),
-                    None => return reader.fail_unknown_keyword("bug", token, &bugs),
+                    None => {
+                        removed::reject(reader, token)?;
+                        return reader.fail_unknown_keyword("bug", token, &bugs);
+                    }
                 },
                 None => {
                     let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();

@@ -38,6 +38,7 @@ pub mod parse;
 pub mod parse_command;
 pub mod print;
 pub mod reference;
+pub mod removed;
 pub mod replica_groups;
 pub mod rewrite;
 pub mod scale;

@@ -9,7 +9,7 @@ use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::keywords::{OPERATIONS, events, statement_keywords};
 use super::print::print_line;
-use super::{header, parse_command};
+use super::{header, parse_command, removed};
 use crate::lab::{Registration, Registry};
 use alloc::format;
 use alloc::string::String;
@@ -240,6 +240,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
                     None => {
+                        removed::reject(reader, first)?;
                         return reader.fail_unknown_keyword(
                             "event",
                             first,
@@ -249,6 +250,9 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 }
             };
             if !is_event(event.raw) {
+                // In `when pair-locked c1: get x`, the removed event was taken for a node.
+                removed::reject(reader, first)?;
+                removed::reject(reader, event)?;
                 return reader.fail_unknown_keyword("event", event, &Vec::from_iter(events(labs)));
             }
             let repeats = reader.accept("again");

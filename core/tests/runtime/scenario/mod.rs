@@ -9,5 +9,6 @@ mod nemesis_no_effect;
 mod no_effect;
 mod parse;
 mod reference;
+mod removed;
 mod table;
 mod vary;

@@ -8,8 +8,7 @@
 use std::collections::BTreeSet;
 
 use shardlab_lab_shards::inspect::{
-    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardTile,
-    ShardedStoreView,
+    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardedStoreView,
 };
 use shardlab_lab_shards::strategy::MigrationStrategy;
 use shardlab_layout::unit;
@@ -57,16 +56,6 @@ pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
         [] => ("good", format!("{prefix}. Every {} is available.", shard_noun(store))),
         [shard] => ("waiting", format!("{prefix}. Unavailable: {shard}.")),
         shards => ("waiting", format!("{prefix}. Unavailable: {}.", shards.join(" "))),
-    }
-}
-
-#[must_use]
-pub fn locks(tile: &ShardTile) -> Option<String> {
-    match tile.locked_key_names.as_slice() {
-        [] => None,
-        [key] => Some(format!("{key} locked")),
-        [key, other] => Some(format!("{key} and {other} locked")),
-        all => Some(format!("{} keys locked", all.len())),
     }
 }
 
@@ -297,29 +286,6 @@ mod tests {
         let model = crate::picture::model(&store, &usage);
         assert_eq!((model.owned_shards().count(), model.services.len()), (6, 3));
         assert!(model.groups.iter().all(|it| it.members.len() == 3 && it.leader.is_some()));
-    }
-
-    #[test]
-    fn lock_follows_key_unless_split_drops_it() {
-        let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
-        let locks_at = |text: &str, millis: u64| {
-            let mut session = Session::open(LABS, text);
-            while !session.compute(/* max_events */ 10_000) {}
-            session.seek(shardlab_ui::player::session::Time(millis * 1_000));
-            let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-            let group_locks = |group: &ShardGroupView| {
-                let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
-                tiles
-                    .map(|(shard, locks)| format!("{} {shard}: {locks}", group.name))
-                    .collect::<Vec<_>>()
-            };
-            store.groups.iter().flat_map(group_locks).collect::<String>()
-        };
-        // Before the lock, while it is held, after the split, after the move and after its release.
-        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|millis| locks_at(text, millis));
-        assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
-        // This planted bug discards a region's locks when it splits.
-        assert_eq!(locks_at(&format!("{text}bug split-loses-locks"), 1_250), "");
     }
 
     #[test]

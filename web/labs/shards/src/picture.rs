@@ -72,11 +72,10 @@ fn shards(store: &ShardedStoreView, usage: &UsageView) -> Vec<Shard> {
 fn details(tile: &ShardTile, usage: &UsageView) -> Vec<(Tone, String)> {
     let (range, bytes) = tile.region.as_ref().map(labels::region).unzip();
     let keys = || Some(unit::format_value(*usage.key_counts.get(&tile.shard)? as f64, "keys"));
-    let status = match (tile.role, labels::locks(tile), tile.migration_progress) {
-        (_, Some(locks), _) => (Tone::Waiting, locks),
-        (ShardRole::HandedOff, ..) => (Tone::Moved, "handed off".to_owned()),
-        (ShardRole::Awaited, _, None) => (Tone::Moved, "pending".to_owned()),
-        (.., Some((phase, percent))) => (Tone::Moved, labels::phase(phase, percent)),
+    let status = match (tile.role, tile.migration_progress) {
+        (ShardRole::HandedOff, _) => (Tone::Moved, "handed off".to_owned()),
+        (ShardRole::Awaited, None) => (Tone::Moved, "pending".to_owned()),
+        (_, Some((phase, percent))) => (Tone::Moved, labels::phase(phase, percent)),
         _ => (Tone::Neutral, bytes.or_else(keys).unwrap_or_else(|| "offline".to_owned())),
     };
     let range = usage.is_range_sharded.then(|| (Tone::Neutral, range.unwrap_or_default()));

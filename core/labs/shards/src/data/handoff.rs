@@ -1,11 +1,9 @@
 //! Shard metadata transferred at handoff, when a migrating shard passes from its source Raft group
 //! to the target. Most of it is per client, so it can be chunked by client ID.
 
-use super::locks::TxnState;
 use super::{ClientId, ReadWindow, ShardData};
 use crate::chunk::checksum;
 use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_runtime::client::Outcome;
@@ -40,53 +38,36 @@ impl HandoffState {
     }
 }
 
-/// Deduplication entries, locks and transaction records for a set of clients.
+/// The deduplication entries of a set of clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientStates {
     /// Sequence number and outcome of each client's latest request.
     dedup_table: BTreeMap<ClientId, (u32, Outcome)>,
-    locks: Option<Rc<TxnState>>,
 }
 
 impl ClientStates {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
-            + self.locks.as_ref().map_or(0, |it| it.bytes())
     }
 
     pub fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
         self.dedup_table.retain(|client, _| keep(*client));
-        if let Some(locks) = &mut self.locks {
-            Rc::make_mut(locks).retain(keep);
-        }
     }
 
     /// Fills a chunk of `max_bytes` in client ID order and returns the first client that does not
     /// fit, if any. A chunk always takes at least one client.
     #[must_use]
     pub fn first_client_beyond(&self, max_bytes: u64) -> Option<ClientId> {
-        let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
-        let dedup_sizes = self.dedup_table.keys().map(|client| (*client, DEDUP_ENTRY_BYTES));
-        for (client, bytes) in dedup_sizes.chain(self.locks.iter().flat_map(|it| it.sizes())) {
-            *sizes.entry(client).or_default() += bytes;
-        }
-        let mut total = 0;
-        for (client, bytes) in sizes {
-            if total > 0 && total + bytes > max_bytes {
-                return Some(client);
-            }
-            total += bytes;
-        }
-        None
+        let clients_per_chunk = (max_bytes / DEDUP_ENTRY_BYTES).max(1);
+        self.dedup_table.keys().nth(usize::try_from(clients_per_chunk).ok()?).copied()
     }
 }
 
 impl ShardData {
     #[must_use]
     pub fn handoff_state(&self) -> HandoffState {
-        let client_states =
-            ClientStates { dedup_table: self.dedup_table.to_map(), locks: self.locks.clone() };
+        let client_states = ClientStates { dedup_table: self.dedup_table.to_map() };
         HandoffState {
             client_states,
             version: self.version,
@@ -99,9 +80,8 @@ impl ShardData {
     #[must_use]
     pub fn handoff_checksum(&self) -> u64 {
         let dedup_table = checksum(self.dedup_table.to_map().iter());
-        let locks = self.locks.as_deref().map_or(0, TxnState::checksum);
         let ReadWindow { gc_horizon, max_read_ts } = self.read_window;
-        StableHasher::of(&(dedup_table, locks, self.version, gc_horizon, max_read_ts))
+        StableHasher::of(&(dedup_table, self.version, gc_horizon, max_read_ts))
     }
 
     /// The clients must not be present yet.
@@ -109,8 +89,6 @@ impl ShardData {
         for (client, entry) in clients.dedup_table.iter() {
             self.dedup_table.insert(*client, entry.clone());
         }
-        let includes_key = |_: &shardlab_storage::Key| true;
-        self.import_locks(clients.locks.as_deref(), &includes_key);
     }
 
     pub fn apply_handoff(&mut self, handoff: &HandoffState) {

@@ -8,11 +8,6 @@
 //! A region is a shard that holds a key range. An `Item` is one version of a key. `ShardData` keeps
 //! each key's newest item in `items`, and the superseded ones in `mvcc`.
 //!
-//! A transactional write gets its version when it is applied, which can be later than its commit
-//! timestamp. The write is then *backdated*: a `BackdatedVersion` record makes it visible from the
-//! commit timestamp, like Percolator's write column. A migration copies that record together with
-//! its item, and the record is dropped once the GC horizon passes the version.
-//!
 //! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
 mod cow_chains;
@@ -78,30 +73,13 @@ pub struct ReadWindow {
     pub max_read_ts: MvccTimestamp,
 }
 
-/// A version that is visible from an earlier timestamp than it encodes.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct BackdatedVersion {
-    pub key: Key,
-    pub version: Version,
-    pub commit_ts: MvccTimestamp,
-}
-
-impl BackdatedVersion {
-    /// The size that the simulation charges per record, regardless of its size in memory.
-    pub const SIMULATED_BYTES: u64 = 8;
-}
-
-type History<V> = VersionHistory<Key, Version, V, CowChains<V>>;
-
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct MvccState {
     /// Each item is recorded under the version of its successor.
-    superseded: History<Rc<Item>>,
-    /// Commit timestamps, each recorded under its backdated version, after which no read needs it.
-    backdated: History<MvccTimestamp>,
+    superseded: VersionHistory<Key, Version, Rc<Item>, CowChains<Rc<Item>>>,
     /// The number of superseded versions.
     count: u64,
-    /// Simulated size of the superseded versions and of the `BackdatedVersion` records.
+    /// Simulated size of the superseded versions.
     bytes: u64,
 }
 
@@ -125,13 +103,6 @@ impl MvccState {
             Some(_duplicate) => {}
         }
     }
-
-    /// The highest version of `key` that a read at `at` may see.
-    fn snapshot(&self, key: &Key, at: MvccTimestamp) -> Version {
-        let later = self.backdated.versions_after(key, at.last_version());
-        let committed = later.iter().rfind(|(_, commit_ts)| *commit_ts <= at);
-        committed.map_or(at.last_version(), |(version, _)| *version)
-    }
 }
 
 impl ShardData {
@@ -144,30 +115,6 @@ impl ShardData {
         chain.iter().map(|(_, item)| &**item)
     }
 
-    pub(super) fn backdated_version(&self, item: &Item) -> Option<BackdatedVersion> {
-        let commit_ts = *self.mvcc.as_ref()?.backdated.get(&item.key, item.version)?;
-        Some(BackdatedVersion { key: item.key.clone(), version: item.version, commit_ts })
-    }
-
-    #[must_use]
-    pub fn backdated_versions_of_items(&self, items: &[Item]) -> Vec<BackdatedVersion> {
-        items.iter().filter_map(|item| self.backdated_version(item)).collect()
-    }
-
-    /// Records a commit timestamp. Only a read between that timestamp and the version's own needs
-    /// it, so nothing is recorded if that interval is empty or lies below the GC horizon.
-    pub(super) fn record_commit_timestamp(&mut self, new: &BackdatedVersion) {
-        if MvccTimestamp::from_version(new.version)
-            <= new.commit_ts.max(self.read_window.gc_horizon)
-        {
-            return;
-        }
-        let mvcc = Rc::make_mut(self.mvcc.get_or_insert_default());
-        if mvcc.backdated.record(new.key.clone(), new.version, new.commit_ts).is_none() {
-            mvcc.bytes += BackdatedVersion::SIMULATED_BYTES;
-        }
-    }
-
     pub fn versions<'d>(&'d self, newest: &'d Item) -> impl Iterator<Item = &'d Item> + Clone {
         self.old_versions(&newest.key).chain([newest])
     }
@@ -176,14 +123,13 @@ impl ShardData {
         self.items().flat_map(|newest| self.versions(newest))
     }
 
-    /// A checksum of all versions and of the commit timestamps of the backdated ones.
+    /// A checksum of all versions.
     #[must_use]
     pub fn versions_checksum(&self) -> u64 {
-        let backdated = self.all_versions().filter_map(|item| self.backdated_version(item));
-        checksum(self.all_versions()).wrapping_add(checksum(backdated))
+        checksum(self.all_versions())
     }
 
-    /// The number of superseded versions, and their bytes plus those of `BackdatedVersion` records.
+    /// The number of superseded versions, and their size in bytes.
     #[must_use]
     pub fn history_size(&self) -> (u64, u64) {
         self.mvcc.as_ref().map_or((0, 0), |history| (history.count, history.bytes))
@@ -234,8 +180,6 @@ impl ShardData {
             mvcc.bytes -= item.bytes();
         });
         mvcc.count -= dropped;
-        mvcc.backdated
-            .collect_garbage(horizon, |_| mvcc.bytes -= BackdatedVersion::SIMULATED_BYTES);
         self.mvcc.take_if(|mvcc| mvcc.bytes == 0);
         dropped
     }
@@ -285,8 +229,8 @@ fn visible_version<'i>(
     newest: &'i Item,
     at: MvccTimestamp,
 ) -> Option<&'i Item> {
-    let snapshot = mvcc.map_or(at.last_version(), |it| it.snapshot(&newest.key, at));
-    let superseded = mvcc.and_then(|it| it.superseded.visible_at(&newest.key, snapshot));
+    let snapshot = at.last_version();
+    let superseded = mvcc.and_then(|mvcc| mvcc.superseded.visible_at(&newest.key, snapshot));
     let item = superseded.map_or(newest, |item| item);
     // The history has no entry for the absence that precedes a key's first version.
     (item.version <= snapshot && item.value != Value::Tombstone).then_some(item)
@@ -309,8 +253,6 @@ mod tests {
             operation,
             region: None,
             timestamp: Some(MvccTimestamp(at)),
-            // The write is not a step of a transaction.
-            step: None,
         });
     }
 
@@ -363,7 +305,7 @@ mod tests {
         for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
             let mut copy = ShardData::default();
             for _ in 0..2 {
-                copy.ingest(&order.map(|it| items[it].clone()), &[], /* keep_versions */ true);
+                copy.ingest(&order.map(|it| items[it].clone()), /* keep_versions */ true);
                 let found = [9, 19, 20, 30].map(|at| get(&mut copy, "x", at));
                 assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
                 assert_eq!(copy.history_size(), (2, items[0].bytes() + items[1].bytes()));
@@ -388,7 +330,7 @@ mod tests {
             items.reverse();
             // Retain superseded MVCC versions in the copy.
             let keep_versions = true;
-            copy.ingest(&items, /* backdated */ &[], keep_versions);
+            copy.ingest(&items, keep_versions);
             cursor = next_cursor;
         }
         assert_eq!(

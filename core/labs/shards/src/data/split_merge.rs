@@ -20,9 +20,6 @@ impl ShardData {
             let mut data =
                 Self { version: self.version, read_window: self.read_window, ..Self::default() };
             data.copy_keys(self, |item| (item.key.text() >= key) == is_right);
-            data.import_locks(self.locks.as_deref(), &|locked_key| {
-                (locked_key.text() >= key) == is_right
-            });
             data.dedup_table = self.dedup_table.clone();
             data.digest = StableHasher::of(&(self.digest, key, is_right));
             data
@@ -36,19 +33,12 @@ impl ShardData {
             for older in other.old_versions(&item.key) {
                 self.retain_version(Rc::new(older.clone()));
             }
-            // A version number normally encodes its commit timestamp. A backdated version committed
-            // earlier than that, so its timestamp is recorded separately and must be copied too.
-            for backdated in other.versions(item).filter_map(|it| other.backdated_version(it)) {
-                self.record_commit_timestamp(&backdated);
-            }
         }
     }
 
     /// Merges another shard into this one, keeping each client's latest deduplication entry.
     pub fn absorb(&mut self, other: &Self) {
-        // Both filters accept every key.
         self.copy_keys(other, |_| true);
-        self.import_locks(other.locks.as_deref(), &|_| true);
         self.advance_read_window(other.read_window);
         for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
             if self.dedup_table.get(client).is_none_or(|(known_op, _)| known_op < op) {
@@ -88,7 +78,7 @@ mod tests {
     fn append_request(client: u64, op: u32, key: &str) -> ClientRequest {
         let value = Some(Value::Text("a".into()));
         let operation = Op { kind: OpKind::Append, key: Key::new(key), value, expected: None };
-        ClientRequest { client, op, operation, region: None, timestamp: None, step: None }
+        ClientRequest { client, op, operation, region: None, timestamp: None }
     }
 
     #[test]

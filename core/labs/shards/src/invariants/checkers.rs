@@ -3,9 +3,7 @@
 //! It also updates `common.ledger`, which tracks the holders of each key to count lost and
 //! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
 
-use super::atomicity::AtomicityChecker;
 use super::final_state::{FinalState, unexecuted_commands};
-use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use super::stuck_groups::has_stuck_key;
@@ -14,17 +12,17 @@ use super::unreachable_keys::{
     update_unreachable_keys,
 };
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
+use crate::configuration::{CONTROLLER, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::data::ShardData;
 use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
 use crate::replication::{
-    LostDelete, SurvivingLogs, acknowledged_disk, is_fully_connected, lost_deletes, lost_keys,
-    raft_membership, shard_contents, under_replicated,
+    LostDelete, SurvivingLogs, acknowledged_disk, lost_deletes, lost_keys, raft_membership,
+    under_replicated,
 };
-use crate::{Config, Process, ReplicaState, ShardEvent};
+use crate::{Config, Process, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -33,8 +31,8 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{Index, Role};
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
-use shardlab_runtime::metric::{CommonMetrics, ImplicitAck};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
 use shardlab_storage::{Item, Key};
@@ -61,8 +59,6 @@ pub struct ShardCheckers {
     group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.
     pub(super) snapshot_checker: Option<SnapshotChecker>,
-    pub(super) atomicity: AtomicityChecker,
-    pub(super) locks: LockChecker,
     misplaced_writes: MisplacedWrites,
     /// Regions that a group kept although a merge had abolished them. Their keys are already dropped.
     unmerged_regions: BTreeSet<(GroupId, ShardId)>,
@@ -91,13 +87,12 @@ pub struct ShardCheckers {
     /// Leaders elected since such a loss that have not yet written their first entry.
     new_leaders: BTreeSet<NodeId>,
     /// Groups whose most up-to-date log has lost entries that were already applied.
-    pub(super) truncated_groups: BTreeSet<GroupId>,
+    truncated_groups: BTreeSet<GroupId>,
     /// Such a group has carried on. Its new entries reuse indexes, so the checkers have taken them
     /// for repetitions and skipped them.
     pub(super) has_skipped_entries: bool,
     /// The controllers have lost committed entries, so the latest configuration is in doubt.
     pub(super) has_lost_configurations: bool,
-    pub(super) has_lost_keys: bool,
     /// When each group last received a shard, whose keys its followers must store like new writes.
     installed_at: BTreeMap<GroupId, Time>,
     has_ended: bool,
@@ -140,7 +135,7 @@ impl ShardCheckers {
         }
         let is_recent = |time: &Time| cluster.now().since(*time) <= MAX_REPLICATION_DELAY;
         let keys = under_replicated(cluster, ledger).unwrap_or_default();
-        (!keys.is_empty() || self.has_stranded_secondary(cluster))
+        !keys.is_empty()
             && keys.iter().all(|key| {
                 key.replicating_groups.iter().any(|group| {
                     is_recent(&key.written_at)
@@ -160,21 +155,6 @@ impl ShardCheckers {
     pub(crate) fn has_unreachable_value(&self, ledger: &ReplicaLedger) -> bool {
         let mut acks = self.unreachable_keys.iter().filter_map(|key| ledger.latest_ack(key));
         acks.any(|ack| !ack.is_tombstone)
-    }
-
-    /// The groups that hold an acknowledged write which is still only a lock, and which the ledger
-    /// therefore does not know.
-    pub(crate) fn groups_with_acknowledged_locks(&self) -> impl Iterator<Item = GroupId> {
-        self.atomicity.acknowledged_locks().filter_map(|lock| self.locks.group_of(lock))
-    }
-
-    /// Whether an acknowledged write is still only a lock, in a group that lacks some member. The
-    /// write has no version yet, so its copies cannot be counted.
-    fn has_stranded_secondary(&self, cluster: ClusterView<'_, Process>) -> bool {
-        self.groups_with_acknowledged_locks().any(|group| {
-            let replicas = self.group_nodes.get(&group).map_or(0, |nodes| nodes.len());
-            !is_fully_connected(cluster, group, replicas)
-        })
     }
 
     /// A group is up while a majority of its Raft voters is. The `machines` that the controller has
@@ -209,10 +189,6 @@ impl ShardCheckers {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         if let Some(Config::Server(config)) = cluster.config(node) {
-            self.locks.configure(config.lock_ttl, config.sharding.layout.round_trip);
-            if let Fault::ClockDrift { drift_ppm } = fault {
-                self.locks.on_clock_drift(drift_ppm);
-            }
             if self.group_nodes.is_empty() {
                 let groups = config.sharding.layout.initial_config.groups.iter();
                 self.group_nodes = groups.map(|group| (group.id, group.machines.clone())).collect();
@@ -277,9 +253,6 @@ impl ShardCheckers {
                 common.ledger.record_replica(ledger_id(*group), &old_value, now);
             }
         }
-        self.check_pending_writes(&states);
-        self.record_lost_writes(now, common);
-        self.has_lost_keys |= common.ledger.lost() > 0;
         self.has_lost_configurations |=
             logs.last_index(CONTROLLER) < self.applied.highest(CONTROLLER);
         for group in self.group_nodes.keys() {
@@ -314,29 +287,7 @@ impl ShardCheckers {
                 ledger.drop_key(ledger_id(group), &item.key, cluster.now());
             }
         }
-        if has_unmerged_region {
-            // The region's locks are lost with it, and may hold committed writes.
-            let states = SurvivingLogs::read(cluster).newest_states();
-            self.check_pending_writes(&states.into_values().collect::<Vec<_>>());
-        }
         has_unmerged_region
-    }
-
-    fn check_pending_writes(&mut self, states: &[Rc<ReplicaState>]) {
-        self.atomicity.check_pending_writes(|lock| {
-            states.iter().any(|state| shard_contents(state).any(|data| data.has_write_of(lock)))
-        });
-    }
-
-    /// Reports the lost secondary writes of acknowledged transactions as writes that no replica has.
-    /// A key that has been written since lacks nothing, because that write would have replaced it.
-    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) {
-        for item in self.atomicity.take_lost_writes() {
-            if common.ledger.highest_stored_version(&item.key) < item.version {
-                common.ledger.require_tombstone(&item, now);
-                common.implicit_acks.push(ImplicitAck { item, written_at: now });
-            }
-        }
     }
 
     /// The configuration that names the owner of each key, unless it is in doubt.
@@ -401,19 +352,6 @@ impl ShardCheckers {
         is_news
     }
 
-    /// Reports the acknowledgements and losses that the ledger cannot learn from the trace. Returns
-    /// whether its counts may have changed.
-    fn report_writes(&mut self, now: Time, common: &mut CommonMetrics) -> bool {
-        if let Some(ack) = self.atomicity.take_acknowledged_write() {
-            self.misplaced_writes.on_acknowledged(&ack.item);
-            self.unreachable_keys.remove(&ack.item.key);
-            common.implicit_acks.push(ack);
-        }
-        let has_misplaced_write = self.report_misplaced_writes(common);
-        self.record_lost_writes(now, common);
-        has_misplaced_write || !common.implicit_acks.is_empty()
-    }
-
     /// Marks a group's keys as lost if no node still has the group's replica on disk. During a
     /// replica move, the only such node may be one that the latest configuration no longer names.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
@@ -433,33 +371,14 @@ impl ShardCheckers {
         }
     }
 
-    fn on_applied(
-        &mut self,
-        group: GroupId,
-        result: &ApplyResult,
-        meta: EventMeta,
-        ledger: &ReplicaLedger,
-    ) {
+    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
         let seq = meta.seq;
-        if let ApplyResult::Service(KvOutput::TxnStep(step)) = result {
-            if let Some((snapshots, (item, at))) =
-                self.snapshot_checker.as_mut().zip(step.written())
-            {
-                snapshots.record_write_at(&item, at, seq);
-            }
-            if self.misplaced_writes.is_redundant_commit(group, step) {
-                self.atomicity.on_redundant_commit(step);
-                return;
-            }
-            self.locks.on_step(group, step, meta.at);
-        }
         if let ApplyResult::Adopted(transition) = result {
             let previous_epoch = transition.configuration.epoch - 1;
             // An entry that the checkers skipped may have adopted the previous configuration.
             self.has_skipped_configuration |= !self.has_skipped_entries
                 && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
-        self.atomicity.on_applied(result, meta, ledger);
         self.misplaced_writes.on_applied(group, result);
         match result {
             // The controller issued a new configuration, which groups adopt later.
@@ -505,7 +424,6 @@ impl ShardCheckers {
             // copy. If the migration is aborted, the source keeps the shard.
             ApplyResult::Installed(installed) => {
                 self.installed_at.insert(group, meta.at);
-                self.locks.on_migration(group, installed.data.locks(), meta.at);
                 if installed.starts_serving {
                     self.start_serving(installed.chunk.shard, group, seq);
                 }
@@ -563,22 +481,10 @@ impl Monitor<Process> for ShardCheckers {
                     return MonitorResult::default();
                 }
                 let violations = |checkers: &Self| {
-                    (
-                        checkers.dual_ownership.is_some(),
-                        checkers.snapshot_violation().is_some(),
-                        checkers.atomicity.violation.is_some(),
-                    )
+                    (checkers.dual_ownership.is_some(), checkers.snapshot_violation().is_some())
                 };
                 let before = violations(self);
-                self.on_applied(*group, result, meta, &common.ledger);
-                // A split divides the locks without an event that says where each has gone.
-                let is_split = matches!(result, ApplyResult::Adopted(transition)
-                    if matches!(transition.configuration.reason, ConfigChange::Split { .. }));
-                if (is_split && self.atomicity.has_locked_secondary())
-                    || self.atomicity.has_doubtful_commit()
-                {
-                    self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
-                }
+                self.on_applied(*group, result, meta);
                 let mut metrics_changed = false;
                 if let ApplyResult::Adopted(transition) = result {
                     let config = &transition.configuration;
@@ -591,17 +497,13 @@ impl Monitor<Process> for ShardCheckers {
                 if self.owner_passes.is_due(meta.seq) {
                     self.check_all_owners(cluster, &common.ledger);
                 }
-                metrics_changed |= self.report_writes(meta.at, common);
-                self.has_lost_keys |=
-                    common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
+                metrics_changed |= self.report_misplaced_writes(common);
                 MonitorResult { violated: before != violations(self), metrics_changed }
             }
             Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {
-                group,
                 role: Role::Leader,
                 ..
             })) => {
-                self.locks.on_election(*group, meta.at);
                 if self.has_silent_loss {
                     self.new_leaders.insert(meta.node);
                 }
@@ -616,9 +518,8 @@ impl Monitor<Process> for ShardCheckers {
                 outcome: Outcome::Written(item), ..
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
-                self.atomicity.on_acknowledged(item);
                 self.check_owner(item, cluster, &mut common.ledger);
-                let metrics_changed = self.report_writes(meta.at, common);
+                let metrics_changed = self.report_misplaced_writes(common);
                 MonitorResult { violated: false, metrics_changed }
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
@@ -638,7 +539,6 @@ impl Monitor<Process> for ShardCheckers {
         self.has_ended = true;
         self.check_all_owners(cluster, &common.ledger);
         self.report_misplaced_writes(common);
-        self.has_lost_keys |= common.ledger.lost() > 0;
         let logs = SurvivingLogs::read(cluster);
         let down = self
             .group_nodes
@@ -648,20 +548,8 @@ impl Monitor<Process> for ShardCheckers {
         self.final_state.find_replicas(self.group_nodes.keys().copied(), cluster);
         self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
         // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
-        if self.has_damaged_disk || self.has_skipped_configuration || self.locks.held_count() > 0 {
-            let states = logs.newest_states();
-            self.final_state.inspect_disks(&states, &self.truncated_groups);
-            let states: Vec<Rc<ReplicaState>> = states.into_values().collect();
-            self.check_pending_writes(&states);
-        }
-        if self.locks.held_count() > 0 {
-            // A record of the outcome does not prove a release, because a step that finds its lock
-            // missing writes one too. The lock itself must exist until a release has been applied.
-            let states = logs.applied_states(&self.applied);
-            self.locks.mark_lost(|lock| {
-                let mut shards = states.iter().flat_map(|state| shard_contents(state));
-                shards.any(|data| data.locks().iter().any(|stored| **stored == *lock))
-            });
+        if self.has_damaged_disk || self.has_skipped_configuration {
+            self.final_state.inspect_disks(&logs.newest_states());
         }
     }
 }

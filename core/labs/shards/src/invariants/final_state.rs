@@ -3,13 +3,13 @@
 //! The other checkers follow trace events, and so learn only of what has happened. A wiped disk or a
 //! forgotten command emits no such event. Without a last look at the disks, a cluster would still
 //! count as settled after it had lost every replica. A disk that loses its latest writes can also undo
-//! what the events reported, such as the installation of a shard or the release of a lock.
+//! what the events reported, such as the installation of a shard.
 
 use crate::configuration::CONTROLLER;
 use crate::controller::ControllerCommand;
-use crate::replication::{SurvivingLogs, raft_membership, shard_contents};
+use crate::replication::{SurvivingLogs, raft_membership};
 use crate::{Config, Process, ReplicaState};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -23,9 +23,6 @@ pub(super) struct FinalState {
     pub(super) stored_epochs: Option<BTreeMap<GroupId, u32>>,
     /// A group whose disks show a shard that it has yet to receive or to delete.
     pub(super) migrating_group: Option<GroupId>,
-    /// Some group stores a lock but has lost committed log entries, one of which may have released
-    /// it.
-    pub(super) has_doubtful_lock: bool,
     /// Groups of which no majority is running.
     pub(super) down_groups: Vec<GroupId>,
     /// The nodes that store each group or are still its Raft members.
@@ -56,21 +53,14 @@ impl FinalState {
         self.replica_nodes.get(&group).is_some_and(|nodes| !nodes.contains(&node))
     }
 
-    /// Examines the state that each group's disks hold. The `truncated_groups` have lost committed
-    /// entries.
-    pub(super) fn inspect_disks(
-        &mut self,
-        states: &BTreeMap<GroupId, Rc<ReplicaState>>,
-        truncated_groups: &BTreeSet<GroupId>,
-    ) {
+    /// Examines the state that each group's disks hold.
+    pub(super) fn inspect_disks(&mut self, states: &BTreeMap<GroupId, Rc<ReplicaState>>) {
         let epochs = states.iter().map(|(group, state)| (*group, state.store.epoch()));
         self.stored_epochs = Some(epochs.collect());
         for (group, state) in states {
             if !state.store.is_settled() || state.store.outgoing_shards().next().is_some() {
                 self.migrating_group = Some(*group);
             }
-            self.has_doubtful_lock |= truncated_groups.contains(group)
-                && shard_contents(state).any(|data| !data.locks().is_empty());
         }
     }
 }

@@ -14,14 +14,10 @@
 //! Under `keep-serving`, a source may split a region that it has already handed off. The migration
 //! deletes only the left half, so the right half is *orphaned*: the source serves it indefinitely, but
 //! its writes never reach the owner. They are therefore discarded at once as well.
-//!
-//! Such a source may also commit a secondary key that was locked before the handoff. This *redundant
-//! commit* loses nothing, because the frozen copy still has the lock, and its owner commits it again.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{ConfigChange, Configuration, ShardId};
-use crate::data::{ShardData, TxnLock, TxnStatus};
-use crate::store::TxnStepResult;
+use crate::data::ShardData;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -54,8 +50,6 @@ pub(super) struct MisplacedWrites {
     /// Copies that their group still serves although it has frozen the shard for a migration.
     handed_off: BTreeSet<ShardCopy>,
     orphaned: BTreeSet<ShardCopy>,
-    /// Locks that were acquired after a handoff, and which the frozen copy therefore lacks.
-    late_locks: Vec<Rc<TxnLock>>,
     writes: Vec<MisplacedWrite>,
 }
 
@@ -81,15 +75,6 @@ impl MisplacedWrites {
                 is_duplicate: false,
                 outcome: Outcome::Written(item),
             }) => self.on_write(ShardCopy { group, shard: *shard }, item),
-            ApplyResult::Service(KvOutput::TxnStep(step)) => {
-                let copy = ShardCopy { group, shard: step.shard };
-                if matches!(step.status, TxnStatus::Locked(_)) && self.is_left_behind(copy) {
-                    self.late_locks.extend(step.lock.clone());
-                }
-                if let Some((item, _)) = step.written() {
-                    self.on_write(copy, &Rc::new(item));
-                }
-            }
             ApplyResult::Installed(installed) => {
                 let copy = ShardCopy { group, shard: installed.chunk.shard };
                 self.awaited.remove(&copy);
@@ -118,15 +103,6 @@ impl MisplacedWrites {
 
     fn is_left_behind(&self, copy: ShardCopy) -> bool {
         self.handed_off.contains(&copy) || self.orphaned.contains(&copy)
-    }
-
-    /// Whether `step` commits a secondary key whose lock `group` has already handed off.
-    pub(super) fn is_redundant_commit(&self, group: GroupId, step: &TxnStepResult) -> bool {
-        let is_frozen_secondary =
-            |lock: &Rc<TxnLock>| !lock.is_primary() && !self.late_locks.contains(lock);
-        matches!(step.status, TxnStatus::Committed(..))
-            && self.is_left_behind(ShardCopy { group, shard: step.shard })
-            && step.lock.as_ref().is_some_and(is_frozen_secondary)
     }
 
     fn track_orphans(&mut self, group: GroupId, transition: &ConfigTransition) {
@@ -182,11 +158,6 @@ impl MisplacedWrites {
         for write in &mut self.writes {
             write.is_acknowledged |= *write.item == *item;
         }
-    }
-
-    /// Whether some write was discarded, even if it was never acknowledged.
-    pub(super) fn has_discarded_write(&self) -> bool {
-        self.writes.iter().any(|write| write.is_discarded)
     }
 
     /// Whether some lost write stored a value, rather than deleting one.

@@ -85,15 +85,12 @@ fn first_mismatch(
 impl SnapshotChecker {
     /// Records a write that committed at the timestamp encoded in its version.
     pub(super) fn record_write(&mut self, item: &Item, seq: u32) {
-        self.record_write_at(item, MvccTimestamp::from_version(item.version), seq);
-    }
-
-    pub(super) fn record_write_at(&mut self, item: &Item, commit_ts: MvccTimestamp, seq: u32) {
+        let commit_ts = MvccTimestamp::from_version(item.version);
         let key = &item.key;
         let history = self
             .writes
             .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() });
-        // Two groups may commit the same lock, and the second commit changes no snapshot.
+        // Writing the same value again at the same timestamp changes no snapshot.
         let is_repeated = history
             .items
             .last()

@@ -100,8 +100,7 @@ pub(super) fn has_write(store: &GroupStore, item: &Item) -> bool {
 fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
     let config = store.configuration()?;
     let Some(shard) = store.shard(config.shard(key)) else { return Some(!ack.is_tombstone) };
-    // A lock may hold the write, which a former owner has already committed.
-    if shard.phase != ShardPhase::Serving || shard.data.lock(key).is_some() {
+    if shard.phase != ShardPhase::Serving {
         return None;
     }
     // A delete needs no tombstone as long as the key has no value.

@@ -165,8 +165,7 @@ impl KvHandler {
         let items: Vec<_> =
             outgoing.data.old_versions(key).chain(outgoing.data.item(key)).cloned().collect();
         let cursor = CopyCursor::default();
-        let batch =
-            KvBatch { requested_key: Some(key.clone()), ..KvBatch::new(&outgoing.data, items) };
+        let batch = KvBatch { requested_key: Some(key.clone()), ..KvBatch::new(items) };
         let step = CopyStep { batch, end: cursor.clone(), handoff: None, is_final: false };
         let chunk = MigrationChunk::new(&outgoing, &cursor, step);
         server.send_or_loopback(to, ShardingMessage::Chunk(Rc::new(chunk)), ctx);

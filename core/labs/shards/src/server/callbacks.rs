@@ -60,7 +60,6 @@ impl Handler for KvHandler {
 
     fn on_poll(server: &mut Server, ctx: &mut ProcessContext<'_>) {
         Self::propose_gc(server, ctx);
-        Self::resolve_expired_locks(server, ctx);
         Self::run_planner(server, ctx);
     }
 

@@ -18,10 +18,9 @@ use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use crate::configuration::ShardId;
-use crate::data::{ClientRequest, ShardData, TxnStatus, TxnStep};
+use crate::data::{ClientRequest, ShardData};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent, ShardingMessage};
-use crate::store::GroupStore;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -54,41 +53,6 @@ pub(super) struct PausedWrite {
     request: Rc<ClientRequest>,
 }
 
-/// The write that an applied log entry made or, if the request was a retry, had made before.
-struct AppliedWrite {
-    shard: ShardId,
-    item: Rc<Item>,
-    is_duplicate: bool,
-}
-
-impl AppliedWrite {
-    fn of(result: &ApplyResult, store: &GroupStore) -> Option<Self> {
-        let ApplyResult::Service(output) = result else { return None };
-        match output {
-            KvOutput::Executed { shard, is_duplicate, outcome: Outcome::Written(item) } => {
-                Some(Self { shard: *shard, item: item.clone(), is_duplicate: *is_duplicate })
-            }
-            KvOutput::TxnStep(step) => {
-                if let Some((item, _)) = step.written() {
-                    return Some(Self {
-                        shard: step.shard,
-                        item: Rc::new(item),
-                        is_duplicate: false,
-                    });
-                }
-                // A retried commit finds its lock gone. The key's newest version stands in for its
-                // write, which it either is or supersedes.
-                let is_retried_commit = matches!(step.status, TxnStatus::Committed(..))
-                    && matches!(step.request.step.as_deref(), Some(TxnStep::Commit(_)));
-                let data = store.served_shard(step.shard).filter(|_| is_retried_commit)?;
-                let item = Rc::new(data.item(&step.request.operation.key)?.clone());
-                Some(Self { shard: step.shard, item, is_duplicate: true })
-            }
-            _ => None,
-        }
-    }
-}
-
 impl PendingDualWrite {
     fn version(&self) -> u64 {
         self.chunk.batch.items.first().map_or(0, |item| item.version.0)
@@ -111,7 +75,12 @@ impl KvHandler {
         }
         let Some(replica) = server.local_leader(group) else { return false };
         let store = &replica.state().store;
-        let Some(AppliedWrite { shard, item, is_duplicate }) = AppliedWrite::of(result, store)
+        // The outcome of a duplicate is the write that its first execution made.
+        let ApplyResult::Service(KvOutput::Executed {
+            shard,
+            is_duplicate,
+            outcome: Outcome::Written(ref item),
+        }) = *result
         else {
             return false;
         };
@@ -121,19 +90,14 @@ impl KvHandler {
             return false;
         };
         if strategy.uses_stream() && !is_duplicate {
-            server.handler.streams.entry((shard, epoch)).or_default().push(&item);
+            server.handler.streams.entry((shard, epoch)).or_default().push(item);
             return false;
         }
-        let response = match result {
-            ApplyResult::Service(KvOutput::TxnStep(step)) => Message::TxnResponse(step.clone()),
-            _ => {
-                let op = client.map_or(0, |(_, op)| op);
-                Message::Response { op, outcome: Outcome::Written(item.clone()) }
-            }
-        };
+        let op = client.map_or(0, |(_, op)| op);
+        let response = Message::Response { op, outcome: Outcome::Written(item.clone()) };
         let migration = (group, shard, epoch);
         strategy.uses_dual_writes()
-            && Self::send_dual_write(server, migration, client, response, (&item, &data), ctx)
+            && Self::send_dual_write(server, migration, client, response, (item, &data), ctx)
     }
 
     /// Sends `item` to the target group and returns true if the response must wait for its
@@ -152,8 +116,7 @@ impl KvHandler {
         // `start` and `end` delimit a chunk of the background copy, so a dual write leaves them
         // empty.
         let (start, end) = (CopyCursor::default(), CopyCursor::default());
-        let batch =
-            KvBatch { is_dual_write: true, ..KvBatch::new(data, Vec::from([(**item).clone()])) };
+        let batch = KvBatch { is_dual_write: true, ..KvBatch::new(Vec::from([(**item).clone()])) };
         let chunk = Rc::new(MigrationChunk {
             shard,
             epoch,

@@ -33,8 +33,8 @@ impl KvService {
     /// Whether `chunk`, whose `start` is the source's cursor, continues the copy without a gap.
     pub(crate) fn accepts(copy: &IncomingShard, chunk: &MigrationChunk) -> bool {
         if chunk.batch.client_states.is_some() {
-            // This chunk carries only per-client deduplication and lock state, which is sent in
-            // client ID order. Ignore the cursor's versions, which dual writes may have advanced.
+            // This chunk carries only deduplication entries, which are sent in client ID order.
+            // Ignore the cursor's versions, which dual writes may have advanced.
             return (copy.cursor.round, copy.cursor.next_client)
                 == (chunk.start.round, chunk.start.next_client);
         }
@@ -49,7 +49,7 @@ impl KvService {
         chunk: &MigrationChunk,
         keep_versions: bool,
     ) {
-        copy.data.ingest(&chunk.batch.items, &chunk.batch.txn_commit_timestamps, keep_versions);
+        copy.data.ingest(&chunk.batch.items, keep_versions);
         copy.state.has_dual_writes = true;
         for item in chunk.batch.items.iter() {
             copy.state.dual_write_versions.insert(item.version.0, ());
@@ -98,7 +98,7 @@ impl KvService {
         if !Self::accepts(copy, chunk) || chunk.batch.requested_key.is_some() {
             return None;
         }
-        // This chunk carries per-client deduplication and lock state instead of items.
+        // This chunk carries deduplication entries instead of items.
         if let Some(clients) = &chunk.batch.client_states {
             copy.cursor.next_client = chunk.end.next_client;
             copy.data.import_clients(clients);
@@ -128,11 +128,7 @@ impl KvService {
     /// Adds the chunk's keys to a shard that is already being served.
     fn backfill(store: &mut GroupStore, chunk: &MigrationChunk) {
         let Some(local) = store.shards.get_mut(&chunk.shard) else { return };
-        Rc::make_mut(&mut local.data).ingest(
-            &chunk.batch.items,
-            &chunk.batch.txn_commit_timestamps,
-            store.state.keeps_versions(),
-        );
+        Rc::make_mut(&mut local.data).ingest(&chunk.batch.items, store.state.keeps_versions());
         if chunk.is_final {
             local.phase = ShardPhase::Serving;
             store.incoming.remove(&(chunk.shard, chunk.epoch));

@@ -7,7 +7,9 @@ use crate::data::{ClientRequest, MvccTimestamp, ReadWindow};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_runtime::client::{Op, OpKind, Outcome, ScanRows};
+use shardlab_storage::Key;
 
+/// A read at a given timestamp, together with its result.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SnapshotRead {
     pub shard: ShardId,
@@ -17,6 +19,22 @@ pub struct SnapshotRead {
     pub outcome: Outcome,
     /// The shard's GC horizon at the time of the read.
     pub horizon: MvccTimestamp,
+}
+
+impl SnapshotRead {
+    /// Whether the read observed `key` or its absence.
+    #[must_use]
+    pub fn covers(&self, key: &Key) -> bool {
+        match (&self.outcome, self.operation.kind) {
+            (Outcome::Refused, _) => false,
+            (Outcome::Rows(rows), OpKind::Scan(count)) => {
+                key.text() >= rows.from.text()
+                    && rows.next.as_ref().is_none_or(|next| key.text() < next.text())
+                    && rows.covers(count, key)
+            }
+            _ => *key == self.operation.key,
+        }
+    }
 }
 
 impl core::hash::Hash for SnapshotRead {

@@ -47,11 +47,6 @@ impl KvService {
         } else {
             right
         };
-        let right = if store.state.bugs.contains(Bug::SplitLosesLocks) {
-            right.without_locks()
-        } else {
-            right
-        };
         local.data = Rc::new(left);
         let right_shard = LocalShard { phase: local.phase, data: Rc::new(right) };
         store.shards.insert(new, right_shard);

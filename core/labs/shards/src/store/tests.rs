@@ -1,14 +1,14 @@
 //! Shard migration tests: the target group must end up with exactly the source's data.
 //!
-//! The source sends a shard in chunks. Besides keys, they carry *client state*: deduplication
-//! entries, locks and rollback records. That state travels in a chunk's `handoff`, the metadata
-//! that the target needs before it can serve. If it is too large for one chunk, parts of it are
-//! sent in the chunks' `client_states` field.
+//! The source sends a shard in chunks. Besides keys, they carry *client state*, which is the
+//! deduplication table. That state travels in a chunk's `handoff`, the metadata that the target
+//! needs before it can serve. If it is too large for one chunk, parts of it are sent in the chunks'
+//! `client_states` field.
 
 use super::{GroupBootstrap, GroupState, GroupStore, InstallResult};
 use crate::chunk::{MigrationChunk, checksum, limit_client_state_bytes};
 use crate::configuration::{ConfigChange, Configuration, ShardId};
-use crate::data::{ClientRequest, ShardData, TxnStep};
+use crate::data::{ClientRequest, ShardData};
 use crate::strategy::{CopySource, MigrationStrategy, STRATEGIES};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -94,17 +94,10 @@ fn client_state_is_chunked_idempotently() {
     for client in 0..90 {
         // Each client has its own key, `of<client>`.
         let key = Key::new(&alloc::format!("of{client}"));
-        let prewrite = TxnStep::Prewrite { primary: key.clone(), unresolved: Rc::default() };
         let operation =
             Op { kind: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
-        let request =
-            ClientRequest { client, op: 1, operation, region: None, timestamp: None, step: None };
-        // Create each kind of client state: a deduplication entry, a lock or a rollback record.
-        match client % 3 {
-            0 => drop(data.apply(&request)),
-            1 => drop(data.apply_txn_step(&request, &prewrite)),
-            _ => drop(data.apply_txn_step(&request, &TxnStep::RollBack)),
-        }
+        let request = ClientRequest { client, op: 1, operation, region: None, timestamp: None };
+        data.apply(&request);
     }
     for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {
         let (mut store, mut sent, mut rng) =
@@ -131,10 +124,10 @@ fn client_state_is_chunked_idempotently() {
             }
         }
         let received = &store.shard(SHARD).expect("target should hold the shard").data;
-        // 30 keys were preloaded and 30 written.
+        // 30 keys were preloaded and 90 written.
         assert_eq!(
             (received.handoff_state(), received.key_count()),
-            (data.handoff_state(), 60),
+            (data.handoff_state(), 120),
             "{strategy:?}"
         );
     }

@@ -16,14 +16,6 @@ macro_rules! store {
     };
 }
 
-/// The commit message for `x` is lost after the client has its acknowledgement.
-macro_rules! pending_secondary {
-    () => {
-        "at 900ms c1: put a old and put x old\nat 1s c1: put a new and put x new\n\
-         at 1026ms partition c1 -> n1 n2 n3"
-    };
-}
-
 #[test]
 fn invariants_need_evidence() {
     let runs = [
@@ -71,35 +63,6 @@ fn invariants_need_evidence() {
                     "at 1s c1: put x 1\nat 1200ms c1: put x 2",
                     "at 2s c1: get x by snapshot 900ms ago",
                 ),
-            ],
-        },
-        EmptiestRun {
-            invariant: "atomic-pairs",
-            holds: store!(
-                "1 region, balance off, lock-ttl 9s",
-                pending_secondary!(),
-                "at 2s split \"m\""
-            ),
-            insufficient: &[
-                store!("1 region", "at 1s c1: put a 1"),
-                store!("1 region", "at 1s c1: put a 1 and put x 1", "at 1001ms crash c1"),
-                // The secondary's lock is lost, and no later request touches its key.
-                store!(
-                    "1 region, balance off, lock-ttl 9s",
-                    "bug split-loses-locks",
-                    pending_secondary!(),
-                    "at 2s split \"m\"",
-                ),
-                store!("1 region", "at 1s c1: put a 1 and put x 1", "at 2s wipe n1 n2 n3"),
-            ],
-        },
-        EmptiestRun {
-            invariant: "unlocked",
-            holds: store!("1 region", "at 1s c1: put a 1 and put x 1"),
-            insufficient: &[
-                store!("1 region", "at 1s c1: put a 1"),
-                // The lock disappears with the nodes instead of being released.
-                store!("1 region, lock-ttl 9s", pending_secondary!(), "at 2s wipe n1 n2 n3"),
             ],
         },
     ];

@@ -3,7 +3,6 @@
 mod crash_points;
 mod duplicates;
 mod evidence;
-mod lock_sweep;
 mod metrics;
 mod migration_sweep;
 mod region_sweep;

@@ -11,7 +11,6 @@
 //! - `timeout` and `deadline`: a client's time limits for one attempt and for all attempts.
 //! - `forward`: the source of a migration forwards requests instead of rejecting them.
 //! - `breaker 2`: two consecutive timeouts open a client's circuit breaker for a group.
-//! - `pairs 30%`: this share of the puts become two-key transactions.
 //! - `versions 3s`: old MVCC versions are retained for this long.
 //! - `balance group-per-shard`: each shard gets its own group, and the balancer moves replicas.
 //! - `verify`: each migration is checksummed.
@@ -189,7 +188,7 @@ fn stop_copy_obeys_throttle_and_pause() {
 /// target group's Raft heartbeats would time out, on every attempt.
 #[test]
 fn shard_with_many_clients_migrates_over_slow_link() {
-    for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
+    for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
         run_checked(&format!(
             "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {strategy}\nload 20 keys\n\
              at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s stop-traffic t\nat 31s move s0 to g2\nend 50s\n\

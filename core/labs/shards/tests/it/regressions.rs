@@ -124,20 +124,3 @@ fn replica_move_to_an_unreachable_node_is_abandoned() {
         "expect settled",
     ]);
 }
-
-#[test]
-fn two_key_commit_waits_for_the_destination_under_dual_writes() {
-    for (fault, failed_writes) in [("", 0), ("at 1400ms crash n4 n5 n6", 2)] {
-        run_checked(&[
-            "shards 6 machines, 2 groups, 1 shard, moves dual-write, timeout 100ms, deadline 500ms",
-            "at 900ms c1: get a",
-            "at 1s throttle-moves 100B/s",
-            "at 1s move s0 to g2",
-            fault,
-            "at 1500ms c1: put a 1 and put x 1",
-            "end 2500ms",
-            "expect committed-pairs = 1",
-            &format!("expect failed = {failed_writes}"),
-        ]);
-    }
-}

@@ -1,10 +1,8 @@
 //! The checksums of `verify` cover all of a shard's state.
 
-use std::rc::Rc;
-
 use shardlab_lab_shards::KvService;
 use shardlab_lab_shards::chunk::CopyCursor;
-use shardlab_lab_shards::data::{ClientRequest, MvccTimestamp, ShardData, TxnStep};
+use shardlab_lab_shards::data::{ClientRequest, MvccTimestamp, ShardData};
 use shardlab_runtime::client::Op;
 use shardlab_sharding::Service;
 use shardlab_storage::{Key, Value};
@@ -12,32 +10,28 @@ use shardlab_storage::{Key, Value};
 fn put(client: u64, key: &str, now: u64) -> ClientRequest {
     let operation = Op::put(Key::new(key), Value::Text("v".into()));
     let timestamp = Some(MvccTimestamp(now));
-    ClientRequest { client, op: 1, operation, region: None, timestamp, step: None }
+    ClientRequest { client, op: 1, operation, region: None, timestamp }
 }
 
-/// A shard with a deduplication record, a lock, and a version backdated from 20 to 10.
+/// A shard with three deduplication records and one superseded version.
 fn source() -> ShardData {
     let mut data = ShardData::default();
-    data.apply(&put(1, "plain", 5));
-    for (client, key) in [(2, "committed"), (3, "locked")] {
-        let step = TxnStep::Prewrite { primary: Key::new(key), unresolved: Rc::default() };
-        data.apply_txn_step(&put(client, key, 10), &step).expect("the key is not locked");
-    }
-    let commit = TxnStep::Commit(MvccTimestamp(10));
-    data.apply_txn_step(&put(2, "committed", 20), &commit).expect("the lock is the client's own");
+    data.apply(&put(1, "a", 5));
+    data.apply(&put(2, "b", 10));
+    data.apply(&put(3, "b", 20));
     data
 }
 
 #[test]
-fn copy_without_commit_timestamps_has_another_checksum() {
+fn copy_without_old_versions_has_another_checksum() {
     let source = source();
     let (batch, _) = KvService::next_batch(&source, &CopyCursor::default(), u64::MAX)
         .expect("the copy has not begun");
     assert_eq!(batch.checksum(), KvService::checksum(&source));
-    for (backdated, is_intact) in [(&batch.txn_commit_timestamps[..], true), (&[][..], false)] {
+    for keep_versions in [true, false] {
         let mut copy = ShardData::default();
-        copy.ingest(&batch.items, backdated, /* keep_versions */ true);
-        assert_eq!(KvService::checksum(&copy) == KvService::checksum(&source), is_intact);
+        copy.ingest(&batch.items, keep_versions);
+        assert_eq!(KvService::checksum(&copy) == KvService::checksum(&source), keep_versions);
     }
 }
 

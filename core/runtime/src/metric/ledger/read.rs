@@ -32,13 +32,6 @@ impl ReplicaLedger {
         (version > Version(0)).then_some(latest_ack)
     }
 
-    /// The highest version of `key` that any node holds, acknowledged or not; zero if there is none.
-    #[must_use]
-    pub fn highest_stored_version(&self, key: &Key) -> Version {
-        let copies = self.entries.get(key).into_iter().flat_map(|entry| entry.replicas.iter());
-        copies.map(|copy| copy.version).max().unwrap_or_default()
-    }
-
     /// Number of live keys: acknowledged and not deleted.
     #[must_use]
     pub fn live_key_count(&self) -> u64 {

@@ -358,9 +358,9 @@ impl HistoryBuilder {
         let output = match outcome {
             Outcome::Found(item) => Output::Found(self.intern_value(&item.value)),
             Outcome::Absent => Output::Found(ABSENT),
-            Outcome::Written(_) | Outcome::Committed => Output::Done,
+            Outcome::Written(_) => Output::Done,
             Outcome::CasMismatch(value) => Output::Found(self.intern_value(value)),
-            Outcome::Refused | Outcome::RolledBack => Output::Failed,
+            Outcome::Refused => Output::Failed,
             Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,
         };
         // A response of the wrong type leaves the outcome unknown.
