@@ -44,9 +44,6 @@ struct TransferRecord {
     prepared_shards: Vec<NodeId>,
     /// Shards that lost their prepare in a crash.
     lost_prepares: Vec<NodeId>,
-    /// Shards that committed, and were wiped only after all their accounts had migrated away. Their
-    /// writes live on in the migrated balances.
-    drained_shards: Vec<NodeId>,
     /// Some shard committed, and then lost all record of the transfer.
     has_lost_commit: bool,
     /// An operator forced a shard to commit, whether or not the others had voted.
@@ -67,10 +64,7 @@ impl TransferRecord {
         let protocol = ledger.settings.protocol;
         let is_repeatable =
             (is_saga(protocol) || protocol == Protocol::Calvin) && ledger.is_in_flight(txn);
-        self.has_lost_commit |= ledger.has_discarded_write(txn);
-        let has_lost_write = |shard: &NodeId| {
-            !self.drained_shards.contains(shard) && ledger.has_lost_write(*shard, txn)
-        };
+        let has_lost_write = |shard: &NodeId| ledger.has_lost_write(*shard, txn);
         self.has_lost_commit |= !is_repeatable && self.applied_shards.iter().any(has_lost_write);
     }
 
@@ -266,7 +260,6 @@ impl AtomicityChecker {
             _ => {}
         }
         record.detect_lost_prepares(event.txn, ledger);
-        record.has_lost_commit |= ledger.has_discarded_write(event.txn);
         let record = record.clone();
         let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
         let is_abort = matches!(event.kind, BankEventKind::Aborted);
@@ -286,30 +279,6 @@ impl AtomicityChecker {
             record.detect_lost_commit(txn, ledger);
             checker.check(seq, txn, record, ledger);
         });
-    }
-
-    /// Checks the transfers whose write a migration has just discarded. Unlike `recheck_all`, this
-    /// searches no shard's history, so it is cheap enough to follow every migration.
-    pub(super) fn check_discarded_writes(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
-        self.for_each_record(|checker, txn, record| {
-            if !record.has_lost_commit && ledger.has_discarded_write(txn) {
-                record.has_lost_commit = true;
-                checker.check(seq, txn, record, ledger);
-            }
-        });
-    }
-
-    /// Stops expecting a shard to remember its commits so far, because it was wiped when it had no
-    /// accounts left. Returns whether any of them were not yet excused.
-    pub(super) fn record_drained_wipe(&mut self, shard: NodeId) -> bool {
-        let mut has_commits = false;
-        for (_, record) in self.transfers.values_mut().flatten() {
-            if record.applied_shards.contains(&shard) && !record.drained_shards.contains(&shard) {
-                record.drained_shards.push(shard);
-                has_commits = true;
-            }
-        }
-        has_commits
     }
 
     /// `seq` is the number of the last event.

@@ -25,7 +25,7 @@ use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Transfer, TransferOutcome};
 use super::snapshot::{VisibleWrites, record_attempt};
 use super::wal::AppliedLeg;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -58,9 +58,8 @@ fn is_unfinished_saga(transfer: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
 fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
     let settings = ledger.settings;
     saga.legs.iter().filter(|leg| leg.delta != 0).any(|leg| {
-        // Accounts do not migrate under a saga.
-        let subtotal = audit.subtotals.get(settings.initial_shard_index(leg.account));
-        let state = ledger.state_of(settings.initial_shard(leg.account));
+        let subtotal = audit.subtotals.get(settings.shard_index_of(leg.account));
+        let state = ledger.state_of(settings.shard_of(leg.account));
         let (Some(subtotal), Some(state)) = (subtotal, state) else { return false };
         // A shard that has lost data since the read cannot tell what it held then.
         let Some(later_count) = state.applied_legs.len().checked_sub(subtotal.leg_count) else {
@@ -72,12 +71,10 @@ fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_
 }
 
 impl Knowledge {
-    fn is_missed_by(&self, audit: &AuditResult, skipped_shards: &BTreeSet<usize>) -> bool {
-        let per_shard = self.min_writes.iter().zip(&self.acked_attempts).zip(&audit.subtotals);
-        let mut checked_shards =
-            per_shard.enumerate().filter(|(index, _)| !skipped_shards.contains(index));
+    fn is_missed_by(&self, audit: &AuditResult) -> bool {
+        let mut per_shard = self.min_writes.iter().zip(&self.acked_attempts).zip(&audit.subtotals);
         self.has_lost_transfer
-            || checked_shards.any(|(_, ((min_writes, acked_attempts), subtotal))| {
+            || per_shard.any(|((min_writes, acked_attempts), subtotal)| {
                 let is_missing = |(client, acked): (&u32, &u32)| {
                     subtotal.latest_attempts.get(client).is_none_or(|seen| seen < acked)
                 };
@@ -113,9 +110,6 @@ pub(super) struct AuditChecker {
     known_at_audit_start: BTreeMap<u32, Knowledge>,
     /// What each audit saw, in order of completion.
     views: CowLog<AuditView>,
-    /// The indexes of shards that were wiped after all their accounts had migrated away. They have
-    /// lost no money, but their write counts and weighted sums have restarted from zero.
-    pub(super) drained_shards: BTreeSet<usize>,
     pub(super) coverage: AuditCoverage,
     has_applied_write: bool,
     /// Number of audits that ended after some shard had applied a write. An earlier audit cannot be
@@ -136,12 +130,6 @@ impl AuditChecker {
     /// Records that a shard has lost a transfer whose client was told that it committed.
     pub(super) fn record_lost_transfer(&mut self) {
         self.known.has_lost_transfer = true;
-    }
-
-    pub(super) fn record_drained_wipe(&mut self, shard_index: usize) {
-        self.drained_shards.insert(shard_index);
-        // The earlier views refer to positions in the history that the shard has lost.
-        self.views = CowLog::default();
     }
 
     pub(super) fn observe(
@@ -205,13 +193,8 @@ impl AuditChecker {
 
     /// Records what `audit` saw, and returns an earlier audit that saw transfers in another order.
     fn record_view(&mut self, audit: AttemptId, result: &AuditResult) -> Option<AttemptId> {
-        let mut writes: Vec<VisibleWrites> =
+        let writes: Vec<VisibleWrites> =
             result.subtotals.iter().map(|subtotal| subtotal.visible_writes.clone()).collect();
-        for index in &self.drained_shards {
-            if let Some(seen) = writes.get_mut(*index) {
-                *seen = VisibleWrites::default();
-            }
-        }
         // The search can stop once no remaining view has a write that this audit lacks.
         let may_be_ahead = |view: &&AuditView| {
             view.max_ends.iter().zip(&writes).any(|(end, seen)| *end > seen.first_missing())
@@ -244,7 +227,7 @@ impl AuditChecker {
                 .get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
         }
         let weighted_sums = audit.subtotals.iter().map(|subtotal| subtotal.weighted_sum);
-        if self.drained_shards.is_empty() && weighted_sums.fold(0, u64::wrapping_add) != 0 {
+        if weighted_sums.fold(0, u64::wrapping_add) != 0 {
             let description = format!("{name} saw parts of transfers whose amounts cancel out");
             self.fractured_audit.get_or_insert((seq, description));
         }
@@ -260,7 +243,7 @@ impl AuditChecker {
         let at_start = self.known_at_audit_start.remove(&event.txn.client).unwrap_or_default();
         let mut sagas = at_start.unfinished_sagas.iter();
         if self.stale_audit.is_none()
-            && (at_start.is_missed_by(audit, &self.drained_shards)
+            && (at_start.is_missed_by(audit)
                 || sagas.any(|saga| has_missed_leg(audit, saga, ledger)))
         {
             let description =

@@ -15,7 +15,6 @@ pub enum Bug {
     CompensateTwice,
     WallClockTimestamps,
     NoCommitWait,
-    MigrateLockedAccount,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -65,10 +64,5 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         Bug::NoCommitWait,
         "no-commit-wait",
         "a commit is announced before its timestamp is guaranteed to be in the past",
-    ),
-    (
-        Bug::MigrateLockedAccount,
-        "move-locked",
-        "an account migrates to another shard while it is locked",
     ),
 ];

@@ -16,7 +16,7 @@ use super::invariants::BankMonitor;
 use super::machine::ProcessConfig;
 use super::metrics::BankMetrics;
 use super::settings::BankSettings;
-use super::spec::{MIGRATION_UNSUPPORTED, PROTOCOLS, Protocol};
+use super::spec::PROTOCOLS;
 use super::wal::DurableState;
 use super::{Message, Process, Request, Spec, keywords};
 use alloc::boxed::Box;
@@ -206,7 +206,6 @@ impl Setup for Spec {
             settings,
             coordinator: coordinator.or(self.client_coordinates.then_some(client_node)),
             clients: self.clients,
-            migration_clients: self.migration_clients,
             auditors: self.auditors,
             // Audits take their snapshot from the oracle, or else from the coordinator, which under
             // Calvin is the sequencer.
@@ -291,13 +290,6 @@ impl CommandHooks for Spec {
                 ));
             }
             BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
-            BankCommand::Relocate { .. } if self.protocol != Protocol::TwoPhase => {
-                return Some(String::from(MIGRATION_UNSUPPORTED));
-            }
-            BankCommand::Relocate { shard_index: to, .. } if u32::from(*to) >= self.shards => {
-                return Some(format!("expected a shard from n1 to n{}", self.shards));
-            }
-            BankCommand::Relocate { account, .. } => account + 1,
             BankCommand::Resolve { .. } | BankCommand::Audit => return None,
         };
         let account_count = pluralize(self.accounts as usize, "account");

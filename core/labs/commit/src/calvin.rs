@@ -119,7 +119,7 @@ impl BankNode {
         let (settings, this_node) = (self.settings.clone(), ctx.id);
         for sequenced in self.state.execution_queue.clone() {
             let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
-            let accounts = accounts.filter(|account| settings.initial_shard(*account) == this_node);
+            let accounts = accounts.filter(|account| settings.shard_of(*account) == this_node);
             let is_blocked =
                 accounts.clone().any(|account| accounts_of_earlier_transfers.contains(&account));
             if !is_blocked && let Some(commit) = self.execute(&sequenced, &mut events, ctx) {

@@ -2,8 +2,7 @@
 //! backoff.
 //!
 //! A transfer moves money between bank accounts, and each of its legs debits or credits one
-//! account. An auditor sums all balances. An account starts on shard `account % shards`, and a
-//! migration is a special transfer that moves it to another shard.
+//! account. An auditor sums all balances. An account is on shard `account % shards`.
 //!
 //! *Background* clients generate random transfers; *scripted* ones run the scenario's commands.
 //! Each request names the coordinator's *incarnation* (its boot time or Raft term), so that a
@@ -16,7 +15,6 @@ use super::message::{
     AttemptId, BankEvent, BankEventKind, Leg, Message, Request, Timer, TimestampPurpose, Transfer,
     TransferOutcome,
 };
-use super::migration;
 use super::node::BankNode;
 use super::routing::LeaderRouter;
 use super::settings::BankSettings;
@@ -33,8 +31,6 @@ pub struct ClientsConfig {
     pub coordinator: Option<NodeId>,
     /// Number of background transfer clients.
     pub clients: u32,
-    /// Number of background clients that migrate accounts.
-    pub migration_clients: u32,
     pub auditors: u32,
     /// The node that tells an audit which snapshot to read: the timestamp oracle, or Calvin's
     /// sequencer.
@@ -52,10 +48,7 @@ pub struct ClientsConfig {
 impl ClientsConfig {
     /// Whether the client belongs to the background workload, and not to a scenario's command.
     pub(super) fn is_background_client(&self, client: u32) -> bool {
-        match client.checked_sub(AttemptId::FIRST_MIGRATION_CLIENT) {
-            Some(index) => index < self.migration_clients,
-            None => client < self.clients,
-        }
+        client < self.clients
     }
 }
 
@@ -91,8 +84,6 @@ pub struct Clients {
     /// The coordinator on this node, if clients coordinate their own transfers.
     pub(super) local_coordinator: Option<BankNode>,
     by_id: BTreeMap<u32, Client>,
-    /// Shard index of each account known to have migrated.
-    location_cache: BTreeMap<u32, u8>,
     /// The attempt number from which every client counts in this boot.
     pub(super) first_attempt: u32,
     /// Last known incarnation of each coordinator; zero if absent. A Raft term is also stored as a
@@ -108,10 +99,7 @@ impl Clients {
         let first_attempt = (ctx.now.0 / MICROS_PER_ATTEMPT) as u32;
         let idle_client = Client { attempt: first_attempt, ..Client::default() };
         let mut by_id = BTreeMap::new();
-        for client in (0..config.clients).chain(
-            AttemptId::FIRST_MIGRATION_CLIENT
-                ..AttemptId::FIRST_MIGRATION_CLIENT + config.migration_clients,
-        ) {
+        for client in 0..config.clients {
             let start_delay = Duration(ctx.rng.below(START_JITTER_MICROS));
             ctx.set_timer(Timer::NextTransfer { client_id: client }, start_delay);
             by_id.insert(client, idle_client.clone());
@@ -126,7 +114,6 @@ impl Clients {
             router,
             local_coordinator: None,
             by_id,
-            location_cache: BTreeMap::new(),
             first_attempt,
             incarnations: BTreeMap::new(),
         }
@@ -140,13 +127,8 @@ impl Clients {
     pub(super) fn on_request(&mut self, request: &Request, ctx: Ctx<'_, '_>) {
         match request {
             Request::Transfer(legs) => {
-                // Each command takes an idle scripted client, so commands can overlap. Migrations
-                // have their own range of client IDs.
-                let mut client_id = if migration::migration_target(legs).is_some() {
-                    AttemptId::FIRST_MIGRATION_CLIENT
-                } else {
-                    0
-                };
+                // Each command takes an idle scripted client, so commands can overlap.
+                let mut client_id = 0;
                 while self.by_id.get(&client_id).is_some_and(|it| !it.is_scripted || it.is_waiting)
                 {
                     client_id += 1;
@@ -167,12 +149,7 @@ impl Clients {
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
             Timer::NextTransfer { client_id } if ctx.now < self.config.workload_end => {
-                let is_migration_client = client_id >= AttemptId::FIRST_MIGRATION_CLIENT;
-                let legs = if is_migration_client {
-                    self.random_migration(ctx)
-                } else {
-                    self.random_transfer(ctx)
-                };
+                let legs = self.random_transfer(ctx);
                 self.begin(client_id, legs, ctx);
             }
             Timer::Retry { client_id } => self.send_attempt(client_id, ctx),
@@ -215,16 +192,6 @@ impl Clients {
         chosen.into_iter().enumerate().map(leg).collect()
     }
 
-    /// Picks an account and a destination other than its cached location.
-    fn random_migration(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
-        let shards = self.config.settings.shards.len() as u64;
-        let account = ctx.rng.below(self.config.accounts.into()) as u32;
-        // Without a cache entry, the `% shards` below reduces the account to its initial shard.
-        let from =
-            self.location_cache.get(&account).map_or(account.into(), |index| u64::from(*index));
-        migration::migration_legs(account, ((from + 1 + ctx.rng.below(shards - 1)) % shards) as u8)
-    }
-
     fn begin(&mut self, client_id: u32, legs: Rc<[Leg]>, ctx: Ctx<'_, '_>) {
         if let Some(client) = self.by_id.get_mut(&client_id) {
             (client.legs, client.started_at, client.retries) = (legs, ctx.now, 0);
@@ -237,9 +204,7 @@ impl Clients {
         client.attempt = client.attempt.wrapping_add(1);
         client.is_waiting = true;
         let txn = AttemptId { client: client_id, attempt: client.attempt };
-        let (settings, cached_shard) =
-            (&self.config.settings, |account| self.location_cache.get(&account).copied());
-        let legs = migration::route_legs(&client.legs, settings, cached_shard);
+        let (settings, legs) = (&self.config.settings, client.legs.clone());
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
         let coordinator = self.config.coordinator.filter(|_| !settings.is_one_phase(&transfer));
@@ -267,9 +232,6 @@ impl Clients {
                     self.finish(txn.client, outcome, ctx);
                 }
             }
-            Message::Redirect { account, shard_index: index, .. } => {
-                self.location_cache.insert(account, index);
-            }
             Message::Timestamp { txn: audit, timestamp, purpose: TimestampPurpose::Read } => {
                 self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
@@ -296,13 +258,6 @@ impl Clients {
             ctx.now.since(client.started_at),
         );
         ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(outcome, latency)));
-        if let (TransferOutcome::Committed, true, Some(to)) =
-            (outcome, client.is_scripted, migration::migration_target(&client.legs))
-        {
-            // Only scripted migrations update the cache; background ones are discovered through
-            // redirects.
-            self.location_cache.insert(client.legs[0].account, to);
-        }
         let next_number_at = Time((u64::from(client.attempt) + 1) * MICROS_PER_ATTEMPT);
         let min_pause = next_number_at.since(ctx.now);
         // An `Unknown` attempt may have committed, so a retry could move the money twice.
@@ -313,12 +268,7 @@ impl Clients {
                 | TransferOutcome::Unknown
                 | TransferOutcome::AccountMissing
         );
-        // A scripted command follows redirects even after `workload_end`. The hop limit breaks
-        // forwarding cycles.
-        let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
-        let follows_redirect =
-            outcome == TransferOutcome::AccountMoved && client.is_scripted && within_hop_limit;
-        if is_retryable && ctx.now < self.config.workload_end || follows_redirect {
+        if is_retryable && ctx.now < self.config.workload_end {
             let max_backoff_micros =
                 BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
             client.retries += 1;

@@ -75,15 +75,9 @@ impl BankNode {
                 _ => self.hybrid_now(ctx.wall),
             }
         });
-        // If the transaction moves an account off this shard, the vote carries its balance.
-        let vote = match (self.state.migrated_balance(txn), timestamp) {
-            (Some(balance), _) => {
-                Message::MigrationVote { txn, balance, min_commit_ts: timestamp.unwrap_or(0) }
-            }
-            (None, None) => Message::Vote(txn, outcome),
-            (None, Some(timestamp)) => {
-                Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp }
-            }
+        let vote = match timestamp {
+            Some(min_commit_ts) => Message::TimestampedVote { txn, outcome, min_commit_ts },
+            None => Message::Vote(txn, outcome),
         };
         self.send(to, vote, ctx);
     }

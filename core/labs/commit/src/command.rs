@@ -1,7 +1,6 @@
-//! Scenario commands: `pay 30 from 1 to 2`, `relocate 1 to n3`, `audit` and `resolve n2 abort`.
+//! Scenario commands: `pay 30 from 1 to 2`, `audit` and `resolve n2 abort`.
 
 use super::message::{Leg, Request};
-use super::migration::migration_legs;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,8 +10,6 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 pub enum BankCommand {
     /// A bank transfer. Each leg debits or credits one account.
     Pay(Rc<[Leg]>),
-    /// Migrates an account to another shard.
-    Relocate { account: u32, shard_index: u8 },
     /// Forces a shard's prepared transfers to commit or abort, like an XA heuristic decision.
     Resolve { commit: bool },
     /// Reads and sums the balances of all accounts.
@@ -62,18 +59,6 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
     Ok(legs.into())
 }
 
-/// Parses `1 to n3`.
-fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
-    let account = parse_account(reader)?;
-    let shard =
-        reader.accept("to").then(|| reader.peek_text().strip_prefix('n')?.parse::<u32>().ok());
-    let Some(index) = shard.flatten().and_then(|number| number.checked_sub(1)) else {
-        return reader.expected_next("a destination shard such as `to n3`");
-    };
-    reader.next_token();
-    Ok(BankCommand::Relocate { account, shard_index: u8::try_from(index).unwrap_or(u8::MAX) })
-}
-
 /// Parses a command's arguments. Also returns its target nodes' names; none means all nodes.
 pub fn parse(
     keyword: &str,
@@ -81,9 +66,6 @@ pub fn parse(
 ) -> ParseResult<(Vec<String>, BankCommand)> {
     if keyword == "pay" {
         return Ok((Vec::new(), BankCommand::Pay(parse_pay(reader)?)));
-    }
-    if keyword == "relocate" {
-        return Ok((Vec::new(), parse_relocate(reader)?));
     }
     if keyword == "audit" {
         return Ok((Vec::new(), BankCommand::Audit));
@@ -104,10 +86,6 @@ impl BankCommand {
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {
             Self::Pay(legs) => is_client.then(|| Request::Transfer(legs.clone())),
-            Self::Relocate { account, shard_index: to } => {
-                // A migration runs as a transaction between the account's old and new shard.
-                is_client.then(|| Request::Transfer(migration_legs(*account, *to)))
-            }
             Self::Audit => is_client.then_some(Request::Audit),
             Self::Resolve { commit } => {
                 (!is_client).then_some(Request::Resolve { commit: *commit })

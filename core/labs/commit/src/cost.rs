@@ -33,7 +33,7 @@ pub struct TransferCost {
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub messages_and_writes: [Number; 2],
     /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
-    /// size, accounts migrate or Raft adds its messages.
+    /// size or Raft adds its messages.
     pub formulas: Option<[(&'static str, u32); 2]>,
     /// Includes retries and the waits of unfinished transfers.
     pub mean_and_p99_latency: [Duration; 2],
@@ -83,7 +83,7 @@ impl TransferCost {
             metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
         let min_shards = participant_counts.clone().min()?;
         let max_shards = participant_counts.max()?;
-        let is_uniform = min_shards == max_shards && !metrics.has_migrations();
+        let is_uniform = min_shards == max_shards;
         let mut debited_shards = metrics
             .timelines
             .iter()

@@ -1,9 +1,8 @@
 //! Human-readable descriptions of messages, timers and trace events.
 //!
 //! The atomic commit lab simulates a bank. A *leg* is a debit or credit of one account, a *branch*
-//! is one shard's part of a transfer, and an *audit* sums all accounts. A *migration* is a
-//! transaction that moves an account to another shard. Accounts, clients and shards are displayed
-//! one-based.
+//! is one shard's part of a transfer, and an *audit* sums all accounts. Accounts, clients and
+//! shards are displayed one-based.
 //!
 //! Steps and compensations belong to sagas. Under Calvin, transfers execute in sequence-number
 //! order, and each shard sends the others a *read result*: whether its accounts cover its debits.
@@ -11,7 +10,6 @@
 //! gossips *counters* of how much it has withdrawn and how much it has granted to each peer.
 
 use super::message::{AttemptId, BankEventKind, Leg, TimestampPurpose, TransferOutcome};
-use super::migration::AccountLocation;
 use super::snapshot::LATEST;
 use super::{BankEvent, Message, Request, Timer};
 use alloc::format;
@@ -23,9 +21,7 @@ use shardlab_raft as raft;
 
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
-    let noun = if txn.is_migration() { "migration" } else { "transfer" };
-    // Migration clients' IDs start at `FIRST_MIGRATION_CLIENT`; the modulo removes that offset.
-    format!("{noun} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
+    format!("transfer {}.{}", txn.client + 1, txn.attempt)
 }
 
 #[must_use]
@@ -36,10 +32,6 @@ pub fn audit_name(audit: AttemptId) -> String {
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn format_legs(legs: &[Leg]) -> String {
-    // An `Outgoing` leg belongs to a migration: the account itself moves to the shard `to`.
-    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs {
-        return format!("account {} to n{}", account + 1, u32::from(to) + 1);
-    }
     let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {
         legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
     };
@@ -66,7 +58,6 @@ pub fn format_outcome(outcome: TransferOutcome) -> &'static str {
         TransferOutcome::CoordinatorRestarted => "aborted (coordinator restarted)",
         TransferOutcome::ClockAhead => "aborted (commit wait exceeds the timeout)",
         TransferOutcome::AccountMissing => "aborted (account not found)",
-        TransferOutcome::AccountMoved => "aborted (account migrated)",
     }
 }
 
@@ -76,28 +67,10 @@ pub(super) fn format_vote(outcome: TransferOutcome) -> &'static str {
         TransferOutcome::Conflict => "no (lock or write conflict)",
         TransferOutcome::InsufficientFunds => "no (insufficient funds)",
         TransferOutcome::AccountMissing => "no (account not found)",
-        TransferOutcome::AccountMoved => "no (account migrated)",
         TransferOutcome::Expired
         | TransferOutcome::Unknown
         | TransferOutcome::CoordinatorRestarted
         | TransferOutcome::ClockAhead => "no (attempt expired)",
-    }
-}
-
-fn describe_prepare(branch_legs: &[Leg]) -> String {
-    match *branch_legs {
-        // In a migration, `delta` carries the account's whole balance.
-        [Leg { account, location: AccountLocation::Incoming { .. }, delta }] => {
-            format!("prepare to receive account {} with balance {delta}", account + 1)
-        }
-        [leg] if leg.destination().is_some() => {
-            format!("prepare to migrate {}", format_legs(branch_legs))
-        }
-        // `destination` is `None` if the account is already on the requested shard.
-        [Leg { account, location: AccountLocation::Outgoing { .. }, .. }] => {
-            format!("verify the location of account {}", account + 1)
-        }
-        _ => format!("prepare {}", format_legs(branch_legs)),
     }
 }
 
@@ -110,7 +83,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Response { txn, outcome: result, .. } => {
             (*txn, String::from(format_outcome(*result)))
         }
-        Message::Prepare(branch) => (branch.txn, describe_prepare(&branch.legs)),
+        Message::Prepare(branch) => (branch.txn, format!("prepare {}", format_legs(&branch.legs))),
         Message::Vote(txn, result) => (*txn, format!("vote {}", format_vote(*result))),
         Message::Decision { txn, commit: true, .. } => (*txn, String::from("commit")),
         Message::Decision { txn, commit: false, .. } => (*txn, String::from("abort")),
@@ -132,12 +105,6 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Compensated((txn, _)) => (*txn, String::from("step compensated")),
         Message::TimestampedVote { txn, outcome: result, min_commit_ts: timestamp } => {
             (*txn, format!("vote {}, timestamp {timestamp}", format_vote(*result)))
-        }
-        Message::MigrationVote { txn, balance, .. } => {
-            (*txn, format!("vote yes, balance {balance}"))
-        }
-        Message::Redirect { txn, account, shard_index: to } => {
-            (*txn, format!("account {} migrated to n{}", account + 1, u32::from(*to) + 1))
         }
         Message::Read(read) if read.read_ts == LATEST => {
             (read.audit, String::from("read latest balances"))
@@ -189,9 +156,6 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::NextTransfer { client_id: AttemptId::FIRST_MIGRATION_CLIENT.. } => {
-            "start next migration"
-        }
         Timer::NextTransfer { .. } => "start next transfer",
         Timer::Retry { .. } => "retry backoff",
         Timer::ClientTimeout { .. } => "client timeout",

@@ -68,7 +68,6 @@ impl BankInvariant {
             Self::TotalConserved => {
                 let description = match (monitor.imbalance.money, monitor.imbalance.accounts) {
                     (0, 0) => return None,
-                    (0, 1..) => String::from("an account exists on two shards"),
                     (0, _) => String::from("an account exists on no shard"),
                     (money @ 1.., _) => format!("total is {money} too high"),
                     (money, _) => format!("total is {} too low", -money),
@@ -139,7 +138,7 @@ impl Invariant<Process> for BankInvariant {
             {
                 Some("a shard lost withdrawals, so the balance of the shared account is unknown")
             }
-            Self::NoOverdraft => (!monitor.has_applied_payment).then_some("no money was moved"),
+            Self::NoOverdraft => (monitor.shard_commit_count == 0).then_some("no money was moved"),
             Self::Atomic if !monitor.atomicity.has_cross_shard_commit => {
                 Some("no shard committed a transfer that spans shards")
             }
@@ -228,16 +227,14 @@ impl Invariant<Process> for BankInvariant {
         let unfinished = (sum(|monitor| monitor.atomicity.unfinished_count), "unfinished transfer");
         let failed_audits = (sum(|monitor| monitor.audits.failed_audits), "failed audit");
         let unanswered = (sum(|monitor| monitor.audits.unanswered_audits), "unanswered audit");
-        let drained_count = sum(|monitor| monitor.audits.drained_shards.len() as u64);
-        let drained = (drained_count, "drained and wiped shard");
         let gaps: &[(u64, &str)] = match self {
             Self::TotalConserved | Self::NoOverdraft => &[],
             Self::Atomic | Self::LocksReleased => &[unfinished],
             Self::TruthfulResponses => {
                 &[unfinished, (sum(|monitor| monitor.unanswered_count), "unanswered request")]
             }
-            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered, drained],
-            Self::Serializable => &[unfinished, failed_audits, unanswered, drained],
+            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered],
+            Self::Serializable => &[unfinished, failed_audits, unanswered],
         };
         let gaps = gaps.iter().filter(|(count, _)| *count > 0);
         let gaps: Vec<String> = gaps.map(|(count, noun)| pluralize(*count, noun)).collect();

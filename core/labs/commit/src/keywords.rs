@@ -45,7 +45,6 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     ("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
     ("auditors", "number of background clients that sum all accounts: 2 auditors"),
-    ("movers", "number of background clients that migrate accounts between shards: 2 movers"),
     ("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
     ("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
     (
@@ -63,11 +62,6 @@ pub const OPTIONS: &[KeywordDoc] = &[
 
 pub const COMMANDS: &[CommandDoc] = &[
     command_doc!("pay", "transfer money between accounts", "pay 30 from 1 to 2"),
-    command_doc!(
-        "relocate",
-        "migrate an account to another shard with two-phase commit",
-        "relocate 1 to n3"
-    ),
     command_doc!("audit", "sum the balances on all shards", "audit"),
     command_doc!(
         "resolve",
@@ -149,16 +143,6 @@ pub const METRICS: &[MetricDoc] = &[
         "transfer-writes",
         "forced log writes per committed transfer",
         "{subject} needed {count} log write[s] per transfer",
-    ),
-    MetricDoc::count(
-        "relocated",
-        "committed account migrations acknowledged to clients",
-        "{subject} completed {count} account move[s]",
-    ),
-    MetricDoc::count(
-        "misrouted",
-        "transfer attempts sent to a migrated account's former shard",
-        "{count} attempt[s] went to an account's former shard",
     ),
     MetricDoc::count("audits", "completed audits", "{subject} completed {count} audit[s]"),
     MetricDoc::time("audit-time", "mean audit latency", "the average audit took {value}"),

@@ -15,7 +15,6 @@ use super::escrow::SHARED_ACCOUNT;
 use super::group::ReplicatedWal;
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, Leg};
-use super::monitor::Totals;
 use super::settings::BankSettings;
 use super::spec::Protocol;
 use super::wal::{DurableState, SagaStepStatus};
@@ -249,31 +248,22 @@ impl<'w> GlobalLedger<'w> {
         in_transit
     }
 
-    /// The number of accounts once all committed moves of accounts between shards are applied.
-    pub(super) fn eventual_account_count(&self) -> i64 {
-        self.states()
-            .map(|state| {
-                state.eventual_account_count(|txn| self.states().any(|it| it.has_committed(txn)))
-            })
-            .sum()
+    /// The number of accounts on all shards, which falls if a shard loses its disk.
+    pub(super) fn account_count(&self) -> i64 {
+        self.states().map(|state| state.accounts.len() as i64).sum()
     }
 
-    /// The change in the eventual totals if every transfer that some shard has applied were to commit
-    /// on the others too, although no node has a record of its decision.
-    pub(super) fn in_doubt_remainder(&self) -> Totals {
+    /// The change in the eventual total if every transfer that some shard has applied were to
+    /// commit on the others too, although no node has a record of its decision.
+    pub(super) fn in_doubt_remainder(&self) -> i64 {
         let is_decided = |txn| self.states().any(|state| state.has_committed(txn));
         let is_applied = |txn| self.nodes.iter().any(|node| self.has_applied(node.address, txn));
         let prepared = self.states().flat_map(|state| state.prepared.values());
-        let money = prepared
+        prepared
             .map(|prepared| &prepared.branch)
             .filter(|branch| !is_decided(branch.txn) && is_applied(branch.txn))
             .flat_map(|branch| branch.legs.iter().map(|leg| leg.delta))
-            .sum();
-        let account_count: i64 = self
-            .states()
-            .map(|state| state.eventual_account_count(|txn| is_decided(txn) || is_applied(txn)))
-            .sum();
-        Totals { money, accounts: account_count - self.eventual_account_count() }
+            .sum()
     }
 
     /// The sum without the effects of Calvin transfers that some participant has yet to acknowledge.
@@ -287,7 +277,7 @@ impl<'w> GlobalLedger<'w> {
             .collect();
         for (txn, sequenced) in &unfinished {
             for leg in &*sequenced.transfer.legs {
-                let shard = self.settings.initial_shard(leg.account);
+                let shard = self.settings.shard_of(leg.account);
                 if self.nodes.iter().any(|it| it.address == shard && it.state.has_committed(*txn)) {
                     total -= leg.delta;
                 }
@@ -314,11 +304,6 @@ impl<'w> GlobalLedger<'w> {
     pub(super) fn has_applied(&self, shard: NodeId, txn: AttemptId) -> bool {
         self.state_of(shard)
             .is_some_and(|state| state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn))
-    }
-
-    /// Whether a migration has discarded a write of `txn`.
-    pub(super) fn has_discarded_write(&self, txn: AttemptId) -> bool {
-        self.states().any(|state| state.discarded_writes.contains(&txn))
     }
 
     /// For a shard known to have prepared `txn`: whether it has lost all record of it.

@@ -14,8 +14,7 @@
 //! One state machine, `BankNode`, implements participant, coordinator and timestamp oracle. Each
 //! `WalRecord` updates its `DurableState` in memory at once and on disk when the write completes,
 //! so a restarted node resumes from exactly what it logged. With replicas, the WAL is a Raft log
-//! (`group.rs`). See `auditors.rs` and `snapshot.rs` for reads, and `migration.rs` for moving
-//! accounts between shards.
+//! (`group.rs`). See `auditors.rs` and `snapshot.rs` for reads.
 //!
 //! Locking is no-wait by default (but see `lock_wait.rs`): a participant votes no on a conflict and
 //! the client retries after a random backoff, so there are no deadlocks. A prepared participant
@@ -50,7 +49,6 @@ pub mod lock_wait;
 pub mod machine;
 pub mod message;
 pub mod metrics;
-pub mod migration;
 mod monitor;
 pub mod node;
 mod one_phase;

@@ -42,7 +42,7 @@ impl BankNode {
         if self.settings.locking == LockPolicy::NoWait || self.state.has_seen(branch.txn) {
             return false;
         }
-        let holder = branch.legs.iter().find_map(|leg| self.conflicting_lock_holder(leg));
+        let holder = branch.legs.iter().find_map(|leg| self.state.lock_holder(leg.account));
         let Some(holder) = holder else { return false };
         if self.waiters.iter().all(|it| it.branch.txn != branch.txn) {
             self.waiters.push(LockWaiter { from, branch: branch.clone(), holder });

@@ -13,7 +13,6 @@
 use super::auditors::AuditResult;
 use super::escrow::{PeerCounters, ShareSummary};
 use super::group::ReplicatedWal;
-use super::migration::AccountLocation;
 use super::sequencer::SequencedTransfer;
 use super::snapshot::{AuditRead, Subtotal};
 use super::spec::Protocol;
@@ -34,44 +33,20 @@ pub struct AttemptId {
 impl AttemptId {
     /// Placeholder for events that concern no transaction.
     pub const NONE: Self = Self { client: 0, attempt: 0 };
-    /// Client IDs from here up belong to *migrations*: transactions that move an account to another
-    /// shard. The simulator's event limit ends a run before ordinary client IDs get this high.
-    pub const FIRST_MIGRATION_CLIENT: u32 = 1 << 20;
-
-    #[must_use]
-    pub fn is_migration(self) -> bool {
-        self.client >= Self::FIRST_MIGRATION_CLIENT
-    }
 }
 
 /// A debit or credit of one account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Leg {
     /// Zero-based account index.
     pub account: u32,
     pub delta: i64,
-    /// The shard that the client believes to hold the account. In a migration, this instead marks
-    /// the leg as the account's departure from one shard or its arrival at another.
-    pub location: AccountLocation,
 }
 
 impl Leg {
     #[must_use]
     pub fn new(account: u32, delta: i64) -> Self {
-        Self { account, delta, location: AccountLocation::Initial }
-    }
-}
-
-/// The initial location contributes nothing to the trace hash.
-impl Hash for Leg {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.account, self.delta).hash(state);
-        match self.location {
-            AccountLocation::Initial => {}
-            AccountLocation::At { shard } => (1_u8, shard).hash(state),
-            AccountLocation::Outgoing { from, to } => (2_u8, from, to).hash(state),
-            AccountLocation::Incoming { shard } => (3_u8, shard).hash(state),
-        }
+        Self { account, delta }
     }
 }
 
@@ -125,9 +100,7 @@ pub enum TransferOutcome {
     /// A fast clock put the commit timestamp so far ahead that commit wait would exceed the
     /// timeout.
     ClockAhead = 6,
-    /// An account has migrated to another shard.
-    AccountMoved = 7,
-    /// The shard has neither the account nor a forwarding address, as after a disk wipe.
+    /// The shard lacks the account, as after a disk wipe.
     AccountMissing = 8,
 }
 
@@ -213,18 +186,6 @@ pub enum Message {
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its Raft group's leader, with the new incarnation.
     NewLeader(Time),
-    /// The yes vote of the shard that an account is leaving, with the balance to carry over.
-    MigrationVote {
-        txn: AttemptId,
-        balance: i64,
-        min_commit_ts: u64,
-    },
-    /// An account and the index of the shard that it moved to.
-    Redirect {
-        txn: AttemptId,
-        account: u32,
-        shard_index: u8,
-    },
 }
 
 tagged!(Message {
@@ -253,8 +214,6 @@ tagged!(Message {
     22 Counters(counters),
     23 Raft(message),
     24 NewLeader(incarnation),
-    25 MigrationVote { txn, balance, min_commit_ts },
-    26 Redirect { txn, account, shard_index },
 });
 
 impl Message {
@@ -264,8 +223,7 @@ impl Message {
             Self::Transfer { .. } => "transfer",
             Self::Response { .. } => "response",
             Self::Prepare(_) => "prepare",
-            Self::Vote(..) | Self::TimestampedVote { .. } | Self::MigrationVote { .. } => "vote",
-            Self::Redirect { .. } => "redirect",
+            Self::Vote(..) | Self::TimestampedVote { .. } => "vote",
             Self::Decision { commit: true, .. } => "commit",
             Self::Decision { commit: false, .. } => "abort",
             Self::Ack { .. } => "ack",
@@ -293,13 +251,12 @@ impl Message {
     pub fn class(&self) -> MessageClass {
         match self {
             Self::Transfer { .. } | Self::Read(_) => MessageClass::Request,
-            Self::Response { .. } | Self::Sum(_) | Self::Redirect { .. } => MessageClass::Response,
+            Self::Response { .. } | Self::Sum(_) => MessageClass::Response,
             Self::Prepare(_) | Self::ExecuteStep(_) | Self::Execute(_) => MessageClass::Data,
             Self::Vote(_, TransferOutcome::Committed)
             | Self::StepResult(_, TransferOutcome::Committed) => MessageClass::Accept,
             Self::TimestampedVote { outcome: TransferOutcome::Committed, .. }
-            | Self::ReadResult { has_funds: true, .. }
-            | Self::MigrationVote { .. } => MessageClass::Accept,
+            | Self::ReadResult { has_funds: true, .. } => MessageClass::Accept,
             Self::TimestampedVote { .. } | Self::ReadResult { .. } | Self::SnapshotTooOld(_) => {
                 MessageClass::Reject
             }
@@ -349,7 +306,7 @@ impl Message {
     /// Whether the message counts toward protocol cost, which excludes client traffic.
     #[must_use]
     pub fn is_protocol_message(&self) -> bool {
-        !matches!(self, Self::Transfer { .. } | Self::Response { .. } | Self::Redirect { .. })
+        !matches!(self, Self::Transfer { .. } | Self::Response { .. })
     }
 }
 

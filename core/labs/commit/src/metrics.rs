@@ -1,9 +1,8 @@
 //! Transfer metrics: throughput, latency, protocol cost, lock times and recent timelines.
 //!
-//! A transfer moves money between bank accounts, and an audit sums all balances. A migration is a
-//! special transfer that moves an account to another shard. Under the escrow and counter protocols,
-//! each shard holds a *share* of one shared account ("stock" in metric names) and may grant part of
-//! it to other shards.
+//! A transfer moves money between bank accounts, and an audit sums all balances. Under the escrow
+//! and counter protocols, each shard holds a *share* of one shared account ("stock" in metric
+//! names) and may grant part of it to other shards.
 //!
 //! The *imbalance* is the error in the total balance that a reader would see, for example after a
 //! debit but before its credit. `seq` is an event's position in the trace. A *takeover* describes
@@ -156,10 +155,6 @@ pub struct BankMetrics {
     /// Recent transfers, oldest first.
     pub timelines: VecDeque<TransferTimeline>,
     pub(super) requests: RequestMetrics,
-    /// For each client that migrates accounts, whether its current attempt has a destination other
-    /// than the account's present shard.
-    migration_changes_shard: BTreeMap<u32, bool>,
-    migrations: u64,
     protocol_messages: u64,
     pub(super) replication_messages: u64,
     /// Log writes that had to be synced before the protocol could continue.
@@ -194,10 +189,6 @@ impl BankMetrics {
 
     pub(super) fn messages(&self) -> u64 {
         self.protocol_messages + self.replication_messages
-    }
-
-    pub(super) fn has_migrations(&self) -> bool {
-        !self.migration_changes_shard.is_empty()
     }
 
     #[must_use]
@@ -362,11 +353,9 @@ impl MetricsCollector for BankMetrics {
         common: &mut CommonMetrics,
     ) {
         let txn = event.txn;
-        if !txn.is_migration() {
-            self.requests.record(at, event, common);
-            self.protocol_messages += u64::from(event.messages);
-            self.forced_writes += u64::from(event.forced_writes);
-        }
+        self.requests.record(at, event, common);
+        self.protocol_messages += u64::from(event.messages);
+        self.forced_writes += u64::from(event.forced_writes);
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
             self.leaders.insert(node, (takeover.group, takeover.term));
         }
@@ -401,15 +390,6 @@ impl MetricsCollector for BankMetrics {
             }
             BankEventKind::Compensated { delta, .. } => {
                 self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
-            }
-            BankEventKind::Requested(transfer) if txn.is_migration() => {
-                // A leg is one shard's part of a transfer. A single leg means the account stays.
-                self.migration_changes_shard.insert(txn.client, transfer.legs.len() > 1);
-            }
-            BankEventKind::Completed(outcome, _) if txn.is_migration() => {
-                let changes_shard = self.migration_changes_shard.get(&txn.client) == Some(&true);
-                self.migrations +=
-                    u64::from(changes_shard && *outcome == TransferOutcome::Committed);
             }
             BankEventKind::AuditStarted => self.audits_begun += 1,
             BankEventKind::AuditRestarted => self.audit_restarts += 1,
@@ -465,8 +445,6 @@ impl MetricsCollector for BankMetrics {
             ),
             "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::unseen_withdrawals),
             "oversold" => count_if(|it| !it.shares.is_empty(), Self::shared_overdraft),
-            "relocated" => count_if(Self::has_migrations, |it| it.migrations),
-            "misrouted" => count_if(Self::has_migrations, |it| it.requests.misrouted),
             "transferred" => Some(Number::count(committed)),
             "conflicts" => Some(Number::count(sum(|it| it.requests.conflicts))),
             "failed" => Some(Number::count(sum(|it| it.requests.failed()))),
@@ -504,7 +482,6 @@ impl MetricsCollector for BankMetrics {
 
     fn attempt_outcome(event: &BankEvent) -> Option<AttemptOutcome> {
         match event.kind {
-            _ if event.txn.is_migration() => None,
             BankEventKind::Completed(TransferOutcome::Committed, latency) => {
                 Some(AttemptOutcome::Succeeded(latency))
             }
@@ -532,8 +509,7 @@ impl MetricsCollector for BankMetrics {
         let is_lock_time = matches!(metric, "lock-time" | "longest-lock" | "in-doubt-time");
         let requests = &self.requests;
         let ended = self.committed() + requests.failed() + requests.refused;
-        let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0
-            && !self.has_migrations();
+        let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0;
         if is_idle && (is_duration || is_lock_time || metric == "failed") {
             return Some("no transfer was requested");
         }

@@ -68,8 +68,6 @@ pub struct BankMonitor {
     pub(super) last_event: u32,
     pub(super) prepare_count: u64,
     pub(super) shard_commit_count: u64,
-    /// Some shard has applied a payment. A migration, in contrast, changes no balance.
-    pub(super) has_applied_payment: bool,
     pub(super) response_count: u64,
     /// Attempts whose client gave up without learning the outcome.
     pub(super) unanswered_count: u64,
@@ -147,24 +145,6 @@ impl BankMonitor {
         Some(ledger)
     }
 
-    /// Excuses the history that a wiped shard has lost, provided that all its accounts had migrated
-    /// away. This follows every fault, because a disk is already blank at the crash that precedes
-    /// the event of its wipe.
-    fn excuse_drained_shards(&mut self, ledger: &GlobalLedger<'_>) {
-        let initial_accounts = self.initial_totals.map(|totals| totals.accounts);
-        for (index, shard) in ledger.settings.shards.iter().enumerate() {
-            let is_blank = ledger
-                .state_of(*shard)
-                .is_some_and(|state| state.accounts.is_empty() && state.write_count == 0);
-            if is_blank
-                && initial_accounts == Some(ledger.eventual_account_count())
-                && self.atomicity.record_drained_wipe(*shard)
-            {
-                self.audits.record_drained_wipe(index);
-            }
-        }
-    }
-
     fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
         if self.atomicity.has_lost_acknowledged_transfer {
             self.audits.record_lost_transfer();
@@ -178,12 +158,6 @@ impl BankMonitor {
             return;
         }
         self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
-        if event.txn.is_migration()
-            && ledger.nodes.iter().any(|node| !node.state.discarded_writes.is_empty())
-        {
-            // A migration can discard the write of a transfer that has no more events to come.
-            self.atomicity.check_discarded_writes(meta.seq, ledger);
-        }
         // A transfer can commit without its client ever being told.
         let is_commit = matches!(
             event.kind,
@@ -198,10 +172,7 @@ impl BankMonitor {
                 self.prepare_count += 1;
                 self.audits.coverage.record_prepare(event.txn, meta);
             }
-            BankEventKind::Applied { .. } => {
-                self.shard_commit_count += 1;
-                self.has_applied_payment |= !event.txn.is_migration();
-            }
+            BankEventKind::Applied { .. } => self.shard_commit_count += 1,
             BankEventKind::Completed(TransferOutcome::Unknown, _) => self.unanswered_count += 1,
             BankEventKind::Completed(..) => {
                 self.response_count += 1;
@@ -281,7 +252,7 @@ impl BankMonitor {
         }
         let legs = self.atomicity.legs(event.txn, ledger);
         let local_legs: Vec<Leg> =
-            legs.iter().filter(|leg| settings.shard_of(leg) == shard).copied().collect();
+            legs.iter().filter(|leg| settings.shard_of(leg.account) == shard).copied().collect();
         if !local_legs.is_empty() {
             let current_balance = |id: u32| {
                 let account = ledger.state_of(shard).and_then(|state| state.accounts.get(&id));
@@ -341,8 +312,8 @@ impl BankMonitor {
     }
 
     fn update_totals(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
-        // "Eventual" totals are those that result once all transfers in flight have finished.
-        let (money, accounts) = (ledger.eventual_total(), ledger.eventual_account_count());
+        // The eventual total is the one that results once all transfers in flight have finished.
+        let (money, accounts) = (ledger.eventual_total(), ledger.account_count());
         let initial = *self
             .initial_totals
             .get_or_insert(Totals { money: ledger.settings.initial_total, accounts });
@@ -375,7 +346,6 @@ impl Monitor<Process> for BankMonitor {
                 self.check_serializability(meta, event, cluster, ledger);
             }
             Observation::Fault(fault) => {
-                self.excuse_drained_shards(ledger);
                 let had_lost_transfer = self.atomicity.has_lost_acknowledged_transfer;
                 self.atomicity.recheck_all(meta.seq, ledger);
                 // Even a plain crash loses data if a planted bug has kept that data off the disk.
@@ -432,8 +402,8 @@ impl Monitor<Process> for BankMonitor {
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
         let Totals { money, accounts } = self.imbalance;
-        self.is_imbalance_in_doubt = self.imbalance != Totals::default()
-            && ledger.in_doubt_remainder() == Totals { money: -money, accounts: -accounts };
+        self.is_imbalance_in_doubt =
+            money != 0 && accounts == 0 && ledger.in_doubt_remainder() == -money;
         // A crash can lose the event of a write that is nonetheless durable. A write that is still
         // being logged does not count, because nobody has seen it and a crash would undo it.
         if self.overdrawn.is_none()

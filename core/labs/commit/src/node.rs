@@ -2,8 +2,7 @@
 //! module adds its handlers.
 //!
 //! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
-//! a branch is the legs on one shard. A migration is a transaction that moves an account to another
-//! shard. An auditor is a client that reads the total balance.
+//! a branch is the legs on one shard. An auditor is a client that reads the total balance.
 
 use super::bugs::Bug;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
@@ -207,7 +206,7 @@ impl BankNode {
         let all_shards: Rc<[NodeId]> = shards.as_slice().into();
         let participant = |shard: &NodeId| {
             let local_legs =
-                transfer.legs.iter().filter(|leg| self.settings.shard_of(leg) == *shard);
+                transfer.legs.iter().filter(|leg| self.settings.shard_of(leg.account) == *shard);
             let legs = local_legs.copied().collect();
             let branch = TxnBranch {
                 txn: transfer.txn,
@@ -221,17 +220,13 @@ impl BankNode {
         shards.iter().map(participant).collect()
     }
 
-    /// Sends `Prepare` to all participants, or only to the next one if they must go in turn:
-    /// ordered locking takes locks in shard order, and a migration's destination needs the source's
-    /// balance.
+    /// Sends `Prepare` to all participants, or only to the next one under ordered locking, which
+    /// takes locks in shard order.
     pub(super) fn send_prepares(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         active.phase = CoordinatorPhase::Voting;
         let mut participants = active.participants.clone();
-        if txn.is_migration() {
-            participants.retain(|participant| !participant.has_confirmed);
-            participants.truncate(1);
-        } else if self.settings.locking == LockPolicy::Ordered {
+        if self.settings.locking == LockPolicy::Ordered {
             let next = participants
                 .iter()
                 .filter(|participant| !participant.has_confirmed)
@@ -288,7 +283,7 @@ impl BankNode {
             participant.has_confirmed |= participant.shard == from;
         }
         let all_voted = active.participants.iter().all(|participant| participant.has_confirmed);
-        let is_sequential = self.settings.locking == LockPolicy::Ordered || txn.is_migration();
+        let is_sequential = self.settings.locking == LockPolicy::Ordered;
         if is_new && !all_voted && is_sequential {
             self.send_prepares(txn, ctx);
         }
@@ -374,9 +369,6 @@ impl BankNode {
             Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp } => {
                 self.on_vote(from, txn, (outcome, timestamp), ctx);
             }
-            Message::MigrationVote { txn, balance, min_commit_ts: timestamp } => {
-                self.on_migration_vote(from, txn, (balance, timestamp), ctx);
-            }
             Message::Ack { txn, committed } => match self.settings.protocol {
                 Protocol::Percolator => self.on_percolator_ack(from, txn, committed, ctx),
                 Protocol::Calvin => self.on_calvin_ack(from, txn, committed, ctx),
@@ -418,7 +410,7 @@ impl BankNode {
             | Message::Sum(_)
             | Message::SnapshotTooOld(_)
             | Message::ReadPositions(..) => {}
-            Message::Raft(_) | Message::NewLeader(_) | Message::Redirect { .. } => {}
+            Message::Raft(_) | Message::NewLeader(_) => {}
         }
     }
 

@@ -21,7 +21,6 @@ impl BankSettings {
         self.protocol == Protocol::TwoPhase
             && self.oracle.is_none()
             && !matches!(self.clock, TimestampSource::CommitWait(_))
-            && !transfer.txn.is_migration()
             && self.shards_of(&transfer.legs).len() == 1
     }
 }
@@ -68,9 +67,6 @@ impl BankNode {
         reason: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) {
-        if reason == TransferOutcome::AccountMoved {
-            self.send_forwarding_addresses(branch, ctx);
-        }
         self.respond(client, branch.txn, reason, ctx);
         self.emit(branch.txn, BankEventKind::Rejected(reason), ctx);
     }

@@ -14,8 +14,7 @@
 //! the branch's accounts.
 
 use super::bugs::Bug;
-use super::message::{AttemptId, BankEventKind, Leg, Message, Timer, TransferOutcome, TxnBranch};
-use super::migration::AccountLocation;
+use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
 use super::wal::{PreparedTxn, SagaStepStatus, WalRecord};
@@ -27,27 +26,14 @@ use shardlab_base::NodeId;
 const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
 impl BankNode {
-    pub(super) fn conflicting_lock_holder(&self, leg: &Leg) -> Option<AttemptId> {
-        // A leg has a destination only if it migrates its account to another shard.
-        let ignores_locks = self.has_bug(Bug::MigrateLockedAccount) && leg.destination().is_some();
-        self.state.lock_holder(leg.account).filter(|_| !ignores_locks)
-    }
-
     pub(super) fn rejection_reason(&self, branch: &TxnBranch) -> Option<TransferOutcome> {
         let checks_locks = !self.has_bug(Bug::UnlockAtPrepare);
         for leg in &*branch.legs {
-            if checks_locks && self.conflicting_lock_holder(leg).is_some() {
+            if checks_locks && self.state.lock_holder(leg.account).is_some() {
                 return Some(TransferOutcome::Conflict);
             }
             let Some(account) = self.state.accounts.get(&leg.account) else {
-                return match leg.location {
-                    // The account is migrating to this shard, so it does not exist here yet.
-                    AccountLocation::Incoming { .. } => None,
-                    _ if self.state.forwarding_shards.contains_key(&leg.account) => {
-                        Some(TransferOutcome::AccountMoved)
-                    }
-                    _ => Some(TransferOutcome::AccountMissing),
-                };
+                return Some(TransferOutcome::AccountMissing);
             };
             // First committer wins. A `start_ts` of 0 disables this check.
             if branch.start_ts > 0 && account.commit_ts > branch.start_ts {
@@ -81,19 +67,13 @@ impl BankNode {
                 self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
             }
             self.state.mark_seen(txn);
-            if reason == TransferOutcome::AccountMoved {
-                self.send_forwarding_addresses(branch, ctx);
-            }
             self.send_vote(from, txn, reason, ctx);
             return self.emit(txn, BankEventKind::Rejected(reason), ctx);
         }
-        // A leg that migrates its account away debits the account's entire balance.
-        let (branch, timestamp) =
-            (self.state.with_migrated_balance(branch), self.prepare_timestamp(ctx.wall));
         let prepared = WalRecord::Prepared(PreparedTxn {
-            branch,
+            branch: branch.clone(),
             prepared_at: ctx.now,
-            min_commit_ts: timestamp,
+            min_commit_ts: self.prepare_timestamp(ctx.wall),
         });
         if self.has_bug(Bug::PrepareUnlogged) {
             self.state.apply(&prepared);

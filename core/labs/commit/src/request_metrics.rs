@@ -11,8 +11,6 @@ pub(super) struct RequestMetrics {
     pub(super) conflicts: u64,
     /// Insufficient funds or a missing account.
     pub(super) refused: u64,
-    /// Sent to a shard from which the account had migrated.
-    pub(super) misrouted: u64,
     /// Aborted by a timeout, overload, a coordinator restart or a fast clock.
     fault_aborts: u64,
     client_timeouts: u64,
@@ -56,7 +54,6 @@ impl RequestMetrics {
                 self.latency.abandon(client, at);
             }
             TransferOutcome::Conflict => self.conflicts += 1,
-            TransferOutcome::AccountMoved => self.misrouted += 1,
             TransferOutcome::Expired
             | TransferOutcome::CoordinatorRestarted
             | TransferOutcome::ClockAhead => self.fault_aborts += 1,
@@ -68,7 +65,7 @@ impl RequestMetrics {
     }
 
     pub(super) fn retryable_aborts(&self) -> u64 {
-        self.conflicts + self.fault_aborts + self.misrouted
+        self.conflicts + self.fault_aborts
     }
 
     /// Millionths of a commit per second, up to the end of the workload or any later commit.

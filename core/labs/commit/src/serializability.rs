@@ -117,8 +117,7 @@ impl SerializabilityChecker {
         current_balance: impl Fn(u32) -> i64,
     ) {
         let txn = event.txn;
-        // Migrating an account to another shard changes no balance.
-        if txn.is_migration() || self.exceeded_partial_limit || self.anomaly.is_some() {
+        if self.exceeded_partial_limit || self.anomaly.is_some() {
             return;
         }
         // A saga may debit and credit one shard in separate steps.
@@ -194,7 +193,7 @@ impl SerializabilityChecker {
             for &Leg { account, .. } in &*prepared.branch.legs {
                 let is_known =
                     self.reads.iter().any(|read| read.txn == txn && read.account == account);
-                if !is_known && !txn.is_migration() {
+                if !is_known {
                     self.reads.push(PreparedRead { txn, account, overwritten_by: None });
                 }
             }

@@ -5,7 +5,6 @@ use super::bugs::Bug;
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
 use super::message::Leg;
-use super::migration::AccountLocation;
 use super::spec::Protocol;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -14,7 +13,7 @@ use shardlab_base::{Duration, NodeId};
 #[derive(Clone, Debug)]
 pub struct BankSettings {
     pub protocol: Protocol,
-    /// Accounts are initially assigned to these round-robin.
+    /// Accounts are assigned to these round-robin.
     pub shards: Rc<[NodeId]>,
     /// The timestamp oracle, if there is one.
     pub oracle: Option<NodeId>,
@@ -36,27 +35,14 @@ pub struct BankSettings {
 }
 
 impl BankSettings {
-    pub(super) fn initial_shard_index(&self, account: u32) -> usize {
+    /// The position in `shards` of the shard that holds `account`.
+    pub(super) fn shard_index_of(&self, account: u32) -> usize {
         account as usize % self.shards.len()
     }
 
     #[must_use]
-    pub fn initial_shard(&self, account: u32) -> NodeId {
-        self.shards[self.initial_shard_index(account)]
-    }
-
-    /// The shard that executes a leg. An account migration has an `Outgoing` leg on the old shard
-    /// and an `Incoming` leg on the new one.
-    #[must_use]
-    pub fn shard_of(&self, leg: &Leg) -> NodeId {
-        match leg.location {
-            AccountLocation::Initial => self.initial_shard(leg.account),
-            AccountLocation::At { shard: index }
-            | AccountLocation::Outgoing { from: index, .. }
-            | AccountLocation::Incoming { shard: index } => {
-                self.shards[usize::from(index) % self.shards.len()]
-            }
-        }
+    pub fn shard_of(&self, account: u32) -> NodeId {
+        self.shards[self.shard_index_of(account)]
     }
 
     #[must_use]
@@ -72,7 +58,7 @@ impl BankSettings {
         // With a shared account, the first leg is its debit. That adds no participant, because
         // it runs on the shard of the credited account.
         for leg in legs.iter().skip(usize::from(self.protocol.has_shared_account())) {
-            let shard = self.shard_of(leg);
+            let shard = self.shard_of(leg.account);
             if !shards.contains(&shard) {
                 shards.push(shard);
             }

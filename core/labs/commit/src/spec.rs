@@ -15,6 +15,7 @@ use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::CommonConfig;
+use shardlab_runtime::scenario::removed;
 
 pub const MAX_SHARDS: u64 = 32;
 pub const MAX_ACCOUNTS: u64 = 2_000;
@@ -22,11 +23,8 @@ pub const MAX_CLIENTS: u64 = 200;
 const MAX_INITIAL_BALANCE: u64 = 1_000_000;
 const MAX_REPLICAS: u64 = 5;
 const MAX_AUDITORS: u64 = 16;
-const MAX_MIGRATION_CLIENTS: u64 = 16;
 const MAX_SHARDS_PER_TXN: u64 = 16;
 const MIN_TIMEOUT: Duration = Duration::millis(1);
-
-pub(super) const MIGRATION_UNSUPPORTED: &str = "account migration requires `two-phase`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
@@ -121,8 +119,6 @@ pub struct Spec {
     pub initial_balance: i64,
     /// Number of background transfer clients.
     pub clients: u32,
-    /// Number of background clients (`movers`) that move accounts from one shard to another.
-    pub migration_clients: u32,
     /// Number of shards that a transfer touches, with one account on each. As a special case, 1
     /// means two accounts on the same shard.
     pub shards_per_txn: u32,
@@ -149,7 +145,6 @@ impl Default for Spec {
             accounts: 12,
             initial_balance: 100,
             clients: 0,
-            migration_clients: 0,
             shards_per_txn: 2,
             first_shard_coordinates: false,
             client_coordinates: false,
@@ -214,9 +209,6 @@ impl Spec {
             }
             _ if self.locking != LockPolicy::NoWait && self.protocol != Protocol::TwoPhase => {
                 "`lock-wait` and `lock-order` require `two-phase`"
-            }
-            _ if self.migration_clients > 0 && self.protocol != Protocol::TwoPhase => {
-                MIGRATION_UNSUPPORTED
             }
             _ if self.client_coordinates
                 && (self.first_shard_coordinates || self.protocol.has_shared_account()) =>
@@ -314,8 +306,11 @@ impl Spec {
             return Ok(());
         }
         // The remaining options are a count followed by a noun, as in `3 shards`.
-        let noun = reader.peek_second().map_or("", |token| token.raw);
-        match noun {
+        let noun = reader.peek_second();
+        if let Some(token) = noun {
+            removed::reject(reader, token)?;
+        }
+        match noun.map_or("", |token| token.raw) {
             "shard" | "shards" => {
                 self.shards = reader.count("a shard count", 2, MAX_SHARDS)? as u32;
             }
@@ -324,10 +319,6 @@ impl Spec {
             }
             "auditor" | "auditors" => {
                 self.auditors = reader.count("an auditor count", 1, MAX_AUDITORS)? as u32;
-            }
-            "mover" | "movers" => {
-                self.migration_clients =
-                    reader.count("a migration client count", 1, MAX_MIGRATION_CLIENTS)? as u32;
             }
             "client" | "clients" => {
                 self.clients = reader.count("a client count", 1, MAX_CLIENTS)? as u32;

@@ -14,7 +14,7 @@ use super::escrow::{PeerCounters, SHARED_ACCOUNT};
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
 use super::sequencer::SequencedTransfer;
 use super::snapshot::{record_attempt, weighted_change};
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -90,8 +90,6 @@ pub struct SagaState {
 #[derive(Clone, Debug, Default)]
 pub struct DurableState {
     pub accounts: BTreeMap<u32, Account>,
-    /// Destination shard index of each account that migrated away.
-    pub forwarding_shards: BTreeMap<u32, u8>,
     /// Sum of the balances in `accounts`.
     pub total_balance: i64,
     pub prepared: BTreeMap<AttemptId, PreparedTxn>,
@@ -116,9 +114,6 @@ pub struct DurableState {
     pub net_write_count: u64,
     /// Every leg that was ever applied here, oldest first. Only the checkers use it.
     pub applied_legs: CowLog<AppliedLeg>,
-    /// Transfers whose write was discarded because its account migrated while it was locked. Only
-    /// the checkers use it.
-    pub discarded_writes: BTreeSet<AttemptId>,
     /// The sum of [`weighted_change`] over all writes. Only the audit checker uses it.
     pub weighted_sum: u64,
     /// Each client's highest attempt among the writes that are not in `recent_commits`, and which
@@ -373,10 +368,7 @@ impl DurableState {
         let accounts = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
         let predecessor_ts = accounts.map(|account| account.commit_ts).max().unwrap_or(0);
         for leg in legs {
-            if sign == APPLY {
-                self.discarded_writes.extend(self.write_discarded_by(txn, leg));
-            }
-            self.apply_leg(leg, sign, timestamp);
+            self.adjust_balance(leg.account, sign * leg.delta, timestamp);
             if sign == APPLY {
                 self.applied_legs.push(AppliedLeg { txn, account: leg.account });
             }
@@ -418,8 +410,7 @@ impl DurableState {
     pub fn bytes(&self) -> u64 {
         let active = self.prepared.len() + self.unacked_commits.len() + self.sagas.len();
         let sequenced = self.unacked_sequenced.len() + self.execution_queue.len();
-        (self.accounts.len() + self.forwarding_shards.len()) as u64 * ACCOUNT_BYTES
-            + (active + sequenced) as u64 * HEADER_BYTES
+        self.accounts.len() as u64 * ACCOUNT_BYTES + (active + sequenced) as u64 * HEADER_BYTES
     }
 
     #[must_use]

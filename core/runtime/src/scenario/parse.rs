@@ -293,6 +293,9 @@ pub(super) fn unknown_keyword<T>(
         let message = format!("timing clause `{word}` must begin the line");
         return reader.fail(message);
     }
+    if let Some(token) = reader.peek() {
+        removed::reject(reader, token)?;
+    }
     match reader.next_token() {
         // After a subject, assume a client operation unless the word resembles a statement keyword.
         Some(token)

@@ -19,33 +19,40 @@ struct RemovedFeature {
     advice: &'static str,
 }
 
-const REMOVED_FEATURES: &[RemovedFeature] = &[RemovedFeature {
-    name: "the two-key transactions of `shards`",
-    keywords: &[
-        "atomic-pairs",
-        "committed-pairs",
-        "lock-conflicts",
-        "lock-resolved",
-        "lock-ttl",
-        "locks-back",
-        "locks-cut",
-        "locks-forward",
-        "locks-met",
-        "locks-moved",
-        "locks-rolled-back",
-        "locks-rolled-forward",
-        "locks-split",
-        "pair-committed",
-        "pair-locked",
-        "pairs",
-        "split-loses-locks",
-        "split-unlocks",
-        "unlocked",
-        "whole-pairs",
-    ],
-    advice: "use a `sql` cluster for transactions on moving shards, or `transfers percolator` for \
+const REMOVED_FEATURES: &[RemovedFeature] = &[
+    RemovedFeature {
+        name: "the two-key transactions of `shards`",
+        keywords: &[
+            "atomic-pairs",
+            "committed-pairs",
+            "lock-conflicts",
+            "lock-resolved",
+            "lock-ttl",
+            "locks-back",
+            "locks-cut",
+            "locks-forward",
+            "locks-met",
+            "locks-moved",
+            "locks-rolled-back",
+            "locks-rolled-forward",
+            "locks-split",
+            "pair-committed",
+            "pair-locked",
+            "pairs",
+            "split-loses-locks",
+            "split-unlocks",
+            "unlocked",
+            "whole-pairs",
+        ],
+        advice: "use a `sql` cluster for transactions on moving shards, or `transfers percolator` for \
              the commit protocol",
-}];
+    },
+    RemovedFeature {
+        name: "the account migration of `transfers`",
+        keywords: &["misrouted", "move-locked", "mover", "movers", "relocate", "relocated"],
+        advice: "use a `sql` or `shards` cluster and `join` to move data under traffic",
+    },
+];
 
 /// Reports an error if `token`, which the caller does not know, belongs to a removed feature.
 pub fn reject(reader: &mut Reader<'_, '_>, token: Token<'_>) -> ParseResult<()> {

@@ -30,3 +30,16 @@ fn two_key_transactions_point_to_the_sql_lab() {
     let (_, diagnostics) = parse(LABS, "shards 3 machines\nc1: put a 1 and put x 1");
     assert!(diagnostics.iter().any(|error| error.message.contains("`sql` cluster")));
 }
+
+#[test]
+fn account_migration_points_to_the_labs_that_move_shards() {
+    for (text, keyword) in [
+        ("transfers 3 shards, 2 movers", "movers"),
+        ("transfers 3 shards\nat 1s relocate 1 to n3", "relocate"),
+        ("transfers a: 3 shards\nat 1s a: relocate 1 to n3", "relocate"),
+        ("transfers 3 shards\nbug move-locked", "move-locked"),
+        ("transfers 3 shards\nexpect misrouted > 0", "misrouted"),
+    ] {
+        assert_advises(text, keyword, "`join`");
+    }
+}

@@ -22,7 +22,6 @@ pub(super) fn message(message: &Message) -> Option<(AttemptId, &'static str, Ton
         Message::Vote(txn, outcome) | Message::TimestampedVote { txn, outcome, .. } => {
             either(txn, *outcome == Committed, "vote YES", "vote NO")
         }
-        Message::MigrationVote { txn, .. } => (*txn, "vote YES", Success),
         Message::Decision { txn, commit, .. } => either(txn, *commit, "COMMIT", "ABORT"),
         Message::Ack { txn, committed: true } => (*txn, "ack", Neutral),
         Message::Ack { txn, committed: false } => (*txn, "aborted", Failure),
@@ -41,7 +40,6 @@ pub(super) fn message(message: &Message) -> Option<(AttemptId, &'static str, Ton
         Message::Compensated((txn, _)) => (*txn, "undone", Neutral),
         Message::ReadResult { txn, has_funds } => either(txn, *has_funds, "funds OK", "no funds"),
         Message::QueryReadResult(txn) => (*txn, "funds?", Neutral),
-        Message::Redirect { txn, .. } => (*txn, "redirect", Failure),
         _ => return None,
     })
 }

@@ -1,8 +1,9 @@
 //! The transaction tests of lab 4 of DSLabs, a distributed systems course, by original name.
 //!
-//! In the scenarios, an `auditor` sums all accounts and `movers` migrate accounts between shards.
-//! `transferred` and `relocated` count committed transfers and migrations, and `misrouted` counts
-//! attempts sent to an account's former shard. `bank-total` checks that money is conserved.
+//! Test 7, which moves shards constantly, is omitted because this lab does not migrate accounts.
+//!
+//! In the scenarios, an `auditor` sums all accounts and `transferred` counts committed transfers.
+//! `bank-total` checks that money is conserved.
 //! `consistent-audits` checks that every audit reads the correct total, and `outcome-matches-reply`
 //! that clients are told what the shards did. `12 accounts = 100` sets each initial balance.
 
@@ -69,22 +70,6 @@ fn transactions_test04_to_test06_put_get_isolation() {
         let script = "expect consistent-audits\nexpect transferred > 0\nexpect audits > 0";
         let topology = "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s";
         run_bank(1, network, topology, &format!("{FINAL_AUDIT}{script}"));
-    }
-}
-
-#[test]
-fn transactions_test07_constant_movement() {
-    use crate::migration::{balances_from_trace, final_accounts};
-    for network in [RELIABLE, LOSSY] {
-        let script = "expect consistent-audits\nexpect no-orphaned-locks\nexpect relocated > 0\nexpect misrouted > 0";
-        let topology =
-            "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
-        // On the lossy network, about a third of all seeds complete no migration.
-        let session = run_bank(9, network, topology, &format!("{FINAL_AUDIT}{script}"));
-        let balances: Vec<i64> =
-            final_accounts(&session).iter().map(|(_account, _shard, balance)| *balance).collect();
-        let (account_count, initial_balance) = (12, 100);
-        assert_eq!(balances, balances_from_trace(&session, account_count, initial_balance));
     }
 }
 

@@ -1,4 +1,4 @@
-//! A delayed duplicate of any message never acts on a later transfer or migration.
+//! A delayed duplicate of any message never acts on a later transfer.
 
 use shardlab_testkit::replay::late_duplicates;
 use shardlab_testkit::{assert_holds, run_headless, scale};
@@ -15,21 +15,11 @@ expect   transferred = 2
 expect   refused-transfers = 1
 ";
 
-/// Account 1 makes the same journey twice.
-const MIGRATIONS: &str = "\
-at 10ms  relocate 1 to n2
-at 50ms  relocate 1 to n1
-at 100ms relocate 1 to n2
-at 150ms pay 30 from 1 to 3
-expect   relocated = 3
-expect   transferred = 1
-";
-
 #[test]
 fn late_duplicates_leave_later_operations_intact() {
     let transfers = PROTOCOLS.map(|protocol| (protocol, PAYMENTS));
     let others =
-        [("two-phase, snapshot-reads", MIGRATIONS), ("two-phase, shard-coordinated", PAYMENTS)];
+        [("two-phase, snapshot-reads", PAYMENTS), ("two-phase, shard-coordinated", PAYMENTS)];
     // Duplicates arrive in each phase of the second and third operations.
     let phases = [500, 1_500, 3_000, 4_500, 6_000, 8_000];
     let arrival_times: Vec<u64> =

@@ -5,7 +5,6 @@ mod dslabs;
 mod duplicates;
 mod evidence;
 mod measurement;
-mod migration;
 mod sweep;
 mod transfers;
 

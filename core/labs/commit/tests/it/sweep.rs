@@ -2,7 +2,7 @@
 //!
 //! A *bank* is a cluster declared by a `transfers` statement. Among its options:
 //! - `12 accounts = 20` gives each account a balance of 20, and `across 3` spans three shards.
-//! - `auditors` are clients that sum all balances; `movers` migrate accounts between shards.
+//! - `auditors` are clients that sum all balances.
 //! - `stock` is the balance of an account that every transfer debits. The `stock-drift` metric is
 //!   the amount withdrawn from it that some shard has not heard of.
 //! - `escrow` divides that shared account among the shards. With `counters`, each shard counts its
@@ -80,16 +80,6 @@ const AUDITED_OPTIONS: [&str; 23] = [
     "3 replicas, escrow, stock 2000",
 ];
 
-const MIGRATION_OPTIONS: [&str; 7] = [
-    "two-phase, snapshot-reads, 2 movers",
-    "two-phase, hybrid 20ms, shard-coordinated, 1 mover",
-    "two-phase, lock-wait, commit-wait 20ms, 2 movers",
-    "two-phase, lock-order, across 3, 2 movers",
-    "two-phase, client-coordinated, snapshot-reads, 3 movers",
-    "3 replicas, two-phase, snapshot-reads, 2 movers",
-    "3 replicas, two-phase, shard-coordinated, 1 mover",
-];
-
 const PARALLEL_SNAPSHOT_OPTIONS: [&str; 5] = [
     "parallel, hybrid 20ms",
     "parallel, hybrid 20ms, shard-coordinated, across 3",
@@ -98,13 +88,12 @@ const PARALLEL_SNAPSHOT_OPTIONS: [&str; 5] = [
     "3 replicas, parallel, hybrid 20ms, shard-coordinated",
 ];
 
-/// Migrations mix single-shard and cross-shard transfers.
 const ONE_PHASE_OPTIONS: [&str; 5] = [
     "across 1",
-    "across 1, hybrid 20ms, 2 movers",
-    "across 1, hybrid 20ms, lock-wait, 1 mover",
-    "3 replicas, across 1, hybrid 20ms, 1 mover",
-    "across 1, client-coordinated, lock-order, 1 mover",
+    "across 1, hybrid 20ms",
+    "across 1, hybrid 20ms, lock-wait",
+    "3 replicas, across 1, hybrid 20ms",
+    "across 1, client-coordinated, lock-order",
 ];
 
 /// Fault kinds for the nemesis. `blackout` crashes all nodes, `one-way` is a one-way partition,
@@ -233,9 +222,10 @@ fn has_recovered(session: &mut Session) -> bool {
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued_transfers == 0);
-    let account_numbers =
-        crate::migration::final_accounts(session).into_iter().map(|(number, ..)| number);
-    let has_all_accounts = bank.shared_account.is_some() || account_numbers.eq(1..=12);
+    let accounts = bank.shards.iter().flat_map(|shard| &shard.accounts);
+    let mut account_numbers: Vec<u32> = accounts.map(|account| account.number).collect();
+    account_numbers.sort_unstable();
+    let has_all_accounts = bank.shared_account.is_some() || account_numbers.into_iter().eq(1..=12);
     is_idle
         && has_all_accounts
         && sums.iter().sum::<i64>() == bank.initial_total
@@ -326,13 +316,6 @@ fn random_faults_keep_audits_correct_and_groups_recover() {
 }
 
 #[test]
-fn random_faults_lose_no_migrating_account() {
-    sweep(&scale::seeds(5, 1..=30), |seed| {
-        audited_scenario(seed, MIGRATION_OPTIONS[seed as usize % MIGRATION_OPTIONS.len()], "")
-    });
-}
-
-#[test]
 fn random_faults_keep_parallel_commit_snapshots_consistent() {
     sweep(&scale::seeds(5, 1..=30), |seed| {
         audited_scenario(
@@ -413,7 +396,6 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         ("percolator, commit-wait 20ms", "bug no-commit-wait", "fresh-audits"),
         ("two-phase, lock-wait, shard-coordinated", "expect deadlocks = 0", "deadlocks"),
         ("calvin", "bug skip-coordinator-recovery", "bank-total"),
-        ("two-phase, 2 movers", "bug move-locked", "bank-total"),
         ("3 replicas, two-phase", "bug skip-coordinator-recovery", "atomic-commit"),
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {

@@ -2,8 +2,8 @@
 //!
 //! `transfers` declares a bank. Its accounts are assigned round-robin to the shards, so account 1
 //! is on n1, and `6 accounts = 100` gives each a balance of 100. `queued` is a saga whose credits
-//! are asynchronous, and `movers` are clients that migrate accounts. `resolve` forces a heuristic
-//! decision, and `tear` makes a crash tear the node's pending writes.
+//! are asynchronous. `resolve` forces a heuristic decision, and `tear` makes a crash tear the
+//! node's pending writes.
 //!
 //! `pay 60 from 1 2 to 3` moves a total of 60 from accounts 1 and 2 to account 3. `when n1 applied`
 //! runs the rest of its line once n1 applies its part of a transfer. `bug` enables a deliberate
@@ -278,19 +278,6 @@ fn cross_shard_anomalies_are_classified() {
     assert_eq!(anomaly(&format!("{bank}, {unread_compensation}")), None);
 }
 
-#[test]
-fn money_duplicated_by_migration_does_not_overflow() {
-    // These planted bugs migrate a locked account, or release locks at the vote. Both create money,
-    // which must violate `bank-total` instead of causing an arithmetic overflow.
-    for bug in ["move-locked", "unlock-at-prepare"] {
-        let session = run(
-            LABS,
-            &format!("transfers 4 movers, 4 clients\nbug {bug}\nend 20s\nexpect bank-total\n"),
-        );
-        assert_eq!(violations(&session).len(), 1);
-    }
-}
-
 /// n2 replies late, so its step is compensated. The coordinator crashes during compensation and
 /// then receives the stale reply.
 #[test]
@@ -503,23 +490,17 @@ fn write_after_batched_resolve_survives_crash() {
 #[test]
 fn silent_loss_appears_in_imbalance_metrics() {
     use shardlab_lab_commit::Process;
-    // Both bugs lose the credit of 30: n2 forgets its prepare, or account 2 migrates while locked.
+    // The credit of 30 is lost, because n2 forgets its prepare.
     // `inconsistent-time` is how long readers would have seen a wrong total.
-    for script in [
-        "bug prepare-unlogged\nwhen n2 prepared crash n2\nat 1s restart n2",
-        "bug move-locked\nat 101ms relocate 2 to n3",
-    ] {
-        let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
-        let session =
-            run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
-        let view =
-            session.final_lab_views::<Process>().next().expect("the scenario declares a bank");
-        let imbalance = view
-            .lab_metrics()
-            .expect("the bank has metrics")
-            .imbalance_series(view.cluster.now())
-            .peaks;
-        assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)), "{script}");
-        assert!(metric_millionths(&session, "inconsistent-time") > 0, "{script}");
-    }
+    let script = "bug prepare-unlogged\nwhen n2 prepared crash n2\nat 1s restart n2";
+    let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
+    let session = run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
+    let view = session.final_lab_views::<Process>().next().expect("the scenario declares a bank");
+    let imbalance = view
+        .lab_metrics()
+        .expect("the bank has metrics")
+        .imbalance_series(view.cluster.now())
+        .peaks;
+    assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)));
+    assert!(metric_millionths(&session, "inconsistent-time") > 0);
 }
