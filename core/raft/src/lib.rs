@@ -65,6 +65,7 @@ pub mod membership;
 pub mod message;
 mod message_kind;
 pub mod node;
+pub mod primary_backup;
 pub mod progress;
 pub mod quorum;
 mod read;

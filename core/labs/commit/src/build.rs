@@ -303,8 +303,7 @@ impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
         // The rank is the number of Raft groups that the node leads, here at most one.
-        // `hosted_node` is the protocol state, which a replica has only while it is the leader.
-        member.hosted_node.as_ref().map(|_| 1)
+        member.replication.primary().map(|_| 1)
     }
 }
 

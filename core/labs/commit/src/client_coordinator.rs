@@ -6,8 +6,8 @@ use super::machine::Process;
 use super::message::{Message, Timer, TimestampPurpose};
 use super::node::{BankNode, Ctx};
 use super::wal::DurableState;
-use alloc::vec::Vec;
-use shardlab_base::machine::{Context, Input};
+use shardlab_base::machine::Input;
+use shardlab_raft::primary_backup::capture_effects;
 
 impl Clients {
     pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
@@ -40,11 +40,7 @@ impl Clients {
             Input::Timer(_) | Input::Request { .. } => return,
         };
         // Collect the coordinator's effects, so that its messages can be routed to shard leaders.
-        let mut effects = Vec::new();
-        let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-        inner.wall = ctx.wall;
-        node.step(input, &mut inner);
-        for effect in effects {
+        for effect in capture_effects(ctx.id, ctx, |ctx| node.step(input, ctx)) {
             self.router.forward_effect(effect, ctx);
         }
     }

@@ -44,10 +44,10 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         }
         Process::Node(node) => Some(&**node),
         Process::Replica(member) => {
-            let raft_node = member.replica.node();
+            let raft_node = member.replication.replica().node();
             row("Role", format!("{} in term {}", raft_node.role().name(), raft_node.term().0));
-            row("Applied", pluralize(member.replica.state().next_lsn, "record"));
-            member.hosted_node.as_ref().map(|(_term, node)| node)
+            row("Applied", pluralize(member.replication.replica().state().next_lsn, "record"));
+            member.replication.primary()
         }
     };
     if let Some(node) = node {

@@ -67,14 +67,14 @@ fn group_state<'w>(
     let Some(latest_disk) = disks.max_by_key(|disk| disk.log.last()) else {
         return (None, Cow::Owned(DurableState::default()));
     };
-    // Only a leader has a `hosted_node`, the shard or coordinator that the group runs. A leader
-    // whose term is behind the latest log entry has been deposed.
+    // Only a leader has a primary, the shard or coordinator that the group runs. A leader whose
+    // term is behind the latest log entry has been deposed.
     for replica in replicas {
         if let Some(Process::Replica(member)) = cluster.machine(*replica)
-            && let Some((term, hosted_node)) = &member.hosted_node
-            && *term >= latest_disk.log.last().term
+            && let Some(primary) = member.replication.primary()
+            && member.replication.replica().node().term() >= latest_disk.log.last().term
         {
-            return (Some(*replica), Cow::Borrowed(hosted_node.state()));
+            return (Some(*replica), Cow::Borrowed(primary.state()));
         }
     }
     (None, Cow::Owned(replay_log(&latest_disk, latest_disk.log.last().index, initial_state)))

@@ -245,7 +245,8 @@ impl BankMonitor {
             // The leader's own state may already include requests that waited for the election, so
             // the inherited writes are read from the state that its group has committed.
             let leg_count = |txn| self.atomicity.leg_count(txn);
-            self.serializability.recover(meta.seq, member.replica.state(), ledger, leg_count);
+            let committed_state = member.replication.replica().state();
+            self.serializability.recover(meta.seq, committed_state, ledger, leg_count);
         }
         if !is_participant_event || self.has_shared_account || is_stale_leader {
             return;

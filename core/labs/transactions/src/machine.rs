@@ -21,6 +21,7 @@ use shardlab_base::machine::{Context, Effect, Input, Machine};
 use shardlab_base::{NodeId, Rng};
 use shardlab_isolation::{self as isolation, IsolationLevel};
 use shardlab_raft as raft;
+use shardlab_raft::primary_backup::capture_effects;
 use shardlab_runtime::client::{NodeEvent, Reply};
 
 // Simulated wire sizes.
@@ -111,10 +112,7 @@ fn with_group_commit(
     ctx: &mut Context<'_, Process>,
     run: impl FnOnce(&mut Database, &mut Context<'_, Process>),
 ) {
-    let mut effects = Vec::new();
-    let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
-    inner.wall = ctx.wall;
-    run(database, &mut inner);
+    let effects = capture_effects(ctx.id, ctx, |ctx| run(database, ctx));
     trace_started_commits(&effects, ctx);
     // A fence defers later effects until pending writes are durable, so those effects must follow
     // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.

@@ -1,7 +1,8 @@
-//! A Raft replica of the database.
+//! A replica of the database, under primary-backup replication
+//! ([`shardlab_raft::primary_backup`]).
 //!
-//! Only the leader runs the `Database` and its transaction engine. The database's disk writes
-//! become log entries, and the effects that follow a write are deferred until the entry commits.
+//! Only the leader runs the `Database` and its transaction engine. Each commit becomes one log
+//! entry, and its response waits until that entry commits.
 //!
 //! A deposed leader drops its open transactions, as in a crash. The next leader opens the database
 //! from the applied state and reports the commits that it finds in the log, so an outcome stays in
@@ -21,16 +22,18 @@ use super::message::{
     WorkloadReply, WorkloadRequest, WorkloadResponse,
 };
 use super::step::SessionCommand;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::{Context, Effect, Input};
-use shardlab_raft::{self as raft, EntryId, Index, Role, Term};
+use shardlab_raft as raft;
+use shardlab_raft::primary_backup::{PrimaryBackup, PrimaryEffect, RaftProcess, capture_effects};
 use shardlab_runtime::client::NodeEvent;
 
+/// The settings that all replicas of one database share.
 #[derive(Clone, Debug)]
 pub struct Config {
     pub raft: Rc<raft::Config>,
@@ -39,23 +42,17 @@ pub struct Config {
 
 const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
 
+/// One member of a replicated database.
 #[derive(Clone, Debug)]
 pub struct Replica {
     db_config: Rc<DatabaseConfig>,
-    /// The Raft node together with the table to which it applies committed entries.
-    raft_replica: raft::Replica<TableApp>,
-    leader_state: Option<LeaderState>,
-    /// Term of the last applied log entry.
-    applied_term: Term,
+    replication: PrimaryBackup<TableApp, Process, Primary>,
 }
 
+/// The state that only the serving leader has.
 #[derive(Clone, Debug)]
-struct LeaderState {
-    term: Term,
+struct Primary {
     database: Database,
-    last_proposed: Index,
-    /// Effects to emit once the given index commits.
-    deferred: VecDeque<(Index, Effect<Process>)>,
     /// Keyed by session name; used to recognize retransmitted steps.
     latest_steps: BTreeMap<Arc<str>, LatestStep>,
 }
@@ -99,51 +96,51 @@ impl Embeds<raft::Node<TableApp>> for crate::Process {
     }
 }
 
+impl RaftProcess<TableApp> for Process {
+    fn with_raft<T>(
+        ctx: &mut Context<'_, Self>,
+        run: impl FnOnce(&mut Context<'_, raft::Node<TableApp>>) -> T,
+    ) -> T {
+        ctx.run_embedded(run)
+    }
+}
+
 impl Replica {
     pub(super) fn boot(config: &Config, durable: &DatabaseDisk, ctx: Ctx<'_, '_>) -> Self {
-        let node = ctx.run_embedded(|inner| raft::Node::start(&config.raft, &durable.log, inner));
-        let raft_replica =
-            raft::Replica::new(node, Rc::<ReplicatedTable>::default(), /* options */ ());
-        let mut replica = Self {
-            db_config: config.db_config.clone(),
-            raft_replica,
-            leader_state: None,
-            applied_term: Term(0),
-        };
-        replica.apply_committed(ctx);
+        let empty_table = Rc::<ReplicatedTable>::default();
+        let replication = PrimaryBackup::boot(&config.raft, &durable.log, empty_table, ctx);
+        let mut replica = Self { db_config: config.db_config.clone(), replication };
+        replica.finish_step(ctx);
         replica
     }
 
     #[must_use]
     pub fn raft(&self) -> &raft::Node<TableApp> {
-        self.raft_replica.node()
+        self.replication.replica().node()
     }
 
     #[must_use]
     pub fn table(&self) -> &ReplicatedTable {
-        self.raft_replica.state()
+        self.replication.replica().state()
     }
 
     /// Index of the last applied log entry.
     #[must_use]
     pub fn applied_index(&self) -> u64 {
-        self.raft_replica.applied_index().0
+        self.replication.replica().applied_index().0
     }
 
     /// `None` unless this node is the serving leader.
     #[must_use]
     pub fn database(&self) -> Option<&Database> {
-        self.leader_state.as_ref().map(|leader_state| &leader_state.database)
+        self.replication.primary().map(|primary| &primary.database)
     }
 
     pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
-        // Raft combines its disk writes until `apply_committed` ends the batch.
-        self.raft_replica.node_mut().begin_batch();
+        self.replication.begin_step();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                ctx.run_embedded(|inner| {
-                    self.raft_replica.node_mut().receive(from, &message, inner);
-                });
+                self.replication.with_node(ctx, |node, ctx| node.receive(from, &message, ctx));
             }
             Input::Message { from, message: Message::Request(request) } => {
                 self.on_request(from, &request, ctx);
@@ -152,13 +149,13 @@ impl Replica {
                 self.on_step(from, &request, ctx);
             }
             Input::Timer(Timer::Raft(timer)) => {
-                ctx.run_embedded(|inner| self.raft_replica.node_mut().on_timer(timer, inner));
+                self.replication.with_node(ctx, |node, ctx| node.on_timer(timer, ctx));
             }
             // The disk state is now unknown; only recovery can determine it.
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Message { .. } | Input::Timer(_) | Input::Request { .. } => {}
         }
-        self.apply_committed(ctx);
+        self.finish_step(ctx);
     }
 
     fn leader_hint(&self, self_id: NodeId) -> Option<NodeId> {
@@ -166,7 +163,7 @@ impl Replica {
     }
 
     fn on_request(&mut self, from: NodeId, request: &WorkloadRequest, ctx: Ctx<'_, '_>) {
-        if self.leader_state.is_none() {
+        if self.replication.primary().is_none() {
             // Here `step` is the statement's index within the workload's transaction attempt.
             let WorkloadRequest { client, attempt, step, .. } = *request;
             let reply = WorkloadReply::Redirect(self.leader_hint(ctx.id));
@@ -188,17 +185,13 @@ impl Replica {
     fn on_step(&mut self, from: NodeId, request: &StepRequest, ctx: Ctx<'_, '_>) {
         let StepRequest { session, seq, step } = request;
         // The replicated `dedup_table` holds each session's last logged commit step.
-        let is_committed = self
-            .raft_replica
-            .state()
-            .dedup_table
-            .get(session)
-            .is_some_and(|last_seq| last_seq >= seq);
+        let is_committed =
+            self.table().dedup_table.get(session).is_some_and(|last_seq| last_seq >= seq);
         let leader = self.leader_hint(ctx.id);
-        let Some(leader_state) = &mut self.leader_state else {
+        let Some(primary) = self.replication.primary_mut() else {
             return ctx.send(from, Message::Redirect(leader));
         };
-        let duplicate = leader_state.latest_steps.get(session).filter(|latest| latest.seq >= *seq);
+        let duplicate = primary.latest_steps.get(session).filter(|latest| latest.seq >= *seq);
         if is_committed || duplicate.is_some_and(|latest| latest.is_acknowledged) {
             return ctx.send(from, Message::StepAck { session: session.clone(), seq: *seq });
         }
@@ -207,7 +200,7 @@ impl Replica {
             // leader, so that the client does not try another.
             ctx.send(from, Message::Redirect(Some(ctx.id)));
         } else {
-            leader_state.latest_steps.insert(
+            primary.latest_steps.insert(
                 session.clone(),
                 LatestStep { sender: from, seq: *seq, is_acknowledged: false },
             );
@@ -222,117 +215,80 @@ impl Replica {
         }
     }
 
-    /// Runs the database, proposing its writes to Raft and deferring the effects that follow them.
+    /// Calls `run` on the database, if this replica has it open, and replicates its effects.
     fn with_database(&mut self, ctx: Ctx<'_, '_>, run: impl FnOnce(&mut Database, Ctx<'_, '_>)) {
-        let Some(mut leader_state) = self.leader_state.take() else { return };
-        let mut effects = Vec::new();
-        let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
-        inner.wall = ctx.wall;
-        run(&mut leader_state.database, &mut inner);
-        // Whether effects must wait until Raft has committed the last proposed write.
-        let mut must_defer = false;
-        let mut remaining: VecDeque<Effect<Process>> = effects.into();
-        while let Some(effect) = remaining.pop_front() {
-            match effect {
-                Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
-                    // Log a session's commit step with its rows, so that a later leader can report
-                    // the outcome and recognize a retransmission.
-                    let session_step =
-                        remaining.iter().find_map(|effect| leader_state.committed_step(effect));
-                    let commit = Rc::new(CommitRecord { rows, session_step });
-                    let proposed = ctx.run_embedded(|inner| {
-                        self.raft_replica.node_mut().propose(Vec::from([commit]), inner)
-                    });
-                    // If Raft rejects the proposal, the database holds a commit that the log lacks.
-                    // Returning drops `leader_state`; it is rebuilt from the applied state.
-                    let Ok(EntryId { index, .. }) = proposed else { return };
-                    (leader_state.last_proposed, must_defer) = (index, true);
-                }
-                // A fence holds back later effects until all earlier writes have committed.
-                Effect::Fence => {
-                    must_defer = leader_state.last_proposed > self.raft_replica.applied_index();
-                }
-                effect => {
-                    let ack = leader_state.step_ack(&effect);
-                    for effect in core::iter::once(effect).chain(ack) {
-                        match must_defer {
-                            true => leader_state
-                                .deferred
-                                .push_back((leader_state.last_proposed, effect)),
-                            false => leader_state.emit(effect, ctx),
-                        }
-                    }
-                }
-            }
-        }
-        self.leader_state = Some(leader_state);
+        let Some(primary) = self.replication.primary_mut() else { return };
+        let effects = capture_effects(ctx.id, ctx, |ctx| run(&mut primary.database, ctx));
+        self.replicate(effects, ctx);
     }
 
-    /// Applies committed entries, emits deferred effects, and opens or closes the database on a
-    /// leader change.
-    fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
-        // Load a pending Raft snapshot, if any, before applying entries.
-        self.raft_replica.restore_from_snapshot();
-        while let Some((entry_id, commit)) = self.raft_replica.apply_next() {
-            let is_leader = self.raft().role() == Role::Leader;
-            self.applied_term = entry_id.term;
-            // A new leader that has not opened its database yet is applying entries of earlier
-            // terms, whose commits may never have been reported.
-            if let Some(commit) = commit.filter(|_| is_leader && self.leader_state.is_none()) {
-                ctx.trace(DatabaseEvent::CommitRecovered(entry_id.index, commit));
-            }
-        }
-        let (term, applied) = (self.raft().term(), self.raft_replica.applied_index());
-        let is_leader = self.raft().role() == Role::Leader;
-        self.leader_state.take_if(|leader_state| !is_leader || leader_state.term != term);
-        if let Some(leader_state) = &mut self.leader_state {
-            while let Some((_, effect)) =
-                leader_state.deferred.pop_front_if(|(index, _)| *index <= applied)
-            {
-                leader_state.emit(effect, ctx);
-            }
-        } else if is_leader && self.applied_term == term {
+    fn replicate(&mut self, effects: Vec<Effect<Process>>, ctx: Ctx<'_, '_>) {
+        let Some(primary) = self.replication.primary() else { return };
+        let effects = primary.classify_effects(effects);
+        // If Raft refuses a commit, the database is closed. That needs no further handling, because
+        // `finish_step` opens it again once the log has been applied.
+        _ = self.replication.replicate(effects, ctx, Primary::emit);
+    }
+
+    /// Applies committed entries, emits the effects that waited for them, and opens or closes the
+    /// database on a leader change.
+    fn finish_step(&mut self, ctx: Ctx<'_, '_>) {
+        self.replication.apply_committed(|index, commit| {
+            ctx.trace(DatabaseEvent::CommitRecovered(index, commit));
+        });
+        self.replication.release_effects(|primary, effect| primary.emit(effect, ctx));
+        if self.replication.needs_primary() {
             self.open_database(ctx);
         }
-        ctx.run_embedded(|inner| self.raft_replica.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
-        ctx.run_embedded(|inner| self.raft_replica.node_mut().end_batch(inner));
+        self.replication.end_step(SNAPSHOT_THRESHOLD_BYTES, ctx);
     }
 
-    /// Requires an applied entry of the current term, so that the table contains every earlier
-    /// commit.
+    /// Boots the database from the applied table, as if that were its disk.
     fn open_database(&mut self, ctx: Ctx<'_, '_>) {
-        let ReplicatedTable { rows, initialized, .. } = &**self.raft_replica.state();
+        let ReplicatedTable { rows, initialized, .. } = self.table();
         let disk = DatabaseDisk {
             rows: rows.clone(),
             initialized: *initialized,
             ..DatabaseDisk::default()
         };
-        let mut effects = Vec::new();
-        let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
-        inner.wall = ctx.wall;
-        let database = Database::boot(&self.db_config, &disk, &mut inner);
-        let (term, applied_index) = (self.raft().term(), self.raft_replica.applied_index());
-        let (deferred, latest_steps) = (VecDeque::new(), BTreeMap::new());
-        self.leader_state = Some(LeaderState {
-            term,
-            database,
-            last_proposed: applied_index,
-            deferred,
-            latest_steps,
+        let effects = capture_effects(ctx.id, ctx, |ctx| {
+            let database = Database::boot(&self.db_config, &disk, ctx);
+            self.replication.start_primary(Primary { database, latest_steps: BTreeMap::new() });
         });
-        // Replay the effects of booting, so that a write of the initial rows goes through Raft.
-        self.with_database(ctx, |_, inner| {
-            for effect in effects {
-                match effect {
-                    Effect::Persist(write) => inner.persist(write),
-                    effect => emit(effect, inner),
-                }
-            }
-        });
+        // The first leader's database writes the initial rows, which must go through Raft too.
+        self.replicate(effects, ctx);
     }
 }
 
-impl LeaderState {
+impl Primary {
+    /// Turns each commit into a log entry, and adds an acknowledgement for each completed step.
+    fn classify_effects(
+        &self,
+        effects: Vec<Effect<Process>>,
+    ) -> Vec<PrimaryEffect<TableApp, Process>> {
+        let mut classified = Vec::new();
+        let mut remaining = effects.into_iter();
+        while let Some(effect) = remaining.next() {
+            match effect {
+                Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
+                    // Log a session's commit step with its rows, so that a later leader can report
+                    // the outcome and recognize a retransmission.
+                    let session_step =
+                        remaining.as_slice().iter().find_map(|later| self.committed_step(later));
+                    let commit = Rc::new(CommitRecord { rows, session_step });
+                    classified.push(PrimaryEffect::Write(Vec::from([commit])));
+                }
+                Effect::Fence => classified.push(PrimaryEffect::Fence),
+                other => {
+                    let ack = self.step_ack(&other);
+                    classified.push(PrimaryEffect::Other(other));
+                    classified.extend(ack.map(PrimaryEffect::Other));
+                }
+            }
+        }
+        classified
+    }
+
     /// The outcome and step sequence number, if the effect reports a session's commit.
     fn committed_step(&self, effect: &Effect<Process>) -> Option<(Rc<StepOutcome>, u32)> {
         let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
