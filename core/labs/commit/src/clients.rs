@@ -23,6 +23,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::client::Backoff;
 
 #[derive(Clone, Debug)]
 pub struct ClientsConfig {
@@ -55,8 +56,7 @@ impl ClientsConfig {
 const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a random amount.
 const AMOUNT_LIMIT: u64 = 10;
-const BASE_BACKOFF_MICROS: u64 = 2_000;
-const MAX_BACKOFF_DOUBLINGS: u32 = 5;
+const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Duration::millis(64) };
 /// After the clients' node restarts, attempt numbers start at the current time divided by this.
 /// They exceed all earlier numbers, because no client uses a number before its time has come.
 const MICROS_PER_ATTEMPT: u64 = 32;
@@ -269,12 +269,10 @@ impl Clients {
                 | TransferOutcome::AccountMissing
         );
         if is_retryable && ctx.now < self.config.workload_end {
-            let max_backoff_micros =
-                BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
+            let pause = RETRY_BACKOFF.full_jitter(client.retries, ctx.rng);
             client.retries += 1;
             // Keeps a scripted client reserved during backoff.
             client.is_waiting = client.is_scripted;
-            let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
             return ctx.set_timer(Timer::Retry { client_id }, pause.max(min_pause));
         }
         if is_retryable {

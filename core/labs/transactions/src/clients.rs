@@ -35,7 +35,6 @@ const AMOUNT_LIMIT: u64 = 10;
 const MAX_SCAN_ROWS: u64 = 100;
 /// The first attempt ID is the boot time in microseconds, shifted right by this many bits.
 const ATTEMPT_ID_TIME_SHIFT: u32 = 8;
-const MAX_BACKOFF_DOUBLINGS: u32 = 20;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
@@ -294,13 +293,10 @@ impl WorkloadClients {
             ctx.set_timer(Timer::NextTxn(client_id), Duration::ZERO);
             return;
         }
-        let (initial_backoff, max_backoff) = self.config.workload.backoff;
-        let bound =
-            (initial_backoff.0 << client.retries.min(MAX_BACKOFF_DOUBLINGS)).min(max_backoff.0);
+        let delay = self.config.workload.backoff.full_jitter(client.retries, ctx.rng);
         client.retries += 1;
         client.attempt = client.attempt.wrapping_add(1);
         client.step = 0;
-        let delay = Duration(ctx.rng.below(bound + 1));
         ctx.set_timer(Timer::Retry(client_id), delay);
     }
 }

@@ -4,6 +4,7 @@ use shardlab_base::Duration;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
+use shardlab_runtime::client::Backoff;
 use shardlab_runtime::client::workload::KeyDistribution;
 
 pub const MAX_CLIENTS: u64 = 500;
@@ -72,9 +73,8 @@ pub struct TxnWorkload {
     pub key_distribution: KeyDistribution,
     /// The exponent of an explicit `zipf` option, kept for the UI. Clients use `key_distribution`.
     pub zipf_thousandths: Option<u32>,
-    /// An aborted transaction is retried after a random delay. The delay's upper bound starts at
-    /// the first duration and doubles with each retry, up to the second.
-    pub backoff: (Duration, Duration),
+    /// The random delay before an aborted transaction is retried.
+    pub backoff: Backoff,
 }
 
 impl TxnWorkload {
@@ -115,7 +115,6 @@ impl TxnWorkload {
         if for_update && !reader.accept("update") {
             return reader.expected_next("`update`");
         }
-        let backoff = (Duration::ZERO, Duration::ZERO);
         Ok(Self {
             clients,
             txn_kind,
@@ -123,7 +122,7 @@ impl TxnWorkload {
             for_update,
             key_distribution,
             zipf_thousandths: None,
-            backoff,
+            backoff: Backoff::default(),
         })
     }
 
@@ -153,10 +152,10 @@ impl TxnWorkload {
         };
         let bounds =
             parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
-        let Some(backoff) = bounds else {
+        let Some((initial, max)) = bounds else {
             return reader.expected("a duration range within `0s..60s`");
         };
-        self.backoff = backoff;
+        self.backoff = Backoff { initial, max };
         Ok(true)
     }
 }

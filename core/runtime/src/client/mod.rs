@@ -4,6 +4,7 @@
 //! its wire protocol as a `Router`. All clients emit the same events, so histories and metrics are
 //! comparable across stores.
 
+mod backoff;
 pub mod display;
 pub mod invariants;
 pub mod keywords;
@@ -17,6 +18,7 @@ pub mod scan;
 mod value_cache;
 pub mod workload;
 
+pub use backoff::Backoff;
 pub use machine::{Client, InFlightOp};
 pub use op::{MAX_APPEND_BYTES, Op};
 pub use router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};

@@ -5,9 +5,11 @@ use crate::workloads::AuditQuery;
 use crate::{TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
+use shardlab_runtime::client::Backoff;
 use shardlab_sql::{Reply, SqlError};
 
-const RETRY_BACKOFF: Duration = Duration::millis(16);
+const RETRY_BACKOFF: Backoff =
+    Backoff { initial: Duration::millis(16), max: Duration::millis(1_024) };
 const MIN_AUDIT_PAUSE: Duration = Duration::millis(500);
 const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
 /// The pause after an audit, as a multiple of its duration.
@@ -120,7 +122,7 @@ impl Admin {
 
     fn retry_time(&mut self, cx: &mut Context<'_>) -> Time {
         self.consecutive_failures += 1;
-        cx.backoff(RETRY_BACKOFF, self.consecutive_failures)
+        cx.retry_time(RETRY_BACKOFF, self.consecutive_failures)
     }
 
     fn continue_setup(

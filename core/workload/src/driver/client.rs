@@ -8,11 +8,13 @@ use crate::script::{Interrupt, Request, Row, Script, StatementRole};
 use crate::{Effects, Origin, Outcome, RequestCost, TrafficEvent};
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
+use shardlab_runtime::client::Backoff;
 use shardlab_sql::{Reply, SqlError};
 
 const MAX_RETRIES: u32 = 50;
-const RETRY_BACKOFF: Duration = Duration::millis(2);
-const FAILURE_PAUSE: Duration = Duration::millis(50);
+const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Duration::millis(128) };
+/// The pause before the next request. A failed request is not retried, so this never grows.
+const FAILURE_PAUSE: Backoff = Backoff::uncapped(Duration::millis(50));
 
 #[derive(Clone, Copy, Debug)]
 enum State {
@@ -145,8 +147,10 @@ impl Client {
     fn end(&mut self, outcome: Outcome, cx: &mut Context<'_>) -> Option<Time> {
         let resume_at = match outcome {
             Outcome::Committed | Outcome::RolledBack => cx.now,
-            Outcome::Retrying(_) => cx.backoff(RETRY_BACKOFF, self.retries),
-            Outcome::Failed(_) | Outcome::Unknown(_) => cx.backoff(FAILURE_PAUSE, 0),
+            Outcome::Retrying(_) => cx.retry_time(RETRY_BACKOFF, self.retries),
+            Outcome::Failed(_) | Outcome::Unknown(_) => {
+                cx.retry_time(FAILURE_PAUSE, /* earlier_retries */ 0)
+            }
         };
         self.will_retry = matches!(outcome, Outcome::Retrying(_));
         self.retries += u32::from(self.will_retry);

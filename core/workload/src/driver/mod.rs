@@ -10,7 +10,8 @@ use crate::{RequestCost, TrafficEvent, TrafficSpec, Unhashed};
 use admin::Admin;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use pool::ClientPool;
-use shardlab_base::{Duration, Rng, Time};
+use shardlab_base::{Rng, Time};
+use shardlab_runtime::client::Backoff;
 use shardlab_sql::{Reply, SqlError};
 
 /// The client that runs the set-up and the audits. The others are numbered from 1.
@@ -55,10 +56,9 @@ impl Context<'_> {
         self.actions.push(Action::Execute { client, sql: sql.into() });
     }
 
-    /// The end of a jittered pause that doubles with each earlier failure, up to 64 times `base`.
-    fn backoff(&mut self, base: Duration, failures: u32) -> Time {
-        let limit = base.0 << failures.min(6);
-        self.now + Duration(self.rng.between(limit / 2, limit))
+    /// The time at which to try again, after a random pause.
+    fn retry_time(&mut self, backoff: Backoff, earlier_retries: u32) -> Time {
+        self.now + backoff.equal_jitter(earlier_retries, self.rng)
     }
 }
 

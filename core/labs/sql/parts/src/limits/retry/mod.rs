@@ -17,6 +17,7 @@ use alloc::{boxed::Box, rc::Rc, string::String};
 use observer::{RetryEvent, RetryObserver};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_runtime::client::Backoff;
 use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::Statement;
 
@@ -162,7 +163,10 @@ impl Part for Retrier {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some((call, attempts)) = self.calls.remove(&token) else { return };
         if is_retryable(&result, cx) && attempts < self.spec.attempts && self.pay_for_retry(cx) {
-            let pause = Duration(cx.rng().below(self.spec.backoff.0 << (attempts - 1)));
+            let earlier_retries = attempts as u32 - 1;
+            let limit = Backoff::uncapped(self.spec.backoff).limit(earlier_retries);
+            // This is full jitter, except that the pause stays strictly below the limit.
+            let pause = Duration(cx.rng().below(limit.0));
             cx.set_timer(token, pause);
             self.calls.insert(token, (call, attempts));
         } else {
