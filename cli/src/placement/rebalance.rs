@@ -1,21 +1,12 @@
 //! `shardlab rebalance`: plans shard moves from a cluster description.
 //!
-//! A group is anything that can own shards. Its capacity is a relative weight, in percent. By
-//! default, shard counts are balanced. Any `shard` line selects the cost-based balancer instead,
-//! which calls a group a host and balances the sum of the replicas' costs (their relative loads).
+//! A group is anything that can own shards. Its capacity is a relative weight, in percent. The plan
+//! gives each group a number of shards in proportion to its capacity, with the fewest moves.
 //!
 //! ```text
 //! group  g1
 //! group  g2 200        # twice the default capacity of 100
 //! shards g1*6 g2*4 -*2 # shard owners in order; `-` means unassigned
-//! ```
-//!
-//! A group may belong to a zone, a failure domain; a shard's replicas are spread across zones. A
-//! `shard` line describes one shard, with one owner per replica:
-//!
-//! ```text
-//! group g3 100 zone west
-//! shard g1 g2 - cost 5 not g3   # the default cost is 1; never place on g3
 //! ```
 
 use std::fmt::Write;
@@ -23,7 +14,6 @@ use std::num::ParseIntError;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use shardlab::placement::rebalance::costs::{Host, Replica, balance};
 use shardlab::placement::rebalance::{Member, rebalance};
 
 use crate::fs;
@@ -35,27 +25,21 @@ pub enum RebalanceError {
     File(#[from] fs::FileError),
     #[error("line {line}")]
     Syntax { line: usize, source: SyntaxError },
-    #[error(
-        "expected at most {MAX_COST_BASED_REPLICAS} replicas when `shard` lines are used, found {0}"
-    )]
-    TooManyReplicas(usize),
 }
 
 /// An invalid line of a cluster description.
 #[derive(Debug, thiserror::Error)]
 pub enum SyntaxError {
-    #[error("expected `group`, `shards` or `shard`, found `{0}`")]
+    #[error("expected `group` or `shards`, found `{0}`")]
     UnknownKeyword(String),
-    #[error("expected `group NAME [CAPACITY] [zone ZONE]`")]
+    #[error("expected `group NAME [CAPACITY]`")]
     Group,
-    #[error("expected `shard OWNER... [cost COST] [not GROUP...]`")]
-    Shard,
+    #[error("`shard` lines, zones and costs were removed; list the owners on a `shards` line")]
+    RemovedSyntax,
     #[error("expected a non-negative integer, found `{found}`")]
     Number { found: String, source: ParseIntError },
     #[error("duplicate group `{0}`")]
     DuplicateGroup(String),
-    #[error("unknown group `{0}`")]
-    UnknownGroup(String),
     #[error("expected `OWNER*COUNT`, found `{0}`; write `-*{0}` for unassigned shards")]
     MissingOwner(String),
     #[error("more than {MAX_SHARDS} shards")]
@@ -69,30 +53,32 @@ fn parse_number<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, Syntax
 /// Arguments of `shardlab rebalance`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct RebalanceArgs {
-    /// Cluster description with lines `group NAME [CAPACITY] [zone ZONE]`, `shards OWNER*COUNT...`
-    /// and `shard OWNER... [cost COST] [not GROUP...]` (one owner per replica). The default
-    /// capacity is 100.
+    /// Cluster description with lines `group NAME [CAPACITY]` and `shards OWNER*COUNT...`. The
+    /// default capacity is 100.
     pub file: PathBuf,
 }
 
+/// A `group` line.
+#[derive(Debug)]
+struct Group {
+    name: String,
+    /// A relative weight, in percent.
+    capacity: u32,
+}
+
+/// The parsed input file. An *owner* is an index into the concatenation of `groups` and
+/// `removed_groups`.
 #[derive(Debug, Default)]
 struct ClusterDescription {
-    groups: Vec<(String, Host)>,
-    /// The zone name of each group; groups without one share the zone "". A zone's ID is the index
-    /// of its first occurrence.
-    zones: Vec<String>,
-    /// A replica's `host` indexes the concatenation of `groups` and `removed_groups`.
-    replicas: Vec<Replica>,
-    shard_count: u32,
-    /// Whether any `shard` line was used, which selects the cost-based balancer.
-    uses_cost_balancer: bool,
+    groups: Vec<Group>,
+    /// The owner of each shard; `None` if it is unassigned.
+    owners: Vec<Option<usize>>,
     /// Owners without a `group` line. They count as leaving the cluster, so their shards move away.
     removed_groups: Vec<String>,
 }
 
-/// Input size limits. The cost-based balancer is slower, so its limit is lower.
+const DEFAULT_CAPACITY: u32 = 100;
 const MAX_SHARDS: usize = 1_000_000;
-const MAX_COST_BASED_REPLICAS: usize = 10_000;
 
 impl ClusterDescription {
     fn parse(text: &str) -> Result<Self, RebalanceError> {
@@ -105,107 +91,65 @@ impl ClusterDescription {
                 let parsed = match tokens.split_first() {
                     Some((&"group", rest)) if group_pass => cluster.parse_group(rest),
                     Some((&"shards", rest)) if !group_pass => {
-                        rest.iter().try_for_each(|it| cluster.parse_shard_run(it))
+                        rest.iter().try_for_each(|run| cluster.parse_shard_run(run))
                     }
-                    Some((&"shard", rest)) if !group_pass => cluster.parse_shard(rest),
-                    None | Some((&("group" | "shards" | "shard"), _)) => Ok(()),
+                    Some((&"shard", _)) => Err(SyntaxError::RemovedSyntax),
+                    None | Some((&("group" | "shards"), _)) => Ok(()),
                     Some((other, _)) => Err(SyntaxError::UnknownKeyword((*other).into())),
                 };
                 parsed.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
-        if cluster.uses_cost_balancer && cluster.replicas.len() > MAX_COST_BASED_REPLICAS {
-            return Err(RebalanceError::TooManyReplicas(cluster.replicas.len()));
-        }
         Ok(cluster)
     }
 
     fn parse_group(&mut self, tokens: &[&str]) -> Result<(), SyntaxError> {
-        let (name, capacity, zone) = match *tokens {
-            [name] => (name, "100", ""),
-            [name, capacity] => (name, capacity, ""),
-            [name, "zone", zone] => (name, "100", zone),
-            [name, capacity, "zone", zone] => (name, capacity, zone),
+        let (name, capacity) = match *tokens {
+            [name] => (name, DEFAULT_CAPACITY),
+            [name, capacity] => (name, parse_number(capacity)?),
+            [.., "zone", _] => return Err(SyntaxError::RemovedSyntax),
             _ => return Err(SyntaxError::Group),
         };
-        let capacity = parse_number(capacity)?;
-        if self.groups.iter().any(|(known, _)| known == name) {
+        if self.group_index(name).is_some() {
             return Err(SyntaxError::DuplicateGroup(name.into()));
         }
-        self.zones.push(zone.to_owned());
-        let zone = self.zones.iter().position(|known| known == zone).unwrap_or(0) as u32;
-        self.groups.push((name.to_owned(), Host { capacity, zone }));
+        self.groups.push(Group { name: name.to_owned(), capacity });
         Ok(())
     }
 
-    /// Reads `g1*6`: six consecutive shards owned by `g1`, each with one replica.
+    /// Reads `g1*6`: six consecutive shards owned by `g1`.
     fn parse_shard_run(&mut self, token: &str) -> Result<(), SyntaxError> {
         let (name, count) = token.split_once('*').unwrap_or((token, "1"));
-        if token.parse::<u64>().is_ok() && self.groups.iter().all(|(known, _)| known != token) {
+        if token.parse::<u64>().is_ok() && self.group_index(token).is_none() {
             return Err(SyntaxError::MissingOwner(token.into()));
         }
         let count: usize = parse_number(count)?;
-        if self.replicas.len().saturating_add(count) > MAX_SHARDS {
+        if self.owners.len().saturating_add(count) > MAX_SHARDS {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
-            self.add_shard(&[name], /* cost */ 1, /* excluded */ &[]);
+            let owner = (name != "-").then(|| self.intern_owner(name));
+            self.owners.push(owner);
         }
         Ok(())
     }
 
-    /// Reads `g1 g2 cost 5 not g3`.
-    fn parse_shard(&mut self, tokens: &[&str]) -> Result<(), SyntaxError> {
-        let (owners, rest) =
-            tokens.split_at(tokens.iter().take_while(|it| !["cost", "not"].contains(it)).count());
-        let (cost, rest) = match rest {
-            ["cost", cost, rest @ ..] => (parse_number(cost)?, rest),
-            rest => (1, rest),
-        };
-        let excluded = match rest {
-            [] if !owners.is_empty() => rest,
-            ["not", excluded @ ..] if !owners.is_empty() => excluded,
-            _ => return Err(SyntaxError::Shard),
-        };
-        let group_index = |name: &&str| {
-            self.groups
-                .iter()
-                .position(|(known, _)| known == *name)
-                .ok_or_else(|| SyntaxError::UnknownGroup((*name).into()))
-        };
-        let excluded: Vec<usize> = excluded.iter().map(group_index).collect::<Result<_, _>>()?;
-        self.uses_cost_balancer = true;
-        self.add_shard(owners, cost, &excluded);
-        Ok(())
+    fn group_index(&self, name: &str) -> Option<usize> {
+        self.groups.iter().position(|group| group.name == name)
     }
 
-    fn add_shard(&mut self, owners: &[&str], cost: u32, excluded: &[usize]) {
-        for name in owners {
-            let host = (*name != "-").then(|| self.intern_owner(name));
-            self.replicas.push(Replica {
-                shard: self.shard_count,
-                host,
-                cost,
-                excluded_hosts: excluded.to_vec(),
-            });
-        }
-        self.shard_count += 1;
-    }
-
-    /// The new owner of each replica. Without `shard` lines, the number of moves is minimal.
+    /// The owner of each shard after the moves.
     fn new_owners(&self) -> Vec<Option<usize>> {
-        let hosts: Vec<Host> = self.groups.iter().map(|(_, host)| *host).collect();
-        if self.uses_cost_balancer {
-            return balance(&self.replicas, &hosts);
-        }
-        let members: Vec<_> =
-            (0..).zip(hosts).map(|(group, it)| Member { group, capacity: it.capacity }).collect();
-        rebalance(&self.replicas.iter().map(|it| it.host).collect::<Vec<_>>(), &members)
+        let members: Vec<_> = (0..)
+            .zip(&self.groups)
+            .map(|(index, group)| Member { group: index, capacity: group.capacity })
+            .collect();
+        rebalance(&self.owners, &members)
     }
 
-    /// The host index for `name`. An undeclared name is added to `removed_groups`.
+    /// The owner called `name`. An undeclared name is added to `removed_groups`.
     fn intern_owner(&mut self, name: &str) -> usize {
-        if let Some(index) = self.groups.iter().position(|(known, _)| known == name) {
+        if let Some(index) = self.group_index(name) {
             return index;
         }
         let known = self.removed_groups.iter().position(|known| known == name);
@@ -219,37 +163,34 @@ impl ClusterDescription {
     fn owner_name(&self, owner: Option<usize>) -> &str {
         let Some(owner) = owner else { return "unassigned" };
         match self.groups.get(owner) {
-            Some((name, _)) => name,
+            Some(group) => &group.name,
             None => &self.removed_groups[owner - self.groups.len()],
         }
     }
 }
 
-/// Lists the moves and each group's load before and after.
+/// Lists the moves and each group's number of shards before and after.
 pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
     let cluster = ClusterDescription::parse(text)?;
-    let after = cluster.new_owners();
-    let assignments = || cluster.replicas.iter().zip(&after);
+    let new_owners = cluster.new_owners();
     let mut output = String::new();
     let mut moves = 0;
-    for (replica, to) in assignments().filter(|(it, to)| it.host != **to || to.is_none()) {
-        let (from, name) = (cluster.owner_name(replica.host), cluster.owner_name(*to));
-        let reason = if to.is_none() { " (no eligible group)" } else { "" };
-        let _ = writeln!(output, "s{}: {from} -> {name}{reason}", replica.shard);
-        moves += usize::from(to.is_some());
-    }
-    let unit = if after.len() == cluster.shard_count as usize { "shards" } else { "replicas" };
-    let _ = writeln!(output, "{moves} of {} {unit} move.", after.len());
-    for (group, (name, Host { capacity, .. })) in cluster.groups.iter().enumerate() {
-        let (mut load_before, mut load_after) = (0, 0);
-        for (replica, to) in assignments() {
-            load_before += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
-            load_after += u64::from(*to == Some(group)) * u64::from(replica.cost);
+    for (shard, (old, new)) in cluster.owners.iter().zip(&new_owners).enumerate() {
+        // A shard that stays unassigned is listed too, because it needs attention.
+        if old == new && new.is_some() {
+            continue;
         }
-        let _ = writeln!(
-            output,
-            "{name} (capacity {capacity} %): {load_before} before, {load_after} after"
-        );
+        let (from, to) = (cluster.owner_name(*old), cluster.owner_name(*new));
+        let reason = if new.is_none() { " (no eligible group)" } else { "" };
+        let _ = writeln!(output, "s{shard}: {from} -> {to}{reason}");
+        moves += usize::from(new.is_some());
+    }
+    let _ = writeln!(output, "{moves} of {} shards move.", new_owners.len());
+    for (index, Group { name, capacity }) in cluster.groups.iter().enumerate() {
+        let shard_count =
+            |owners: &[Option<usize>]| owners.iter().filter(|owner| **owner == Some(index)).count();
+        let (before, after) = (shard_count(&cluster.owners), shard_count(&new_owners));
+        let _ = writeln!(output, "{name} (capacity {capacity} %): {before} before, {after} after");
     }
     for name in &cluster.removed_groups {
         let _ = writeln!(output, "{name} is not declared as a group and will be drained.");
@@ -278,23 +219,11 @@ mod tests {
     }
 
     #[test]
-    fn respects_costs_exclusions_and_zones() {
-        let groups = "group a zone x\ngroup b zone x\ngroup c zone y\n";
-        let output = |shards: &str| {
-            render_plan(&format!("{groups}{shards}")).unwrap_or_else(|error| format_chain(&error))
-        };
-        assert!(output("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
-        assert!(output("shard a b not c").starts_with("0 of 2"));
-        assert!(output("shard a not a b c").starts_with("s0: a -> unassigned (no eligible group)"));
-        let replicated =
-            "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
-        assert!(
-            render_plan(replicated).is_ok_and(|output| output.contains("1 of 5 replicas move"))
-        );
-        // The total cost is 6 + 12, so each of the three groups should end up with 6.
-        let heavy = output("shard a cost 6 not b c\nshards a*12");
-        assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
-        assert_eq!(output("shard a not d"), "line 4: unknown group `d`");
+    fn explains_removed_syntax() {
+        for text in ["group a zone x", "group a 50 zone x", "group a\nshard a cost 2"] {
+            let error = format_chain(&render_plan(text).expect_err(text));
+            assert!(error.contains("were removed"), "{error}");
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ fn invalid_input_is_reported_with_its_cause() {
         ("link --decode x", "invalid link: "),
         ("place --column 0", "found `0`"),
         ("advise bad --shards 0", "--shards"),
-        ("rebalance bad", "line 1: expected `group`, `shards` or `shard`, found `nonsense`"),
+        ("rebalance bad", "line 1: expected `group` or `shards`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),
         ("merge bad", "bad:1: expected a line of"),

@@ -6,8 +6,6 @@
 //! Invariant: the result does not depend on the order of the groups, so every replica of the shard
 //! controller computes the same assignment.
 
-pub mod costs;
-
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
