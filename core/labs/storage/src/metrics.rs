@@ -59,9 +59,11 @@ pub struct EngineMetrics {
     pub stalled_since: Option<Time>,
     /// Start of the current pause of the engine's node.
     pub(super) paused_since: Option<Time>,
-    /// The time by which some worker begins an operation that has not completed. `None` until the
-    /// first completion after a start.
+    /// The time by which some worker begins an operation that has not completed. `None` while the
+    /// engine is down. Recovery counts as part of the first operation's wait.
     next_op_at: Option<Time>,
+    /// The longest time for which the workers had been blocked when a crash ended their operations.
+    longest_abandoned_wait: Duration,
     /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
     /// Acknowledged writes that were missing after a recovery.
@@ -140,10 +142,21 @@ impl EngineMetrics {
 
     /// A crash ends a write stall, since the stalled writes are gone.
     pub(super) fn on_crash(&mut self, at: Time) {
+        if let Some(start) = self.blocked_since(at) {
+            self.longest_abandoned_wait = self.longest_abandoned_wait.max(at.since(start));
+        }
         self.is_down = true;
         self.paused_since = None;
         self.next_op_at = None;
         self.end_stall(at);
+    }
+
+    /// The time since which the engine has been paused or has completed no operation.
+    fn blocked_since(&self, now: Time) -> Option<Time> {
+        // The waiting operation may be a read or a write, so it is compared with both kinds.
+        let threshold = Backlog::stall_threshold(&self.latency);
+        let hanging_since = self.next_op_at.filter(|start| now > *start + threshold);
+        Time::earlier(self.paused_since, hanging_since)
     }
 
     /// The loss of the disk is certain even if the engine never restarts to reveal it.
@@ -260,6 +273,7 @@ impl MetricsCollector for EngineMetrics {
             EngineEvent::Opened(recovery) => {
                 self.start_count += 1;
                 self.is_down = false;
+                self.next_op_at = Some(at);
                 self.check_recovery(&recovery.entries, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
@@ -296,19 +310,16 @@ impl MetricsCollector for EngineMetrics {
     }
 
     /// At least one worker is waiting while writes are stalled, while the engine is paused, and
-    /// while no operation completes, as when the disk hangs.
+    /// while no operation completes, as when the disk hangs. A crash does not excuse such a wait.
     fn backlog(&self, name: &str, _: Option<&str>, now: Time) -> Backlog {
         let (answered, stalled_since) = match name {
             "read-p99" => (&self.read_latency, None),
             "write-p99" | "slowest-write" => (&self.write_latency, self.stalled_since),
             _ => (&self.latency, self.stalled_since),
         };
-        // The waiting operation may be a read or a write, so it is compared with both kinds.
-        let threshold = Backlog::stall_threshold(&self.latency);
-        let hanging_since = self.next_op_at.filter(|start| now > *start + threshold);
-        let blocked_since = Time::earlier(self.paused_since, hanging_since);
-        let waiting_since = Time::earlier(stalled_since, blocked_since);
-        Backlog::new(answered, waiting_since.map(|start| now.since(start)).into_iter())
+        let waiting_since = Time::earlier(stalled_since, self.blocked_since(now));
+        let current_wait = waiting_since.map(|start| now.since(start));
+        Backlog::new(answered, current_wait.into_iter().chain([self.longest_abandoned_wait]))
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
