@@ -191,6 +191,14 @@ impl BankMetrics {
         self.protocol_messages + self.replication_messages
     }
 
+    /// Whether some transfer has taken a lock, exposed a partial state or committed.
+    fn has_touched_accounts(&self) -> bool {
+        self.committed() > 0
+            || self.lock_time.sample_count() > 0
+            || !self.locks.is_empty()
+            || self.imbalance.updated_at > Time::ZERO
+    }
+
     #[must_use]
     pub fn imbalance_series(&self, now: Time) -> ImbalanceSeries {
         let mut series = self.imbalance.series.clone();
@@ -510,8 +518,19 @@ impl MetricsCollector for BankMetrics {
         let requests = &self.requests;
         let ended = self.committed() + requests.failed() + requests.refused;
         let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0;
-        if is_idle && (is_duration || is_lock_time || metric == "failed") {
+        let counts_problems = matches!(
+            metric,
+            "failed"
+                | "conflicts"
+                | "refused-transfers"
+                | "starved-transfers"
+                | "unfinished-transfers"
+        );
+        if is_idle && (is_duration || is_lock_time || counts_problems) {
             return Some("no transfer was requested");
+        }
+        if (is_lock_time || metric == "inconsistent-time") && !self.has_touched_accounts() {
+            return Some("no transfer locked or changed an account");
         }
         match metric {
             "latency"
