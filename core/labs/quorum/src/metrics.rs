@@ -30,6 +30,9 @@ pub struct QuorumMetrics {
     pub(crate) last_sent_at: Time,
     /// Most siblings returned by one read.
     pub max_siblings: u64,
+    has_completed_read: bool,
+    /// Whether some node has held a record, on which the replicas could disagree.
+    has_records: bool,
     pub read_repairs: u64,
     /// The data key of each undelivered hint, by the node that holds the hint and the hint's ID.
     pending_hints: BTreeMap<(NodeId, u64), Key>,
@@ -78,6 +81,7 @@ impl MetricsCollector for QuorumMetrics {
     ) {
         match event {
             QuorumEvent::Stored(record, reason) => {
+                self.has_records = true;
                 match record.newest_item() {
                     Some(item) => common.ledger.overwrite_replica(node, &item, at),
                     // A faulty repair can replace a value with the empty reply of another replica.
@@ -89,6 +93,7 @@ impl MetricsCollector for QuorumMetrics {
             // recovered from disk.
             QuorumEvent::Booted(boot_state) => {
                 let BootState { records, hints, .. } = &**boot_state;
+                self.has_records |= !records.is_empty();
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
                 common.ledger.reset_from_disk(node, items.iter(), at);
                 let hint_ids: Vec<u64> = self
@@ -132,10 +137,10 @@ impl MetricsCollector for QuorumMetrics {
             }
             QuorumEvent::TreesCompared { .. } => self.merkle_comparisons += 1,
             QuorumEvent::QuorumFailed { .. } => self.quorum_failures += 1,
+            QuorumEvent::ReadCompleted { .. } => self.has_completed_read = true,
             QuorumEvent::ReadInvoked { .. }
             | QuorumEvent::WriteInvoked(_)
             | QuorumEvent::TombstoneVersionRaised { .. }
-            | QuorumEvent::ReadCompleted { .. }
             | QuorumEvent::WriteAcked { .. }
             | QuorumEvent::LocalQuorumUsed { .. }
             | QuorumEvent::GossipStarted
@@ -158,6 +163,12 @@ impl MetricsCollector for QuorumMetrics {
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => (self.coverage.checked_reads == 0).then_some(NO_INTERSECTING_READS),
+            "siblings" => {
+                (!self.has_completed_read && self.max_siblings == 0).then_some("no read completed")
+            }
+            "divergent-keys" => {
+                (!self.has_records && self.divergent_keys == 0).then_some("no key was stored")
+            }
             "convergence-time"
                 if self.gossip?.is_undecided(self.last_sent_at, self.detection_time) =>
             {
