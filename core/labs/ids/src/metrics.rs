@@ -8,6 +8,7 @@ use super::spec::DEFAULT_PAGE_CAPACITY;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{NodeId, Time};
+use shardlab_ids::leaf::WINDOW_INSERTS;
 use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
@@ -91,7 +92,11 @@ impl MetricsCollector for IdMetrics {
             "time-error" if self.generated > 0 && !self.has_timestamps => {
                 Some("the IDs contain no timestamp")
             }
-            "traceable" | "time-error" | "leaves-touched" | "fill" | "rightmost-inserts" => {
+            // A partial window touches fewer pages than a full one would.
+            "leaves-touched" => {
+                (self.generated < WINDOW_INSERTS).then_some("fewer than 1,000 IDs were generated")
+            }
+            "traceable" | "time-error" | "fill" | "rightmost-inserts" => {
                 (self.generated == 0).then_some("no ID was generated")
             }
             _ => None,
