@@ -185,7 +185,8 @@ pub const METRICS: &[MetricDoc] = &[
          above 1s",
         "the p99 latency in the worst second was {value}",
     )
-    .with_latency_per_mille(990)
+    // A stalled request may be the only one that ends in its second, and so set that second's p99.
+    .with_latency_per_mille(1_000)
     .requiring_operations(),
     MetricDoc::bytes(
         "migration-rate",

@@ -24,11 +24,16 @@ impl MetricSource<'_> {
     /// took arbitrarily long.
     pub(in crate::session) fn worst_case(&self, name: &MetricName) -> Option<i64> {
         let value = self.evaluate(name)?.millionths;
-        if name.keyword == "failed" {
-            return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
-        }
-        if name.keyword == "available" {
-            return Some(self.lowest_availability(name).unwrap_or(value));
+        match name.keyword.as_str() {
+            // Each stalled request may fail, or may be slow enough to raise a latency alert.
+            "failed" | "unknown-commits" | "alerts" => {
+                return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
+            }
+            "abort-rate" | "affected-directly" | "affected-indirectly" => {
+                return Some(self.highest_share(name, value));
+            }
+            "available" => return Some(self.lowest_availability(name).unwrap_or(value)),
+            _ => {}
         }
         let per_mille = find_metric(self.scenario.labs, &name.keyword)
             .and_then(|metric| metric.latency_per_mille);
@@ -37,6 +42,14 @@ impl MetricSource<'_> {
             self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
         });
         Some(if is_unbounded || self.omits_most_operations(name) { MAX_MILLIONTHS } else { value })
+    }
+
+    /// A share of all requests in millionths, now `share`, if the stalled ones all count toward it.
+    /// The present share is weighted by the answered requests alone, which errs on the high side.
+    fn highest_share(&self, name: &MetricName, share: i64) -> i64 {
+        let stalled = self.stalled_count(name);
+        let stalled_share = fraction_millionths(stalled, self.answered_count(name) + stalled);
+        share + (1_000_000 - share) * stalled_share / 1_000_000
     }
 
     /// The availability in millionths if all stalled operations fail. `None` without operations.
