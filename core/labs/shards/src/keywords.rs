@@ -163,14 +163,14 @@ pub const METRICS: &[MetricDoc] = &[
     ),
     MetricDoc::fraction(
         "size-variance",
-        "peak coefficient of variation (not variance) of group sizes relative to capacity; alerts \
-         above 20%",
+        "peak coefficient of variation (not variance) of group sizes relative to capacity, \
+         sampled once per second; alerts above 20%",
         "the variation in group size peaked at {value}",
     ),
     MetricDoc::time(
         "replica-lag",
-        "peak time between the oldest entry missing on a replica and its group's newest entry; \
-         alerts above 30s",
+        "peak time between the oldest entry missing on a replica and its group's newest entry, \
+         sampled once per second; alerts above 30s",
         "replica lag peaked at {value}",
     ),
     MetricDoc::fraction(

@@ -268,7 +268,7 @@ impl ShardMetrics {
         common: &mut CommonMetrics,
     ) {
         self.features = bootstrap.state.features;
-        self.outages.end_startup(bootstrap.group, at);
+        let started_late = self.outages.end_startup(bootstrap.group, at);
         let group = ledger_id(bootstrap.group);
         // The ledger treats the group as a node; mark that node as up.
         common.ledger.set_running(group, true, at);
@@ -279,7 +279,7 @@ impl ShardMetrics {
         }
         // The ledger attributed the scenario's initial keys to a node; move them to the group.
         for (_, data) in &bootstrap.shards {
-            self.outages.register_keys(data.items().map(|item| item.key.clone()));
+            self.outages.register_keys(data.items().map(|item| item.key.clone()), started_late);
             for item in data.items() {
                 common.ledger.record_replica(group, item, at);
                 if let Some(node) = bootstrap.state.preload_node {
@@ -364,6 +364,13 @@ impl ShardMetrics {
             let migration = (shard, record.epoch);
             self.blocked_keys.entry(key.clone()).or_insert((at, migration));
         }
+    }
+
+    /// Whether some client operation has ended or has been blocked by a migration.
+    fn has_requests(&self) -> bool {
+        self.outages.operations > 0
+            || !self.blocked_keys.is_empty()
+            || self.migrations.iter().any(|record| !record.key_waits.is_empty())
     }
 
     /// The longest wait still in progress, among migrations whose final chunk has not arrived.
@@ -594,6 +601,7 @@ impl MetricsCollector for ShardMetrics {
         // A scatter-gather scan goes to every group, so it is attributed to none.
         let scatters = latest.needs_scatter(*kind);
         let group = latest.owner(shard).filter(|_| !scatters);
+        self.outages.check_startup(at);
         self.outages.record_operation(group, is_answered.then_some(*elapsed));
         // Skip operations that the client rejected without sending them; their latency is zero.
         if *is_answered || *elapsed > Duration::ZERO {
@@ -633,14 +641,37 @@ impl MetricsCollector for ShardMetrics {
             let can_compare = latest.is_some_and(|latest| self.monitor.has_loads(&latest.groups));
             return (!can_compare).then_some("too few operations completed to compare the groups");
         }
+        if name == "keys-affected" {
+            return (!self.outages.has_keys()).then_some("no preloaded key was ever served");
+        }
+        if name == "unserved" {
+            return self.latest_config().is_none().then_some("no configuration was committed");
+        }
         let is_unexercised = match name {
             "shard-downtime" | "key-downtime" => {
                 self.migrations.iter().all(|it| it.source_stopped_at.is_none())
             }
             _ => name == "shard-bytes",
         };
-        (is_unexercised && self.completed_migrations().next().is_none())
-            .then_some("no shard was migrated")
+        if is_unexercised && self.completed_migrations().next().is_none() {
+            return Some("no shard was migrated");
+        }
+        (name == "key-downtime" && !self.has_requests()).then_some("no client asked for a key")
+    }
+
+    fn unknown_value_reason(&self, name: &str, _: Option<&str>, now: Time) -> Option<&'static str> {
+        match name {
+            "keys-affected" if self.outages.is_starting() => {
+                Some("a group never began to serve, and its keys are not counted")
+            }
+            "group-load" if self.is_auto_balanced() && self.group_load_imbalance(now) == 0 => {
+                Some("no operation was served in the last two seconds")
+            }
+            "alerts" if self.gauge_samples(now).is_empty() => {
+                Some("the gauges are sampled once per second, and no sample was taken")
+            }
+            _ => None,
+        }
     }
 
     /// The value of the metric `name` over all `clusters`.
@@ -754,13 +785,11 @@ impl MetricsCollector for ShardMetrics {
             "replica-moves" => Number::count(sum(&Self::replica_moves)),
             "region-splits" => Number::count(sum(&|metrics| metrics.split_merge_counts().0)),
             "region-merges" => Number::count(sum(&|metrics| metrics.split_merge_counts().1)),
-            "group-load" => Number::ratio(
-                clusters
-                    .clone()
-                    .map(|metrics| metrics.group_load_imbalance(now))
-                    .max()
-                    .unwrap_or(0),
-            ),
+            "group-load" => {
+                // Without load there is no ratio, and zero would suggest a perfect balance.
+                let ratios = clusters.clone().map(|metrics| metrics.group_load_imbalance(now));
+                Number::ratio(ratios.max().filter(|ratio| *ratio > 0)?)
+            }
             _ => {
                 let gauge_index = GAUGES.iter().position(|gauge| gauge.metric == name)?;
                 let peak = |metrics: &Self| metrics.gauge_peak(gauge_index, now);

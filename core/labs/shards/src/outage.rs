@@ -39,17 +39,43 @@ struct Outage {
 }
 
 impl OutageTracker {
-    pub fn register_keys(&mut self, keys: impl Iterator<Item = Key>) {
-        Rc::make_mut(&mut self.keys).extend(keys.map(|key| (key, false)));
+    /// Adds a group's preloaded keys. `is_affected` says whether its startup was already an outage.
+    pub fn register_keys(&mut self, keys: impl Iterator<Item = Key>, is_affected: bool) {
+        for key in keys {
+            Rc::make_mut(&mut self.keys).push((key, is_affected));
+            self.affected_key_count += u64::from(is_affected);
+        }
+    }
+
+    #[must_use]
+    pub fn has_keys(&self) -> bool {
+        !self.keys.is_empty()
+    }
+
+    /// Whether some initial owner has yet to serve, so that its keys are not registered.
+    #[must_use]
+    pub fn is_starting(&self) -> bool {
+        !self.starting.is_empty()
+    }
+
+    /// Counts the groups that are still starting as affected, once startup has become an outage.
+    pub fn check_startup(&mut self, now: Time) {
+        if self.startup_outage(now).is_some() {
+            self.affected_groups.extend(self.starting.iter().map(|group| (*group, ())));
+        }
     }
 
     pub fn begin_startup(&mut self, groups: impl Iterator<Item = GroupId>) {
         self.starting.extend(groups);
     }
 
-    pub fn end_startup(&mut self, group: GroupId, at: Time) {
-        self.longest = self.longest.max(self.startup_outage(at).unwrap_or_default());
-        self.starting.remove(&group);
+    /// Returns whether the group took so long to start that this counts as an outage.
+    pub fn end_startup(&mut self, group: GroupId, at: Time) -> bool {
+        self.check_startup(at);
+        let outage = self.startup_outage(at);
+        self.longest = self.longest.max(outage.unwrap_or_default());
+        let was_starting = self.starting.remove(&group);
+        was_starting && outage.is_some()
     }
 
     fn startup_outage(&self, now: Time) -> Option<Duration> {
@@ -127,7 +153,10 @@ mod tests {
     #[test]
     fn tracks_longest_outage_and_counts_each_affected_key_once() {
         let mut outages = OutageTracker::default();
-        outages.register_keys(["a", "b", "c", "x"].into_iter().map(Key::new));
+        outages.register_keys(
+            ["a", "b", "c", "x"].into_iter().map(Key::new),
+            /* is_affected */ false,
+        );
         let owns_key = |key: &Key| key.text() > "m";
         outages.begin(GroupId(1), owns_key, Time(1_000_000));
         assert_eq!(outages.unwritable_keys_ppm(Time(1_500_000)), 0);

@@ -110,7 +110,7 @@ impl MetricSource<'_> {
                     | "unavailable"
                     | "unavailable-now"
                     | "unavailable-time"
-                    | "keys-affected"
+                    | "size-variance"
             );
             let is_analysis = |index: &usize| {
                 self.scenario.cluster(*index).is_some_and(|it| it.lab_spec.lab().is_analysis())

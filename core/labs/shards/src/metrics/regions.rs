@@ -109,7 +109,7 @@ impl ShardMetrics {
         self.key_heat.record_access(at, key, is_write, bytes);
     }
 
-    /// Recent load of the busiest group relative to the mean, in millionths.
+    /// Recent load of the busiest group relative to the mean, in millionths. Zero without load.
     #[must_use]
     pub fn group_load_imbalance(&self, now: Time) -> i64 {
         let recent_ops = self.recent_ops(now);
@@ -184,7 +184,9 @@ mod tests {
     #[test]
     fn outage_after_split_counts_only_own_keys() {
         let mut metrics = metrics_after_right_half_returns();
-        metrics.outages.register_keys(["a", "x"].into_iter().map(Key::new));
+        metrics
+            .outages
+            .register_keys(["a", "x"].into_iter().map(Key::new), /* is_affected */ false);
         metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
         // Two seconds after its leader crashed, g1's key "x" is unwritable, but g2's "a" is not:
