@@ -29,6 +29,9 @@ use shardlab_workload::TrafficEvent;
 
 const MAX_ERRORS: usize = 3;
 
+/// The counts that describe the worst backup, so that their sum means nothing.
+const PEAK_AMOUNTS: [&str; 2] = ["pinned-versions", "restore-discrepancy"];
+
 /// Something that happened in the run, as it is presented to one observer.
 #[derive(Clone, Copy, Debug)]
 pub enum Observation<'a> {
@@ -111,6 +114,12 @@ pub trait Observer: DynClone + Debug {
     /// The current value of a metric. `None` if the part lacks that metric or has no value for it.
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
 
+    /// For a metric that is a quotient, its denominator. The values of several parts are averaged
+    /// with these weights.
+    fn metric_weight(&self, _keyword: &str) -> u64 {
+        0
+    }
+
     /// The rows, in millionths, that the part wrote for requests that it had already taken over:
     /// those of one template, or all.
     fn deferred_rows(&self, _template: Option<&str>) -> i64 {
@@ -134,6 +143,18 @@ pub trait Observer: DynClone + Debug {
     fn status(&self, now: Time) -> Vec<(&'static str, String)>;
 }
 dyn_clone::clone_trait_object!(Observer);
+
+/// Adds up two parts' values of a metric if it is a total, and otherwise picks the greater.
+fn combine(keyword: &str, left: Number, right: Number) -> Number {
+    let is_amount = matches!(left.unit, DisplayUnit::Count | DisplayUnit::Bytes);
+    if is_amount && !PEAK_AMOUNTS.contains(&keyword) {
+        Number { millionths: left.millionths.saturating_add(right.millionths), ..left }
+    } else if right.millionths > left.millionths {
+        right
+    } else {
+        left
+    }
+}
 
 /// The observers of all deployed parts, indexed by `PartId`.
 #[derive(Clone, Debug, Default)]
@@ -246,15 +267,25 @@ impl Observers {
         self.parts.iter_mut().for_each(|(_, observer)| observer.observe(meta, observation));
     }
 
-    /// The metric of the parts with this name, or of all: the sum of counts and sizes, else the
-    /// maximum.
+    /// The metric of the parts with this name, or of all. Totals are added up, quotients such as a
+    /// hit rate are averaged by their weights, and any other metric is the maximum.
     pub fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
-        let named = self.iter().filter(|(it, _)| name.is_none_or(|name| *it.name == *name));
-        named.filter_map(|(_, it)| it.metric(keyword, now)).reduce(|a, b| match a.unit {
-            DisplayUnit::Count | DisplayUnit::Bytes => {
-                Number { millionths: a.millionths.saturating_add(b.millionths), ..a }
+        let mut combined: Option<Number> = None;
+        let (mut weighted_sum, mut total_weight) = (0_i128, 0_i128);
+        for (deployment, observer) in self.iter() {
+            if name.is_some_and(|name| *deployment.name != *name) {
+                continue;
             }
-            _ => Number { millionths: a.millionths.max(b.millionths), ..a },
+            let Some(value) = observer.metric(keyword, now) else { continue };
+            let weight = i128::from(observer.metric_weight(keyword));
+            weighted_sum += i128::from(value.millionths) * weight;
+            total_weight += weight;
+            combined = Some(combined.map_or(value, |earlier| combine(keyword, earlier, value)));
+        }
+        let combined = combined?;
+        Some(match weighted_sum.checked_div(total_weight) {
+            Some(mean) => Number { millionths: mean as i64, ..combined },
+            None => combined,
         })
     }
 

@@ -383,6 +383,10 @@ impl Observer for BufferObserver {
         })
     }
 
+    fn metric_weight(&self, keyword: &str) -> u64 {
+        if keyword == "writes-per-flush" { self.flushes } else { 0 }
+    }
+
     fn deferred_rows(&self, template: Option<&str>) -> i64 {
         let shares = self.written_rows.iter();
         shares

@@ -108,6 +108,11 @@ impl CacheObserver {
         }
     }
 
+    /// The number of cacheable reads, however they were answered.
+    fn read_count(&self) -> u64 {
+        self.totals.served + self.totals.coalesced + self.fetches.len() as u64
+    }
+
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
         match event {
             Event::Fetching { read, equalities, replica_lag } => {
@@ -247,7 +252,7 @@ impl Observer for CacheObserver {
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         let (totals, fetches) = (self.totals, self.fetches.len() as u64);
-        let reads = totals.served + totals.coalesced + fetches;
+        let reads = self.read_count();
         let has_only_unchecked_hits = totals.hits > 0 && totals.unchecked_hits == totals.hits;
         Some(match keyword {
             // A zero would claim that the hits were fresh.
@@ -261,6 +266,10 @@ impl Observer for CacheObserver {
             "stale-sets" => Number::count(totals.stale_sets),
             _ => return None,
         })
+    }
+
+    fn metric_weight(&self, keyword: &str) -> u64 {
+        if keyword == "cache-hit-rate" { self.read_count() } else { 0 }
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {

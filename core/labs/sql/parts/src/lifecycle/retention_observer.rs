@@ -105,6 +105,13 @@ impl Observer for RetentionObserver {
         }
     }
 
+    fn metric_weight(&self, keyword: &str) -> u64 {
+        if keyword != "tiered-cost" {
+            return 0;
+        }
+        self.tiers().map_or(0, |(hot, cold)| hot + cold)
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         let applies = keyword == "safe-retention" && self.spec.drop_after.is_some();
         applies.then(|| match (&self.violation, self.dropped_rows) {

@@ -87,6 +87,10 @@ impl Observer for RetryObserver {
         })
     }
 
+    fn metric_weight(&self, keyword: &str) -> u64 {
+        if keyword == "retry-amplification" { self.statements } else { 0 }
+    }
+
     fn relies_on_rows(&self, _: &str) -> bool {
         false
     }
