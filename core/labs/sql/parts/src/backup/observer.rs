@@ -32,8 +32,9 @@ use core::num::Wrapping;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{DisplayUnit, MAX_MILLIONTHS, Number, pluralize};
-use shardlab_base::{BudgetRef, Duration, Time};
+use shardlab_base::{BudgetRef, Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -143,7 +144,10 @@ pub(super) struct BackupObserver {
     copied_shards: usize,
     /// The versions overwritten so far, while a snapshot is held between shards.
     pinned: Option<u64>,
+    /// The highest value of `pinned`, whether or not its backup completed.
     peak_pinned: u64,
+    /// The node that takes the backup.
+    worker: Option<NodeId>,
     /// The duration of the longest completed backup.
     longest: Duration,
     restores: Vec<Restore>,
@@ -163,6 +167,7 @@ impl BackupObserver {
         let Change { timestamp, table, before, after, .. } = change;
         self.last_commit = self.last_commit.max(*timestamp);
         self.pinned = self.pinned.map(|count| count + u64::from(before.is_some()));
+        self.peak_pinned = self.peak_pinned.max(self.pinned.unwrap_or(0));
         // Every shard reports a change to a reference table, so only the first one counts.
         let is_copy =
             shard > 0 && self.catalog.tables.get(&**table).is_some_and(|it| it.is_reference());
@@ -178,6 +183,7 @@ impl BackupObserver {
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
+        self.worker = Some(meta.node);
         let pinned = self.pinned.take().unwrap_or(0);
         match event {
             Event::Started | Event::Abandoned => {
@@ -187,7 +193,6 @@ impl BackupObserver {
             }
             Event::Copied { shard, keeps_snapshot } => {
                 (self.copied_shards, self.pinned) = (shard + 1, keeps_snapshot.then_some(pinned));
-                self.peak_pinned = self.peak_pinned.max(pinned);
             }
             Event::Completed(dump, budget) => self.on_completed(meta, dump, *budget),
         }
@@ -397,6 +402,10 @@ impl Observer for BackupObserver {
             Observation::Catalog(catalog) => {
                 self.catalog = Rc::clone(catalog);
                 self.dump_catalogs.push(Rc::clone(catalog));
+            }
+            // The snapshot belongs to the worker's session, which does not survive a crash.
+            Observation::Fault(Fault::Crashed) if self.worker == Some(meta.node) => {
+                self.pinned = None;
             }
             Observation::OtherPart(event) => {
                 if let Some(redirected) = event.get::<Redirected>() {

@@ -85,7 +85,8 @@ pub(super) struct BufferObserver {
     last_flush_ended_at: Time,
     /// The number of increments in all successful flushes.
     flushed_writes: u64,
-    /// The longest time from the opening of a batch to the end of its successful flush.
+    /// The longest time from the opening of a batch to the end of a flush with any outcome, or to
+    /// the crash that destroyed the batch.
     delay: Duration,
     violation: Option<Verdict>,
 }
@@ -163,9 +164,10 @@ impl BufferObserver {
         use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
         let (batch, change) = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
         self.last_flush_ended_at = meta.at;
+        self.delay = self.delay.max(meta.at.since(batch.opened_at));
         self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
         if matches!(outcome, Committed | NoSuchRow) {
-            self.record_success(&batch, meta.at);
+            self.record_success(&batch);
         }
         if outcome == Committed {
             self.record_written_row(&batch);
@@ -221,10 +223,9 @@ impl BufferObserver {
         self.ledger.credit(change);
     }
 
-    fn record_success(&mut self, batch: &Batch, now: Time) {
+    fn record_success(&mut self, batch: &Batch) {
         self.flushes += 1;
         self.flushed_writes += batch.increments.len() as u64;
-        self.delay = self.delay.max(now.since(batch.opened_at));
         batch.increments.iter().for_each(|it| self.progress.insert(it.id, Progress::Flushed));
     }
 
@@ -361,6 +362,7 @@ impl Observer for BufferObserver {
             Observation::Fault(Fault::Crashed | Fault::Halted | Fault::Started)
                 if self.worker == Some(meta.node) =>
             {
+                self.delay = self.delay.max(self.oldest_batch_age(meta.at));
                 core::mem::take(&mut self.waiting)
                     .into_values()
                     .for_each(|it| self.dropped.push(it));

@@ -305,7 +305,8 @@ impl Part for Monitor {
         match token {
             PROMOTE if result.is_ok() => {
                 self.redirect(cx);
-                cx.trace(FeedEvent::Promoted { source_seen_at: self.source_seen_at });
+                let outage = cx.now().since(self.source_seen_at);
+                cx.trace(FeedEvent::Promoted { outage });
             }
             _ if self.is_promoting => {}
             PROBE => self.on_probe(&result, cx),

@@ -33,7 +33,7 @@ use super::is_transient;
 use alloc::format;
 use alloc::string::String;
 use delta::Checksum;
-use shardlab_base::Time;
+use shardlab_base::{Duration, Time};
 use shardlab_sql::{SqlError, SqlState};
 
 /// The trace events of a consumer or a standby.
@@ -45,8 +45,9 @@ enum FeedEvent {
     Committed { attempt: Time },
     /// An attempt has ended with an error that a retry cannot fix.
     Failed,
-    /// A standby has replaced its source, which last answered a probe at `source_seen_at`.
-    Promoted { source_seen_at: Time },
+    /// A standby has replaced its source, which last answered a probe `outage` ago. A point
+    /// in time would mislead the observer, because the monitor's clock may drift.
+    Promoted { outage: Duration },
 }
 
 impl Payload for FeedEvent {

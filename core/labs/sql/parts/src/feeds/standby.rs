@@ -289,8 +289,8 @@ impl Observer for StandbyObserver {
         self.progress.observe(meta.at, observation);
         match observation {
             Observation::Own(event) => {
-                if let Some(FeedEvent::Promoted { source_seen_at }) = event.get::<FeedEvent>() {
-                    self.source_seen_at = Some(*source_seen_at);
+                if let Some(FeedEvent::Promoted { outage }) = event.get::<FeedEvent>() {
+                    self.source_seen_at = Some(Time(meta.at.0.saturating_sub(outage.0)));
                 }
             }
             Observation::Committed { shard, changes, .. } => {

@@ -18,7 +18,7 @@ use shardlab_runtime::lab::EventMeta;
 #[derive(Clone, Debug, Default)]
 pub(super) struct PoolObserver {
     size: u64,
-    /// The number of open connections, by shard and then by gateway.
+    /// The highest number of open connections, by shard and then by gateway.
     open: BTreeMap<u16, BTreeMap<NodeId, u64>>,
     /// For each gateway and shard, the time at which each connection of an optimal schedule became
     /// free.
@@ -69,7 +69,9 @@ impl Observer for PoolObserver {
                 }
             }
             Some(LimitEvent::Connected { shard, count }) => {
-                self.open.entry(*shard).or_default().insert(meta.node, *count);
+                // A gateway that has restarted counts from one again.
+                let peak = self.open.entry(*shard).or_default().entry(meta.node).or_default();
+                *peak = (*peak).max(*count);
             }
             Some(LimitEvent::Waited(time)) => {
                 self.waits += 1;
