@@ -107,8 +107,8 @@ pub trait Observer: DynClone + Debug {
     /// are reported for the first shard only.
     fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[Rc<Change>]) {}
 
-    /// Offers the committed rows at deployment and after each schema change, which no row event
-    /// shows.
+    /// Offers the committed rows at deployment, after each schema change and after the promotion
+    /// of a standby. No row event shows the effects of these.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
 
     /// The current value of a metric. `None` if the part lacks that metric or has no value for it.
@@ -162,7 +162,8 @@ pub struct Observers {
     parts: Vec<(Rc<Deployment>, Box<dyn Observer>)>,
     catalog: Rc<Catalog>,
     last_seq: u32,
-    /// A part was deployed or the schema changed since the last `reload_rows`.
+    /// A part was deployed, the schema changed or a standby was promoted since the last
+    /// `reload_rows`.
     needs_rows: bool,
     errors: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
@@ -209,6 +210,7 @@ impl Observers {
         self.last_seq = meta.seq;
         if event.get::<Redirected>().is_some() {
             self.redirections.push(Rc::clone(event));
+            self.needs_rows = true;
         }
         for (index, observer) in self.iter_mut().enumerate() {
             let observation = if usize::from(part.0) == index {

@@ -22,6 +22,21 @@ pub(super) struct Failover {
     pub(super) snapshot: Timestamp,
 }
 
+/// A saga in the copy, which has given it a new row ID.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CopiedSaga {
+    pub(super) row_id: i64,
+    /// `None` if the source has no saga with the same key.
+    pub(super) source_row_id: Option<i64>,
+}
+
+/// A saga's row in one of the two tables.
+#[derive(Clone, Copy, Debug)]
+struct SagaRow {
+    row_id: i64,
+    progress: Progress,
+}
+
 impl Failover {
     /// Whether the copy took over with the last progress of every saga that had begun on the
     /// source.
@@ -30,18 +45,32 @@ impl Failover {
         let copy = sagas_at(spec, tables, &self.copy, self.snapshot);
         let initial = Progress { step: 0, state: State::Running };
         source.zip(copy).is_some_and(|(source, copy)| {
-            source.iter().all(|(key, progress)| *progress == *copy.get(key).unwrap_or(&initial))
+            source.iter().all(|(key, saga)| {
+                saga.progress == copy.get(key).map_or(initial, |copied| copied.progress)
+            })
         })
+    }
+
+    /// The sagas that are open in the copy.
+    pub(super) fn open_sagas(&self, spec: &SagaSpec, tables: Tables<'_>) -> Vec<CopiedSaga> {
+        let source = sagas_at(spec, tables, &spec.table, Timestamp::MAX).unwrap_or_default();
+        let copy = sagas_at(spec, tables, &self.copy, Timestamp::MAX).unwrap_or_default();
+        let open = copy.iter().filter(|(_, saga)| saga.progress.is_open());
+        open.map(|(key, saga)| CopiedSaga {
+            row_id: saga.row_id,
+            source_row_id: source.get(key).map(|original| original.row_id),
+        })
+        .collect()
     }
 }
 
-/// The progress of the sagas by their keys, because the copy has its own row IDs.
+/// The sagas of a table by their keys, because the copy has its own row IDs.
 fn sagas_at(
     spec: &SagaSpec,
     tables: Tables<'_>,
     name: &str,
     snapshot: Timestamp,
-) -> Option<BTreeMap<Vec<Value>, Progress>> {
+) -> Option<BTreeMap<Vec<Value>, SagaRow>> {
     let (table, rows) = tables.at(name, snapshot)?;
     let columns = ProgressColumns::of(table)?;
     let key_names = ["id"].into_iter().chain(spec.shard_key.as_deref());
@@ -49,7 +78,8 @@ fn sagas_at(
         key_names.filter_map(|name| table.column_position(name)).collect();
     let sagas = rows.into_iter().filter_map(|row| {
         let key: Vec<Value> = key_positions.iter().map(|position| row[*position].clone()).collect();
-        Some((key, columns.progress(row)?))
+        let Some(Value::Integer(row_id)) = row.last() else { return None };
+        Some((key, SagaRow { row_id: *row_id, progress: columns.progress(row)? }))
     });
     Some(sagas.collect())
 }

@@ -77,6 +77,11 @@ pub(super) struct SagaObserver {
     last_commit: Timestamp,
     /// The unfinished sagas by row ID.
     open: Rc<BTreeMap<i64, OpenSaga>>,
+    /// The sagas that were open in the source at a failover, until `inherited` has been loaded.
+    handed_over: Option<Rc<BTreeMap<i64, OpenSaga>>>,
+    /// When each unfinished saga that the promoted standby took over was first seen, by its row ID
+    /// there. Such a saga enters `open` only with its next step, but counts in the metrics at once.
+    inherited: Rc<BTreeMap<i64, Time>>,
     /// The row IDs of the finished sagas in `table`.
     finished: Rc<BTreeSet<i64>>,
     commits: CowLog<Commit>,
@@ -105,6 +110,8 @@ impl SagaObserver {
             open,
             commits,
             catalog: Rc::default(),
+            handed_over: None,
+            inherited: Rc::default(),
             finished: Rc::default(),
             table: None,
             failover: None,
@@ -144,6 +151,12 @@ impl SagaObserver {
 
     fn track(&mut self, change: &Change, now: Time) {
         let progress = self.progress(change.after.row());
+        if !progress.is_some_and(|progress| progress.is_open())
+            && self.failover.as_ref().is_some_and(|failover| failover.copy == change.table)
+            && let Some(first_seen) = Rc::make_mut(&mut self.inherited).remove(&change.row_id)
+        {
+            self.slowest = self.slowest.max(Some(now.since(first_seen)));
+        }
         if let Some(progress) = progress.filter(|progress| progress.is_open()) {
             self.track_open(change.row_id, progress, now);
         } else if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
@@ -166,7 +179,26 @@ impl SagaObserver {
     }
 
     fn oldest_open(&self) -> Option<Time> {
-        self.open.values().map(|saga| saga.first_seen).min()
+        let inherited = self.inherited.values().copied();
+        self.open.values().map(|saga| saga.first_seen).chain(inherited).min()
+    }
+
+    fn open_count(&self) -> usize {
+        let waiting = self.inherited.keys().filter(|row_id| !self.open.contains_key(*row_id));
+        self.open.len() + waiting.count()
+    }
+
+    /// Finds the sagas that the promoted standby has taken over, once after the failover.
+    fn load_inherited(&mut self, tables: Tables<'_>) {
+        let Some(failover) = &self.failover else { return };
+        let Some(originals) = self.handed_over.take() else { return };
+        let mut inherited = BTreeMap::new();
+        for saga in failover.open_sagas(&self.spec, tables) {
+            let original = saga.source_row_id.and_then(|row_id| originals.get(&row_id));
+            let first_seen = original.map_or(tables.now(), |original| original.first_seen);
+            inherited.insert(saga.row_id, first_seen);
+        }
+        self.inherited = Rc::new(inherited);
     }
 
     /// Notes whether a change by another writer skips or repeats steps.
@@ -360,7 +392,7 @@ impl Observer for SagaObserver {
                     self.slowest =
                         self.slowest.max(self.oldest_open().map(|start| meta.at.since(start)));
                     // The copies have other row IDs, so each saga reappears with its next step.
-                    self.open = Rc::default();
+                    self.handed_over = Some(core::mem::take(&mut self.open));
                     self.failover =
                         Some(Failover { copy: Rc::clone(&event.to), snapshot: self.last_commit });
                 }
@@ -394,6 +426,7 @@ impl Observer for SagaObserver {
     /// Finds the sagas that were started before the deployment, and the progress that a schema
     /// change has rewritten.
     fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.load_inherited(tables);
         let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
         let has_begun = self.commits.last().is_some();
         let mut vanished = BTreeMap::clone(&self.open);
@@ -417,7 +450,7 @@ impl Observer for SagaObserver {
         match keyword {
             "sagas-completed" => Some(Number::count(self.completed)),
             "sagas-compensated" => Some(Number::count(self.compensated)),
-            "sagas-open" => Some(Number::count(self.open.len() as u64)),
+            "sagas-open" => Some(Number::count(self.open_count() as u64)),
             "saga-time" => {
                 let oldest = self.oldest_open().map(|start| now.since(start));
                 self.slowest.max(oldest).map(|it| Number::time(it.0))
