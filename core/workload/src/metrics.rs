@@ -185,6 +185,16 @@ impl TrafficMetrics {
         !self.by_kind.contains_key(kind) && self.unfinished(Some(kind)).next().is_some()
     }
 
+    /// Whether some requests of one type, or of all, have ended, and all of these have failed.
+    #[must_use]
+    pub fn has_only_failures(&self, kind: Option<&str>) -> bool {
+        let stats = kind.map_or(Some(&self.totals), |kind| self.by_kind.get(kind));
+        stats.is_some_and(|stats| {
+            let TxnCounts { committed, rolled_back, unknown, failed, .. } = stats.counts;
+            failed > 0 && committed + rolled_back + unknown == 0
+        })
+    }
+
     /// The arrival times of the open requests of one type, or of all.
     fn unfinished(&self, kind: Option<&str>) -> impl Iterator<Item = Time> {
         let open = self.in_progress.values().chain(&self.queue);

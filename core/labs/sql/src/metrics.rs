@@ -371,6 +371,13 @@ impl MetricsCollector for SqlMetrics {
         if name.is_some_and(|template| self.workload.awaits_first_attempt(template)) {
             return Some("no request has ended");
         }
+        // A request that fails early costs little, which says nothing about one that succeeds.
+        if keyword.ends_with("-per-request") && self.workload.has_only_failures(name) {
+            return Some("no request succeeded");
+        }
+        if let Some(reason) = self.parts.unknown_value_reason(keyword, name, now) {
+            return Some(reason);
+        }
         self.statements.unknown_value_reason(keyword, name, now).or_else(|| {
             // `vacuous_reason` covers the whole cluster. The name may belong to another cluster.
             let name = name?;

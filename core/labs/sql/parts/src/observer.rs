@@ -114,6 +114,11 @@ pub trait Observer: DynClone + Debug {
     /// The current value of a metric. `None` if the part lacks that metric or has no value for it.
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
 
+    /// The reason why the part cannot tell the metric's present value, if there is one.
+    fn unknown_value_reason(&self, _keyword: &str) -> Option<&'static str> {
+        None
+    }
+
     /// For a metric that is a quotient, its denominator. The values of several parts are averaged
     /// with these weights.
     fn metric_weight(&self, _keyword: &str) -> u64 {
@@ -289,6 +294,23 @@ impl Observers {
             Some(mean) => Number { millionths: mean as i64, ..combined },
             None => combined,
         })
+    }
+
+    /// The reason why one of the parts with this name, or of all, cannot tell the metric's value.
+    /// The values of the others must not speak for it. A positive count stands, though, because it
+    /// is a real finding.
+    pub fn unknown_value_reason(
+        &self,
+        keyword: &str,
+        name: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        let mut named = self.iter().filter(|(part, _)| name.is_none_or(|name| *part.name == *name));
+        let reason = named.find_map(|(_, observer)| observer.unknown_value_reason(keyword))?;
+        let has_finding = self
+            .metric(keyword, name, now)
+            .is_some_and(|value| value.unit == DisplayUnit::Count && value.millionths > 0);
+        (!has_finding).then_some(reason)
     }
 
     /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add

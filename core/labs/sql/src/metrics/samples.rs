@@ -25,6 +25,10 @@ pub(super) fn missing_reason(
         "backup-time" => if_absent("no backup was completed"),
         "restore-discrepancy" => if_absent("no restored backup was compared"),
         "standby-recovery-time" => if_absent("no standby took over"),
+        "standby-lost-writes" => if_zero(&[keyword, "standby-promotions"], "no standby took over"),
+        "schema-change-time" | "missing-column-errors" => {
+            if_zero(&[keyword, "schema-change-time"], "no column migration began")
+        }
         "switch-time" => if_absent("no hot key was switched"),
         "expiry-lag" => if_absent("no row has expired"),
         "retry-amplification" => if_absent("no statement ran under a retry policy"),

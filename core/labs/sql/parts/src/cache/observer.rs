@@ -108,6 +108,10 @@ impl CacheObserver {
         }
     }
 
+    fn has_only_unchecked_hits(&self) -> bool {
+        self.totals.hits > 0 && self.totals.unchecked_hits == self.totals.hits
+    }
+
     /// The number of cacheable reads, however they were answered.
     fn read_count(&self) -> u64 {
         self.totals.served + self.totals.coalesced + self.fetches.len() as u64
@@ -253,10 +257,9 @@ impl Observer for CacheObserver {
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         let (totals, fetches) = (self.totals, self.fetches.len() as u64);
         let reads = self.read_count();
-        let has_only_unchecked_hits = totals.hits > 0 && totals.unchecked_hits == totals.hits;
         Some(match keyword {
             // A zero would claim that the hits were fresh.
-            "stale-hits" | "cache-staleness" if has_only_unchecked_hits => return None,
+            "stale-hits" | "cache-staleness" if self.has_only_unchecked_hits() => return None,
             "cache-hit-rate" => Number::fraction(fraction_millionths(totals.served, reads)),
             "cache-fetches" => Number::count(fetches),
             "peak-fetch-rate" => Number::per_second(totals.peak_fetches, PEAK_WINDOW),
@@ -266,6 +269,12 @@ impl Observer for CacheObserver {
             "stale-sets" => Number::count(totals.stale_sets),
             _ => return None,
         })
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        let is_staleness = matches!(keyword, "stale-hits" | "stale-sets" | "cache-staleness");
+        (is_staleness && self.has_only_unchecked_hits())
+            .then_some("no cache hit could be compared with the committed writes")
     }
 
     fn metric_weight(&self, keyword: &str) -> u64 {

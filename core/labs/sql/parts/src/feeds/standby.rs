@@ -337,6 +337,12 @@ impl Observer for StandbyObserver {
         }
     }
 
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        let awaits_write = self.source_seen_at.is_some() && self.recovered_at.is_none();
+        (keyword == "standby-recovery-time" && awaits_write)
+            .then_some("the promoted standby has not received a write")
+    }
+
     /// Surviving the loss of the source is the purpose of a standby.
     fn relies_on_rows(&self, table: &str) -> bool {
         table == self.copy

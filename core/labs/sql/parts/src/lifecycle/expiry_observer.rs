@@ -48,6 +48,8 @@ pub(super) struct ExpiryObserver {
     column: Option<usize>,
     /// The number of stored rows with each time that can expire.
     rows_by_time: Rc<BTreeMap<Value, i64>>,
+    /// Whether the table or its time column lost its name while some rows had yet to expire.
+    has_lost_track: bool,
     deleted: u64,
     /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
@@ -62,6 +64,7 @@ impl ExpiryObserver {
             table: None,
             column: None,
             rows_by_time: Rc::default(),
+            has_lost_track: false,
             deleted: 0,
             unchecked: 0,
             max_age: Duration::ZERO,
@@ -120,6 +123,7 @@ impl Observer for ExpiryObserver {
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.has_lost_track |= self.column.is_none() && !self.rows_by_time.is_empty();
         self.rows_by_time = Rc::default();
         if let Some(table) = self.counted_table() {
             tables.rows(&table.name).for_each(|(_, row)| self.count_row(Some(row), 1));
@@ -157,6 +161,11 @@ impl Observer for ExpiryObserver {
             "expiry-lag" => self.lag(now),
             _ => None,
         }
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        (keyword == "expiry-lag" && self.has_lost_track)
+            .then_some("the table or its time column was renamed or dropped")
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {

@@ -362,6 +362,11 @@ impl Observer for Checker {
         is_known.then(|| Number::count(count as u64))
     }
 
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        let is_own_metric = matches!(keyword, "residency-violations" | "stored-abroad");
+        self.untested_reason().filter(|_| is_own_metric && self.sightings.leaked_count() == 0)
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         if keyword != "resident-data" || self.rule.is_report_only {
             return None;
