@@ -6,6 +6,7 @@
 mod errors;
 mod feeds;
 mod hedges;
+mod index_audits;
 mod migration;
 mod samples;
 mod shard_load;
@@ -62,6 +63,7 @@ pub struct SqlMetrics {
     migration: migration::MigrationMetrics,
     feeds: feeds::FeedLag,
     hedges: hedges::HedgeCounts,
+    pub(crate) index_audits: index_audits::IndexAudits,
     pub(crate) shard_load: shard_load::ShardLoad,
     errors: errors::ErrorLog,
     elections: u64,
@@ -258,6 +260,7 @@ impl MetricsCollector for SqlMetrics {
                 if matches!(event, TrafficEvent::Started { .. }) {
                     self.shard_load.on_traffic_started();
                 }
+                self.index_audits.on_event(seq, event);
                 self.workload.observe(at, event);
             }
             SqlEvent::Deadlock(_) => self.transactions.deadlocks += 1,
@@ -444,6 +447,7 @@ impl MetricHooks for Spec {
         }
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
+            metrics.index_audits.on_result(outcome);
             if !metrics.statements.is_scripted(&outcome.client) {
                 metrics.hedges.on_result(*connection, *seq, outcome);
             }

@@ -27,7 +27,8 @@ use crate::driver::error_text;
 use crate::script::Row;
 use crate::workloads::FINAL_AUDIT;
 use crate::{Outcome, TrafficEvent, Workload};
-use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec, vec::Vec};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
 use shardlab_sql::parse::find_identifier;
@@ -39,6 +40,10 @@ struct Subject {
     workload: Rc<Workload>,
     has_audit: bool,
     commits: u64,
+    /// Whether anything but a set-up has changed a row since the workload began.
+    has_changed_rows: bool,
+    /// For each type of request that has committed or failed, whether all such requests failed.
+    always_failed: BTreeMap<Rc<str>, bool>,
     /// A complete audit has passed, and nothing has changed since it began.
     is_audited: bool,
     /// This workload of templates passed its final audit, and the next workload has begun its
@@ -72,6 +77,17 @@ impl Subject {
             is_stale.then(|| EvidenceGap::new("no complete audit followed the last commit"));
         self.doubt.clone().or_else(|| self.failure.clone()).or(stale)
     }
+
+    /// If a template that writes always fails, for example because of a typo, the other templates
+    /// still commit their reads. The audits have then only seen the rows of the set-up.
+    fn failed_template_gap(&self) -> Option<EvidenceGap> {
+        if self.has_changed_rows || self.workload.is_built_in() {
+            return None;
+        }
+        let (name, _) = self.always_failed.iter().find(|(_, has_failed)| **has_failed)?;
+        let reason = "no row changed, and every request of a template failed";
+        Some(EvidenceGap::with_detail(reason, &**name))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -83,6 +99,8 @@ pub(super) struct Audits {
     pub(super) diversions: BTreeSet<Diversion>,
     /// The clients with an open request that consists of several transactions.
     clients_mid_request: BTreeSet<u32>,
+    /// The type of each client's latest request.
+    client_kinds: BTreeMap<u32, Rc<str>>,
     audit_start_seq: u32,
     /// The running audit is a final one, and nothing has changed since it began.
     is_audit_conclusive: bool,
@@ -112,6 +130,7 @@ impl Audits {
             TrafficEvent::SetupFailed { error } => self.setup_error = Some(Rc::clone(error)),
             TrafficEvent::Started { workload, .. } => self.start(&workload.0),
             TrafficEvent::Began { client, kind, .. } => {
+                self.client_kinds.insert(*client, Rc::clone(kind));
                 let current = self.subjects.last();
                 if current.is_some_and(|subject| subject.workload.commits_in_parts(kind)) {
                     self.clients_mid_request.insert(*client);
@@ -123,6 +142,7 @@ impl Audits {
                     self.clients_mid_request.remove(client);
                 }
                 self.ledger.on_ended(*txn, outcome);
+                self.note_outcome(*client, outcome);
                 if *outcome == Outcome::Committed
                     && let Some(subject) = self.subjects.last_mut()
                 {
@@ -161,6 +181,22 @@ impl Audits {
         }
     }
 
+    fn note_outcome(&mut self, client: u32, outcome: &Outcome) {
+        let has_failed = match outcome {
+            Outcome::Committed => false,
+            Outcome::Failed(_) => true,
+            _ => return,
+        };
+        let Some(kind) = self.client_kinds.get(&client).cloned() else { return };
+        self.update_current(|subject| {
+            *subject.always_failed.entry(kind).or_insert(true) &= has_failed;
+        });
+    }
+
+    pub(super) fn on_write_after_setup(&mut self) {
+        self.update_current(|subject| subject.has_changed_rows |= !subject.is_closed);
+    }
+
     fn start(&mut self, workload: &Rc<Workload>) {
         let is_continued = |earlier: &Subject| {
             earlier.workload == *workload
@@ -174,6 +210,11 @@ impl Audits {
             workload: Rc::clone(workload),
             has_audit: !workload.audit(None).is_empty(),
             commits: earlier.as_ref().map_or(0, |subject| subject.commits),
+            has_changed_rows: earlier.as_ref().is_some_and(|subject| subject.has_changed_rows),
+            always_failed: earlier
+                .as_ref()
+                .map(|subject| subject.always_failed.clone())
+                .unwrap_or_default(),
             is_audited: false,
             is_closed: false,
             diversion: earlier.as_ref().and_then(|subject| subject.diversion),
@@ -319,7 +360,7 @@ impl Audits {
         } else if self.audited().all(|subject| subject.commits == 0) {
             "no transaction of the workload committed"
         } else {
-            return None;
+            return self.audited().find_map(Subject::failed_template_gap);
         };
         Some(EvidenceGap::new(reason))
     }

@@ -96,6 +96,12 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
+    /// Reports that the latest write did not come from a set-up. Its time cannot tell that, because a
+    /// shard may apply the set-up's last commit after the traffic has begun.
+    pub fn on_write_after_setup(&mut self) {
+        self.audits.on_write_after_setup();
+    }
+
     /// Reports an event that may have changed any table without a commit, such as the loss of a disk.
     pub fn invalidate_audits(&mut self) {
         self.audits.invalidate();

@@ -79,7 +79,7 @@ use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::{
-    Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
+    ADMIN_CLIENT, Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
 };
 use tables::CheckedTables;
 use workload_audit::FinalTables;
@@ -290,6 +290,9 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
+            if *txn.client != *ClientId::workload_name(ADMIN_CLIENT) {
+                self.workload.on_write_after_setup();
+            }
             self.audit_scopes.on_write(change, &self.commits.history.current);
             self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
         }

@@ -46,6 +46,13 @@ fn is_audit_premature(cluster: Observed<'_, Process>) -> bool {
         && cluster.metrics.parts.has_backlog(&cluster.monitor.tables(cluster.now))
 }
 
+/// Whether the first violation was found by an audit that read an asynchronous index. The index may
+/// merely have lagged, so the invariant is untested.
+fn may_audit_lag(cluster: Observed<'_, Process>) -> bool {
+    let evidence = cluster.monitor.workload.evidence(TrafficInvariant::ConsistentTables);
+    evidence.iter().any(|seq| cluster.metrics.index_audits.may_explain(*seq))
+}
+
 /// Sums the metric `keyword` over the write buffers whose tables an audit may read. An audit that
 /// reads a view may read any table.
 fn buffer_count(keyword: &str, cluster: Observed<'_, Process>) -> u64 {
@@ -150,6 +157,11 @@ impl SqlInvariant {
                                   saga or migration had unfinished work at the end";
                     return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
                 }
+                if may_audit_lag(cluster) {
+                    let reason =
+                        "an audit failed, but it read an asynchronous index, which may lag";
+                    return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
+                }
                 let gap = workload.evidence_gap(invariant).or_else(|| workload_gap.clone());
                 gap.or_else(|| buffer_gap(cluster)).filter(|_| workload.holds(invariant))
             }
@@ -228,7 +240,7 @@ impl Invariant<Process> for SqlInvariant {
             Self::AtomicCommits => commits.violations.count == 0,
             Self::CleanedUp => cleanup.leftovers.count == 0,
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
-                workload.holds(invariant) || is_audit_premature(cluster)
+                workload.holds(invariant) || is_audit_premature(cluster) || may_audit_lag(cluster)
             }
             Self::Workload(invariant) => workload.holds(invariant),
             Self::Part(keyword) => {
