@@ -9,8 +9,7 @@ use crate::labs::{engines, loaded};
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
-    let (event_count, _trace_hash) = benchmark::ping(nodes, u64::from(events));
-    event_count as f64
+    benchmark::ping(nodes, u64::from(events)).event_count as f64
 }
 
 /// Runs a scenario for at least `events` events. Returns the actual number.

@@ -30,10 +30,10 @@ pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     }
     let session = Session::open_with_files(LABS, text, Rc::new(files));
     match session.missing_columns().first() {
-        Some((name, column)) => Err(ScenarioError::EmptyColumn {
+        Some(missing) => Err(ScenarioError::EmptyColumn {
             file: scenario_path.into(),
-            key_file: name.clone(),
-            column: column.clone(),
+            key_file: missing.file.clone(),
+            column: missing.column.clone(),
         }),
         None => Ok(session),
     }

@@ -113,7 +113,9 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
 
 fn unexercised_invariants(session: &Session, verdict_index: usize) -> Vec<UnexercisedInvariant> {
     let conjuncts = session.untested_conjuncts(verdict_index).into_iter();
-    conjuncts.map(|(name, reason)| UnexercisedInvariant { name, reason }).collect()
+    conjuncts
+        .map(|conjunct| UnexercisedInvariant { name: conjunct.name, reason: conjunct.reason })
+        .collect()
 }
 
 impl RunReport {

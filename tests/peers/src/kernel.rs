@@ -55,7 +55,7 @@ pub(crate) fn kernel() -> bool {
 
 pub(crate) fn event_rate(nodes: u32) -> f64 {
     rate(|| {
-        let (event_count, _trace_hash) = black_box(ping(nodes, EVENTS));
+        let event_count = black_box(ping(nodes, EVENTS)).event_count;
         event_count
     })
 }

@@ -16,7 +16,7 @@ use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use leptos_use_interval_fn::use_interval_fn;
-use shardlab_runtime::session::{Session, decode_link};
+use shardlab_runtime::session::{LinkError, Session, decode_link};
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::player::playback::wall_clock_ms;
 use shardlab_ui::player::{Player, StageMode, speed};
@@ -262,7 +262,7 @@ fn resolve_link(link: &str) -> (String, Option<Notice>) {
     }
     match decode_link(link) {
         Ok(text) => (text, None),
-        Err((recovered, message)) => {
+        Err(LinkError { recovered, message }) => {
             let hint = if recovered.trim().is_empty() {
                 "Ask the sender for the scenario source, or open a gallery scenario."
             } else {

@@ -64,11 +64,10 @@ fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
     drop(std::hint::black_box(reserve));
 
     // An empty format name selects automatic detection.
-    HistoryFileCheck::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(
-        |(line, message)| {
-            let text = String::from_utf8_lossy(&bytes);
-            let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
-            ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
-        },
-    )
+    HistoryFileCheck::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(|error| {
+        let (line, message) = (error.line, error.message);
+        let text = String::from_utf8_lossy(&bytes);
+        let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
+        ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
+    })
 }

@@ -358,7 +358,7 @@ impl ClientMetrics {
             Some(item) => write_history.stale_since(item, latest_ack, at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
-                || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
+                || write_history.explains_absence(key, latest_ack.last_write_start, at) =>
             {
                 None
             }

@@ -3,6 +3,9 @@
 //! Every busy system has requests in flight when a run ends, and those say nothing about it. A
 //! request is *stalled* once it has waited more than twice as long as the slowest answered one.
 //! The answered requests are then no guide to how long it will take, or whether it will fail.
+//!
+//! For example, if 90 requests were answered within 5 ms and 10 more have waited for a second, the
+//! median is known, but the 99th percentile is not.
 
 use super::Histogram;
 use shardlab_base::Duration;
@@ -25,7 +28,7 @@ impl Backlog {
     /// The longest wait that can pass for ordinary traffic in flight.
     #[must_use]
     pub fn stall_threshold(answered: &Histogram) -> Duration {
-        Duration(answered.quantile(1_000).0.saturating_mul(2))
+        Duration(answered.max().0.saturating_mul(2))
     }
 
     /// The backlog of two sets of requests together.

@@ -1,5 +1,10 @@
 //! A log-linear latency histogram, in the style of `HdrHistogram`.
 //!
+//! Latencies range from microseconds to minutes, and a run has too many to keep them all. The
+//! histogram therefore counts them in buckets whose width grows with the value: each power of two
+//! is divided into 32 equal buckets. For example, the range from 512 to 1,023 µs has buckets of 16
+//! µs, so a sample of 1,000 µs is counted in the bucket from 992 to 1,007 µs.
+//!
 //! Quantiles report their bucket's upper bound, so they never underestimate and overestimate by at
 //! most 1/32 (3.1%). They are capped at the largest sample, which makes them exact if all samples
 //! are equal. The mean is always exact.
@@ -7,9 +12,10 @@
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 
-/// Uses 32 buckets per power of two. Durations below 32 µs are exact.
+/// A distribution of durations. Those below 64 µs have a bucket each, and so are exact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
+    /// The number of samples in each bucket, up to the last bucket that has any.
     counts: Vec<u32>,
     total: u64,
     sum_micros: u64,
@@ -17,25 +23,31 @@ pub struct Histogram {
 }
 
 const SUB_BUCKET_BITS: u32 = 5;
+/// The number of buckets into which each power of two is divided.
+const SUB_BUCKETS: u64 = 1 << SUB_BUCKET_BITS;
 
+/// An index is like a floating-point number: its high bits select a power of two, and its low
+/// `SUB_BUCKET_BITS` are the bits that follow the leading one of `micros`.
 fn bucket_index(micros: u64) -> usize {
-    let highest_bit = 63 - (micros | 1).leading_zeros();
-    if highest_bit < SUB_BUCKET_BITS {
+    if micros < SUB_BUCKETS {
         return micros as usize;
     }
-    let shift = highest_bit - SUB_BUCKET_BITS;
-    ((u64::from(shift + 1) << SUB_BUCKET_BITS) + ((micros >> shift) & ((1 << SUB_BUCKET_BITS) - 1)))
-        as usize
+    let dropped_bits = micros.ilog2() - SUB_BUCKET_BITS;
+    // Exponent 0 is taken by the values below `SUB_BUCKETS`.
+    let exponent = u64::from(dropped_bits + 1);
+    let sub_bucket = (micros >> dropped_bits) % SUB_BUCKETS;
+    (exponent * SUB_BUCKETS + sub_bucket) as usize
 }
 
+/// The largest number of microseconds that `bucket_index` maps to `index`.
 fn bucket_upper_bound(index: usize) -> u64 {
-    let index = index as u64;
-    let shift = index >> SUB_BUCKET_BITS;
-    if shift == 0 {
-        return index;
+    let (exponent, sub_bucket) = (index as u64 / SUB_BUCKETS, index as u64 % SUB_BUCKETS);
+    if exponent == 0 {
+        return sub_bucket;
     }
-    let low = (1 << SUB_BUCKET_BITS | index & ((1 << SUB_BUCKET_BITS) - 1)) << (shift - 1);
-    low + ((1 << (shift - 1)) - 1)
+    let width = 1_u64 << (exponent - 1);
+    let lower_bound = (SUB_BUCKETS + sub_bucket) * width;
+    lower_bound + (width - 1)
 }
 
 impl Histogram {
@@ -65,13 +77,20 @@ impl Histogram {
         self.total
     }
 
-    /// Zero if empty.
+    /// The largest sample; zero if empty.
+    #[must_use]
+    pub fn max(&self) -> Duration {
+        Duration(self.max_micros)
+    }
+
+    /// The mean of the samples; zero if empty.
     #[must_use]
     pub fn mean(&self) -> Duration {
         Duration(self.sum_micros.checked_div(self.total).unwrap_or(0))
     }
 
-    /// The upper bound and cumulative count of each non-empty bucket.
+    /// The points of the cumulative distribution: the upper bound of each non-empty bucket, with
+    /// the number of samples up to that bound.
     pub fn cumulative_counts(&self) -> impl Iterator<Item = (Duration, u64)> {
         let mut cumulative = 0;
         let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);

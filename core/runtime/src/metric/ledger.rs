@@ -1,12 +1,22 @@
-//! Tracks which nodes hold each version of each key, and which versions are acknowledged.
+//! Counts the keys that are lost or unavailable, by tracking which nodes hold each version.
 //!
-//! A key is unavailable if no running node holds its acknowledged version or a newer one, and lost
-//! if no node or hint does. Version 0 means that no write is acknowledged. In a log-replicated
-//! store, a version is a log index. `Key::position` is the key's hash.
+//! No single node knows whether an acknowledged write has survived. The ledger is an observer
+//! outside the cluster: the metrics tell it of every acknowledgement, stored copy, crash and wiped
+//! disk in the trace. For each key, it compares the highest acknowledged version with the copies.
+//! The key is *unavailable* if no running node holds that version or a newer one, and *lost* if no
+//! disk does.
 //!
-//! A key is *live* if its newest acknowledged version is not a tombstone. Only live keys can be
-//! unavailable. A delete is lost if its tombstone is gone while an older value remains. A *hint* is
-//! a write that a node holds for an unreachable replica.
+//! For example, version 2 of x is acknowledged while only n1 has it, and n2 still holds version 1.
+//! If n1 crashes, x is unavailable. If n1's disk is then wiped, x is lost.
+//!
+//! A key is *live* if its highest acknowledged version is not a tombstone. Only live keys can be
+//! unavailable, but a delete can be lost: its tombstone is gone while an older value remains. A
+//! *hint*, which is a write that a node keeps for an unreachable replica, cannot be read but does
+//! prevent loss.
+//!
+//! In a store with a replicated log, a version is a log index, and one index per node says what
+//! that node holds (see `durable_logs`). In any store, version 0 means that no write is
+//! acknowledged. Some maps identify a key by its hash, `Key::position`.
 
 mod durable_logs;
 mod entry;
@@ -24,11 +34,10 @@ use memory::MemoryCopies;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
-use smallvec::SmallVec;
 use unavailability::UnavailabilityTracker;
 
-/// The fixed-point value of a share of 100%. It is so large that rounding the share of each key does
-/// not change the sum in millionths.
+/// The fixed-point value of a share of 100%. It is so large that rounding the share of each key
+/// does not change the sum in millionths.
 const WHOLE_SHARE: u128 = 10_u128.pow(24);
 
 /// The newest acknowledged version of a key.
@@ -40,6 +49,13 @@ pub struct LatestAck {
     pub last_write_start: Time,
     /// The hash of the value, if it is known.
     pub value_digest: Option<u64>,
+}
+
+/// A key with a copy on each of `holders`.
+#[derive(Clone, Debug)]
+pub struct KeyHolders {
+    pub key: Key,
+    pub holders: Vec<NodeId>,
 }
 
 /// The state of those acknowledged writes of a key that its highest version does not replace.
@@ -54,6 +70,7 @@ pub enum SiblingStatus {
     Lost,
 }
 
+/// The amount of data on one node, and whether the node is running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeUsage {
     pub keys: u64,
@@ -68,9 +85,21 @@ pub struct TransferStats {
     pub bytes: u64,
 }
 
-/// Hinted handoff entries as `(holder, hint ID, version)`, by key hash. Hints are not readable
-/// but prevent loss.
-type HintedVersions = BTreeMap<u64, Vec<(NodeId, u64, Version)>>;
+/// A write that `holder` keeps for an unreachable replica (hinted handoff).
+#[derive(Clone, Copy, Debug)]
+struct Hint {
+    holder: NodeId,
+    /// Unique among the hints of `holder`.
+    id: u64,
+    version: Version,
+}
+
+/// The hints of each key, by key hash.
+type HintedVersions = BTreeMap<u64, Vec<Hint>>;
+
+/// The hash under which a log-replicated store's outage is tracked. Such a store knows only how
+/// many keys are unavailable, so all of them count as one.
+const WHOLE_LOG_POSITION: u64 = 0;
 
 /// Replica state of all keys in one cluster.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +109,7 @@ pub struct ReplicaLedger {
     logs: Option<DurableLogs>,
     entries: CowMap<LedgerEntry>,
     node_usage: BTreeMap<NodeId, NodeUsage>,
-    /// By (sender, receiver).
+    /// The data streamed over each link, keyed by sender and receiver.
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
     /// Number of live keys, of which `unavailable` counts a subset.
     live_keys: u64,
@@ -94,8 +123,9 @@ pub struct ReplicaLedger {
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
     moved_keys: u64,
-    /// The share of the keys that have moved, in units of `1 / WHOLE_SHARE`. Each counts relative to
-    /// the keys that were live when it moved, so that later inserts and deletes do not change it.
+    /// The share of the keys that have moved, in units of `1 / WHOLE_SHARE`. Each counts relative
+    /// to the keys that were live when it moved, so that later inserts and deletes do not change
+    /// it.
     moved_share: u128,
     /// Number of placement changes started.
     rebalance_epoch: u32,
@@ -108,6 +138,7 @@ pub struct ReplicaLedger {
 }
 
 impl ReplicaLedger {
+    /// Takes the ledger's fields separately, so that a caller can hold `entry` mutably.
     fn key_status(
         node_usage: &BTreeMap<NodeId, NodeUsage>,
         hints: &HintedVersions,
@@ -119,29 +150,26 @@ impl ReplicaLedger {
         if !is_live && !entry.depends_on_tombstone() {
             return KeyStatus { lost: has_lost_sibling, ..KeyStatus::default() };
         }
-        let mut status = KeyStatus { is_live, lost: true, unavailable: is_live };
-        for KeyReplica { version, node, .. } in &entry.replicas {
-            if *version >= entry.highest_acked_version {
-                status.lost = false;
-                if node_usage.get(node).is_some_and(|usage| usage.running) {
-                    status.unavailable = false;
-                }
-            }
-        }
-        let serves_from_memory = |node: &NodeId| {
-            let version = memory_copies[node].get(&entry.key.position());
-            version.is_some_and(|version| *version >= entry.highest_acked_version)
-                && node_usage.get(node).is_some_and(|usage| usage.running)
+        let is_current = |version: Version| version >= entry.highest_acked_version;
+        let is_running = |node: &NodeId| node_usage.get(node).is_some_and(|usage| usage.running);
+        let is_on_disk = entry.replicas.iter().any(|copy| is_current(copy.version));
+        let is_in_hint = || {
+            let mut key_hints = hints.get(&entry.key.position()).into_iter().flatten();
+            key_hints.any(|hint| is_current(hint.version))
         };
-        status.unavailable = status.unavailable && !memory_copies.keys().any(serves_from_memory);
-        if status.lost
-            && let Some(hints) = hints.get(&entry.key.position())
-        {
-            status.lost =
-                !hints.iter().any(|(.., version)| *version >= entry.highest_acked_version);
+        let is_served_from_disk =
+            entry.replicas.iter().any(|copy| is_current(copy.version) && is_running(&copy.node));
+        let is_served_from_memory = || {
+            memory_copies.iter().any(|(node, versions)| {
+                versions.get(&entry.key.position()).copied().is_some_and(is_current)
+                    && is_running(node)
+            })
+        };
+        KeyStatus {
+            is_live,
+            lost: has_lost_sibling || !(is_on_disk || is_in_hint()),
+            unavailable: is_live && !(is_served_from_disk || is_served_from_memory()),
         }
-        status.lost |= has_lost_sibling;
-        status
     }
 
     /// Updates or creates an entry and maintains the aggregate counts.
@@ -160,36 +188,22 @@ impl ReplicaLedger {
         now: Time,
         change: impl FnOnce(&mut LedgerEntry, &mut BTreeMap<NodeId, NodeUsage>, &mut HintedVersions),
     ) {
-        let entry = self.entries.get_or_insert_with(key, || LedgerEntry {
-            key: key.clone(),
-            highest_acked_version: Version(0),
-            is_tombstone: false,
-            acked_value_digest: None,
-            required_tombstone: Version(0),
-            last_write_start: Time::ZERO,
-            moved_in_epoch: 0,
-            siblings: SiblingStatus::default(),
-            replicas: SmallVec::new(),
-        });
-        let adjust = |number: &mut u64, before: bool, after: bool| {
-            *number = *number + u64::from(after) - u64::from(before);
+        let entry = self.entries.get_or_insert_with(key, || LedgerEntry::new(key));
+        // Updates a count of the keys with some property, which this key had or now has.
+        let adjust = |count: &mut u64, before: bool, after: bool| {
+            *count = *count + u64::from(after) - u64::from(before);
         };
         if let Some(logs) = &mut self.logs {
-            let before = (entry.highest_acked_version, entry.is_tombstone);
+            let (old_version, was_tombstone) = (entry.highest_acked_version, entry.is_tombstone);
+            let was_live = entry.is_live();
             change(entry, &mut self.node_usage, &mut self.hints);
-            let after = (entry.highest_acked_version, entry.is_tombstone);
-            if before == after {
+            if entry.highest_acked_version == old_version && entry.is_tombstone == was_tombstone {
                 return;
             }
-            let (old_version, was_tombstone) = before;
-            adjust(
-                &mut self.live_keys,
-                old_version > Version(0) && !was_tombstone,
-                entry.is_live(),
-            );
-            // `logs` counts keys per acknowledged version; move this key to its new one.
-            logs.adjust_key_count(old_version, /* increment */ false);
-            logs.adjust_key_count(entry.highest_acked_version, /* increment */ true);
+            adjust(&mut self.live_keys, was_live, entry.is_live());
+            // `logs` counts the keys of each acknowledged version, so move this key to its new one.
+            logs.remove_key(old_version);
+            logs.add_key(entry.highest_acked_version);
             self.recount_from_logs(now);
             return;
         }
@@ -199,10 +213,10 @@ impl ReplicaLedger {
         adjust(&mut self.live_keys, before.is_live, after.is_live);
         adjust(&mut self.lost, before.lost, after.lost);
         adjust(&mut self.unavailable, before.unavailable, after.unavailable);
-        match (before.unavailable, after.unavailable) {
-            (false, true) => self.unavailability.begin(key.position(), now),
-            (true, false) => self.unavailability.end(key.position(), now),
-            (true, true) | (false, false) => {}
+        if after.unavailable && !before.unavailable {
+            self.unavailability.begin(key.position(), now);
+        } else if before.unavailable && !after.unavailable {
+            self.unavailability.end(key.position(), now);
         }
     }
 
@@ -212,6 +226,7 @@ impl ReplicaLedger {
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
     }
 
+    /// Recomputes the counts from all keys, after a change that may affect many, such as a crash.
     fn recount(&mut self, now: Time) {
         if self.logs.is_some() {
             self.recount_from_logs(now);
@@ -272,30 +287,23 @@ impl ReplicaLedger {
     /// Recomputes the lost and unavailable counts from the durable log indexes.
     fn recount_from_logs(&mut self, now: Time) {
         let Some(logs) = &self.logs else { return };
-        let running = |node: &NodeId| self.node_usage.get(node).is_some_and(|usage| usage.running);
-        let max_durable_index = logs.last_index.values().copied().max().unwrap_or(0);
-        let max_running_index = logs
-            .last_index
-            .iter()
-            .filter(|(node, _)| running(node) && !logs.wiped.contains(node))
-            .map(|(node, last_index)| {
-                logs.memory_index.get(node).map_or(*last_index, |index| *index.max(last_index))
-            });
-        let max_running_index = max_running_index.max();
-        // `keys_after` counts the keys whose acknowledged version lies beyond a log index.
+        // A key is lost if its acknowledged version lies beyond the end of every log.
+        let longest_durable_log = logs.last_index.values().copied().max().unwrap_or(0);
         self.lost = match logs.are_all_wiped() {
             true => self.live_keys,
-            false => logs.keys_after(max_durable_index),
+            false => logs.keys_after(longest_durable_log),
         };
-        let keys_after = |last_index| logs.keys_after(last_index).min(self.live_keys);
-        self.unavailable = max_running_index.map_or(self.live_keys, keys_after);
-        // Only counts are known here, so track the outage as that of one dummy key with hash 0.
-        match self.unavailable {
-            0 => self.unavailability.end(0, now),
-            _ if self.unavailability.unavailable_since.is_empty() => {
-                self.unavailability.begin(0, now);
-            }
-            _ => {}
+        // A key is unavailable if that version lies beyond what any running node can serve.
+        let running_nodes = logs.last_index.keys().filter(|node| self.usage(**node).running);
+        let longest_served_log = running_nodes.filter_map(|node| logs.served_index(*node)).max();
+        self.unavailable = match longest_served_log {
+            Some(index) => logs.keys_after(index).min(self.live_keys),
+            None => self.live_keys,
+        };
+        if self.unavailable == 0 {
+            self.unavailability.end(WHOLE_LOG_POSITION, now);
+        } else if self.unavailability.unavailable_since.is_empty() {
+            self.unavailability.begin(WHOLE_LOG_POSITION, now);
         }
     }
 
@@ -403,8 +411,8 @@ impl ReplicaLedger {
         });
     }
 
-    /// Makes the acknowledged `item` the newest write of its key, although a lost write had a higher
-    /// version.
+    /// Makes the acknowledged `item` the newest write of its key, although a lost write had a
+    /// higher version.
     pub fn replace_lost_write(&mut self, item: &Item, now: Time) {
         self.update_entry(&item.key, now, |entry, _| {
             entry.highest_acked_version = item.version;
@@ -451,20 +459,27 @@ impl ReplicaLedger {
         self.total_transferred.keys += 1;
         self.total_transferred.bytes += bytes;
         if is_new && is_rebalance {
-            // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
-            let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
-            if let Some(entry) = self.entries.get_mut(&item.key) {
-                is_first_move =
-                    entry.moved_in_epoch != epoch && entry.highest_acked_version > Version(0);
-                entry.moved_in_epoch = if is_first_move { epoch } else { entry.moved_in_epoch };
-                if is_first_move && entry.is_live() {
-                    self.moved_share += WHOLE_SHARE.div_ceil(u128::from(self.live_keys.max(1)));
-                }
-            }
-            self.moved_keys += u64::from(is_first_move);
+            self.count_move(&item.key);
         }
     }
 
+    /// Counts `key` as moved, unless no write of it is acknowledged or this rebalance has already
+    /// moved it.
+    fn count_move(&mut self, key: &Key) {
+        // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
+        let epoch = self.rebalance_epoch + 1;
+        let Some(entry) = self.entries.get_mut(key) else { return };
+        if entry.moved_in_epoch == epoch || entry.highest_acked_version == Version(0) {
+            return;
+        }
+        entry.moved_in_epoch = epoch;
+        self.moved_keys += 1;
+        if entry.is_live() {
+            self.moved_share += WHOLE_SHARE.div_ceil(u128::from(self.live_keys.max(1)));
+        }
+    }
+
+    /// Records that `node` no longer holds `key`, on disk or in memory.
     pub fn drop_key(&mut self, node: NodeId, key: &Key, now: Time) {
         self.update_entry(key, now, |entry, node_usage| {
             if let Some(index) = entry.replicas.iter().position(|copy| copy.node == node) {
@@ -475,10 +490,10 @@ impl ReplicaLedger {
             }
         });
         let in_memory = self.memory_copies.get_mut(&node);
-        if in_memory
-            .is_some_and(|versions| Rc::make_mut(versions).remove(&key.position()).is_some())
-            && self.is_only_in_memory(key)
-        {
+        let had_memory_copy = in_memory
+            .is_some_and(|versions| Rc::make_mut(versions).remove(&key.position()).is_some());
+        // The update above still relied on that copy, which may have been the last one served.
+        if had_memory_copy && self.is_only_in_memory(key) {
             self.recount(now);
         }
     }
@@ -486,15 +501,17 @@ impl ReplicaLedger {
     /// Records a hint held for another node. `hint_id` is local to `node`.
     pub fn record_hint(&mut self, node: NodeId, hint_id: u64, item: &Item, now: Time) {
         self.update_entry_and_hints(&item.key, now, |entry, _, hints| {
-            hints.entry(entry.key.position()).or_default().push((node, hint_id, item.version));
+            let hint = Hint { holder: node, id: hint_id, version: item.version };
+            hints.entry(entry.key.position()).or_default().push(hint);
         });
         self.require_tombstone(item, now);
     }
 
+    /// Records that `node` has delivered or discarded a hint.
     pub fn release_hint(&mut self, node: NodeId, hint_id: u64, key: &Key, now: Time) {
         self.update_entry_and_hints(key, now, |entry, _, hints| {
             if let Some(key_hints) = hints.get_mut(&entry.key.position()) {
-                key_hints.retain(|(holder, id, _)| (*holder, *id) != (node, hint_id));
+                key_hints.retain(|hint| hint.holder != node || hint.id != hint_id);
                 if key_hints.is_empty() {
                     hints.remove(&entry.key.position());
                 }
@@ -544,10 +561,11 @@ impl ReplicaLedger {
         });
         self.node_usage.insert(node, usage);
         self.hints.retain(|_, key_hints| {
-            key_hints.retain(|(holder, ..)| *holder != node);
+            key_hints.retain(|hint| hint.holder != node);
             !key_hints.is_empty()
         });
-        for (_, item) in on_disk {
+        // The items that remain have keys of which the ledger has not heard.
+        for item in on_disk.into_values() {
             self.record_replica(node, item, now);
         }
         self.recount(now);

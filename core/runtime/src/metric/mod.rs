@@ -1,7 +1,16 @@
-//! Data structures for metrics: replica tracking, histograms and time series.
+//! The data structures from which metrics are computed.
 //!
-//! Metrics are folds over the trace, defined in `client::metrics`, `lab::metrics` and each lab.
-//! They are cheap to clone, so every simulation checkpoint, kept for rewinding, carries its own.
+//! A metric is a fold over the trace: a collector sees each event once and updates its state. The
+//! collectors are in `client::metrics`, `lab::metrics` and the labs, and they share these parts:
+//!
+//! - [`ReplicaLedger`] knows which nodes hold each key, and so which keys are lost or unavailable.
+//! - [`write_history`] remembers the acknowledged writes, to recognize stale reads.
+//! - [`Histogram`], [`RequestLatency`] and [`Backlog`] measure latency.
+//! - [`Series`] and [`Peaks`] divide measurements into time buckets for charts.
+//! - [`QueryResult`] holds a query's answer for exact comparison.
+//!
+//! All of them are cheap to clone, because every checkpoint (a copy of the simulation that is kept
+//! for rewinding) carries its own.
 //!
 //! Invariant: metrics never influence a run, and every value is measured from the trace.
 

@@ -44,8 +44,8 @@ impl QueryResult {
         Self::Number(String::from(text.trim_end_matches('0').trim_end_matches('.')))
     }
 
-    /// Two texts are compared as texts. A text that spells a number, such as `'5'`, is compared with
-    /// a number by its value, so that it cannot slip past `result != 5`.
+    /// Two texts are compared as texts. A text that spells a number, such as `'5'`, is compared
+    /// with a number by its value, so that it cannot slip past `result != 5`.
     #[must_use]
     pub fn relation_to(&self, other: &Self) -> Relation {
         match (self, other) {

@@ -1,24 +1,30 @@
-//! Counters and gauges in equal time buckets.
+//! Divides a cluster's measurements into equal time buckets, for the page's charts and timeline.
+//!
+//! A *counter*, such as the number of failed operations, starts at zero in each bucket. A *gauge*,
+//! such as the length of the log, carries its value over from the previous bucket.
 
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 
+/// The number of buckets per run. Events at or after the end of the run share one extra bucket.
 pub const SERIES_BUCKETS: u64 = 240;
 
+/// The measurements of one interval of simulated time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesBucket {
+    /// Operations that were answered correctly.
     pub succeeded: u32,
     /// Operations with no response or a wrong result.
     pub failed: u32,
-    /// Included in `failed` and in the latency totals.
+    /// Operations with a wrong result. They are included in `failed` and in the latency totals.
     pub wrong_results: u32,
     /// Peak number of unavailable keys.
     pub peak_unavailable_keys: u32,
     /// Bytes streamed between nodes.
     pub moved_bytes: u64,
-    /// In microseconds.
+    /// The total latency of the answered operations, in microseconds.
     pub latency_sum: u64,
-    /// In microseconds.
+    /// The highest latency of an answered operation, in microseconds.
     pub latency_max: u64,
     /// Elections won.
     pub elections: u32,
@@ -36,6 +42,7 @@ pub struct Series {
 }
 
 impl Series {
+    /// An empty series for a run that lasts until `end`.
     #[must_use]
     pub fn new(end: Time) -> Self {
         Self { bucket_micros: end.0.div_ceil(SERIES_BUCKETS).max(1), buckets: Vec::new() }

@@ -1,8 +1,18 @@
-//! Acknowledged writes per key, used to detect stale reads and measure their staleness.
+//! Remembers the acknowledged writes of each key, to detect stale reads and measure their
+//! staleness.
 //!
-//! In the queries below, `found` is what a read returned, and `at` is the time at which
-//! the read began. Of the key's writes acknowledged by then, `newest` has the highest version, and
-//! `last_write_start` is the latest time at which any of them started.
+//! A read is *stale* if it misses a write that was acknowledged before the read began, and that
+//! follows the write which the read returned. One write *follows* another if it started after the
+//! other was acknowledged, or if the two were concurrent and it has the higher version. A stale
+//! read has been out of date since the first such acknowledgement.
+//!
+//! For example, x = a is acknowledged at 20 ms, and x = b starts at 30 ms and is acknowledged at 40
+//! ms. A read that begins at 50 ms and returns a has been stale since 40 ms. That is so even if a
+//! fast clock gave a the higher version.
+//!
+//! In the queries below, `found` is what a read returned. Of the key's writes that were
+//! acknowledged by `read_start`, `newest` has the highest version, and `last_write_start` is the
+//! latest time at which any of them started. A *preloaded* key was stored before the run began.
 
 use super::ledger::LatestAck;
 use alloc::rc::Rc;
@@ -11,6 +21,7 @@ use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
+/// A write whose success was reported to its client.
 #[derive(Clone, Copy, Debug)]
 struct AckedWrite {
     version: Version,
@@ -26,6 +37,19 @@ struct AckedWrite {
 }
 
 impl AckedWrite {
+    /// Represents a preloaded value as a write at time zero.
+    fn preloaded(loaded: LatestAck) -> Self {
+        Self {
+            version: loaded.version,
+            older_versions_stale_since: Time::ZERO,
+            started_at: Time::ZERO,
+            acked_at: Time::ZERO,
+            ack_number: 0,
+            is_tombstone: loaded.is_tombstone,
+            value_digest: None,
+        }
+    }
+
     /// Orders writes by real time, and concurrent writes by version. Versions alone do not suffice:
     /// clock skew can give an earlier write a higher one.
     fn follows(&self, other: &Self) -> bool {
@@ -100,17 +124,7 @@ impl WriteHistory {
         self.ack_count += 1;
         if self.keys.get(&item.key).is_none() {
             // This is the key's first write in the run, so any earlier version was preloaded.
-            // Record it as written at time zero.
-            let write = |newest: LatestAck| AckedWrite {
-                version: newest.version,
-                older_versions_stale_since: Time::ZERO,
-                started_at: Time::ZERO,
-                acked_at: Time::ZERO,
-                ack_number: 0,
-                is_tombstone: newest.is_tombstone,
-                value_digest: None,
-            };
-            let writes = Rc::new(previous_ack.map(write).into_iter().collect());
+            let writes = Rc::new(previous_ack.map(AckedWrite::preloaded).into_iter().collect());
             self.keys.put(KeyHistory { key: item.key.clone(), writes });
         }
         let Some(history) = self.keys.get_mut(&item.key) else { return };
@@ -143,10 +157,10 @@ impl WriteHistory {
         }
     }
 
-    /// The earliest acknowledgement, up to `at`, of a write that follows `found`; `None` if the
-    /// read is fresh. An unacknowledged `found` is compared by version only, ignoring `at`.
+    /// The earliest acknowledgement, up to `read_start`, of a write that follows `found`; `None` if
+    /// the read is fresh. An unacknowledged `found` is compared by version only.
     #[must_use]
-    pub fn stale_since(&self, found: &Item, newest: LatestAck, at: Time) -> Option<Time> {
+    pub fn stale_since(&self, found: &Item, newest: LatestAck, read_start: Time) -> Option<Time> {
         let (key, is_older_version) = (&found.key, found.version < newest.version);
         // A key without history was only preloaded, at time zero.
         let Some(history) = self.keys.get(key) else {
@@ -156,7 +170,7 @@ impl WriteHistory {
         // of that.
         let is_newest_unlisted =
             history.writes.last().is_some_and(|write| write.version < newest.version);
-        if is_older_version && is_newest_unlisted && newest.last_write_start <= at {
+        if is_older_version && is_newest_unlisted && newest.last_write_start <= read_start {
             return Some(newest.last_write_start);
         }
         let Some(observed) = history.write_of(found) else {
@@ -168,22 +182,24 @@ impl WriteHistory {
         if !is_older_version && observed.acked_at > newest.last_write_start {
             return None;
         }
-        let later_writes =
-            history.writes.iter().filter(|write| write.acked_at <= at && write.follows(observed));
+        let later_writes = history
+            .writes
+            .iter()
+            .filter(|write| write.acked_at <= read_start && write.follows(observed));
         later_writes.map(|write| write.acked_at).min()
     }
 
-    /// The earliest acknowledgement, up to `at`, of a write that started after the value of `item`
-    /// was last acknowledged. Unlike `stale_since`, this ignores versions.
+    /// The earliest acknowledgement, up to `read_start`, of a write that started after the value of
+    /// `item` was last acknowledged. Unlike `stale_since`, this ignores versions.
     #[must_use]
-    pub fn value_overwritten_at(&self, item: &Item, at: Time) -> Option<Time> {
+    pub fn value_overwritten_at(&self, item: &Item, read_start: Time) -> Option<Time> {
         let digest = Some(StableHasher::of(&item.value));
         let writes = &self.keys.get(&item.key)?.writes;
         let same_value = writes.iter().filter(|write| write.value_digest == digest);
         let value_acked_at = same_value.map(|write| write.acked_at).max()?;
         let later_writes = writes
             .iter()
-            .filter(|write| write.starts_after(value_acked_at) && write.acked_at <= at);
+            .filter(|write| write.starts_after(value_acked_at) && write.acked_at <= read_start);
         later_writes.map(|write| write.acked_at).min()
     }
 
@@ -218,17 +234,17 @@ impl WriteHistory {
     }
 
     /// Whether a read may find `key` absent: some acknowledged delete is followed by no write
-    /// acknowledged by `at`. `last_write_start` is the latest start time of those writes.
+    /// acknowledged by `read_start`. `last_write_start` is the latest start time of those writes.
     #[must_use]
-    pub fn explains_absence(&self, key: &Key, (last_write_start, at): (Time, Time)) -> bool {
+    pub fn explains_absence(&self, key: &Key, last_write_start: Time, read_start: Time) -> bool {
         let Some(history) = self.keys.get(key) else { return false };
-        let mut deletes = history
-            .writes
-            .iter()
-            .rev()
-            .filter(|write| write.is_tombstone && write.acked_at >= last_write_start);
-        deletes
-            .any(|delete| !history.writes.iter().any(|it| it.acked_at <= at && it.follows(delete)))
+        let newest_first = history.writes.iter().rev();
+        let mut recent_deletes =
+            newest_first.filter(|write| write.is_tombstone && write.acked_at >= last_write_start);
+        let is_overwritten = |delete: &AckedWrite| {
+            history.writes.iter().any(|write| write.acked_at <= read_start && write.follows(delete))
+        };
+        recent_deletes.any(|delete| !is_overwritten(delete))
     }
 
     /// The time at which a version newer than `found` was first acknowledged. If the read found
@@ -289,7 +305,9 @@ mod tests {
         let since = |newest| history.superseded_at(&Key::new("x"), None, Version(newest));
         assert_eq!((since(3), since(1)), (Time(30), Time(10)));
         // The delete at 40 explains an absence unless `last_write_start` is later than that.
-        let explained = |at| history.explains_absence(&Key::new("x"), (Time(at), Time(at)));
+        let explained = |read_start| {
+            history.explains_absence(&Key::new("x"), Time(read_start), Time(read_start))
+        };
         assert_eq!([explained(25), explained(35), explained(45)], [true, true, false]);
     }
 
@@ -325,8 +343,8 @@ mod tests {
             last_write_start: Time(started_at),
             value_digest: None,
         };
-        let stale_since = |found, last_write_start, at| {
-            history.stale_since(&item(found, None), newest(last_write_start), Time(at))
+        let stale_since = |found, last_write_start, read_start| {
+            history.stale_since(&item(found, None), newest(last_write_start), Time(read_start))
         };
         assert_eq!(
             stale_since(7, 30, 50),
@@ -349,8 +367,8 @@ mod tests {
         let mut history = WriteHistory::default();
         history.record_acked_write(&item(7, None), None, Time(10), Time(20));
         history.record_acked_write(&item(3, Some("b")), None, Time(30), Time(40));
-        let explained = |last_write_start, at| {
-            history.explains_absence(&key, (Time(last_write_start), Time(at)))
+        let explained = |last_write_start, read_start| {
+            history.explains_absence(&key, Time(last_write_start), Time(read_start))
         };
         assert_eq!([explained(30, 50), explained(10, 35)], [false, true]);
     }

@@ -1,22 +1,21 @@
-//! Compares operation statistics before and after a point in time.
+//! Compares the latency and failures of operations before and after a point in time.
+//!
+//! The page uses this to show what a fault or a change, such as adding a node, did to the clients.
 
 use super::Session;
-use super::time_series::percentiles;
+use super::time_series::{FinishedOperation, percentiles};
 use super::view_model::{BeforeAfterView, PeriodStats};
 use crate::metric::Histogram;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 
-/// The time when an operation ended, and its latency, or `None` if it failed.
-type FinishedOperation = (Time, Option<Duration>);
-
+/// Summarizes the operations that finished during a period of length `span`.
 fn period_stats(operations: &[FinishedOperation], span: Duration) -> PeriodStats {
     let mut histogram = Histogram::default();
-    operations
-        .iter()
-        .filter_map(|(_, latency)| *latency)
-        .for_each(|latency| histogram.add(latency));
+    for latency in operations.iter().filter_map(|operation| operation.latency) {
+        histogram.add(latency);
+    }
     PeriodStats {
         duration: span,
         // `completed` counts only the successful operations.
@@ -34,22 +33,21 @@ impl Session {
     #[must_use]
     pub fn before_after(&self, from: Time, split: Time) -> Vec<BeforeAfterView> {
         let names = self.script.scenario.cluster_names();
-        let clusters = names
-            .zip(&self.time_series.clusters)
-            .filter(|(_, cluster)| !cluster.finished_operations.is_empty());
-        let to_view = |(name, cluster): (&str, &super::time_series::ClusterLatency)| {
-            let (before, after) = cluster
-                .finished_operations
-                .split_at(cluster.finished_operations.partition_point(|(time, _)| *time < split));
-            BeforeAfterView {
-                name: name.to_string(),
-                before: period_stats(
-                    &before[before.partition_point(|(time, _)| *time < from)..],
-                    split.min(self.frontier_time()).since(from),
-                ),
-                after: period_stats(after, self.frontier_time().since(split)),
+        let mut views = Vec::new();
+        for (name, cluster) in names.zip(&self.time_series.clusters) {
+            let operations = &cluster.finished_operations;
+            if operations.is_empty() {
+                continue;
             }
-        };
-        clusters.map(to_view).collect()
+            let count_before = |time: Time| operations.partition_point(|op| op.finished_at < time);
+            let before = &operations[count_before(from.min(split))..count_before(split)];
+            let after = &operations[count_before(split)..];
+            views.push(BeforeAfterView {
+                name: name.to_string(),
+                before: period_stats(before, split.min(self.frontier_time()).since(from)),
+                after: period_stats(after, self.frontier_time().since(split)),
+            });
+        }
+        views
     }
 }

@@ -41,10 +41,17 @@ pub fn run_events(labs: Registry, text: &str, events: u32) -> Session {
     session
 }
 
-/// Runs nodes that each ping the next one without pause, for at least `events` events. Returns the
-/// event count and trace hash.
+/// The outcome of [`ping`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PingResult {
+    pub event_count: u64,
+    pub trace_hash: u64,
+}
+
+/// Runs nodes that each ping the next one without pause, for at least `events` events. This
+/// measures the bare simulator, without a protocol or metrics.
 #[must_use]
-pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
+pub fn ping(nodes: u32, events: u64) -> PingResult {
     let nodes = nodes.clamp(2, 10_000);
     let seed = 7;
     let mut world: World<Ping> = World::new(seed, LinkProfile::default());
@@ -63,7 +70,7 @@ pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
         while out.len() < EVENT_BATCH && world.step(&mut out) {}
         count += out.len() as u64;
     }
-    (count, world.trace_hash())
+    PingResult { event_count: count, trace_hash: world.trace_hash() }
 }
 
 #[cfg(test)]
@@ -73,6 +80,6 @@ mod tests {
     #[test]
     fn ping_is_deterministic() {
         assert_eq!(ping(5, 10_000), ping(5, 10_000));
-        assert!(ping(5, 10_000).0 >= 10_000);
+        assert!(ping(5, 10_000).event_count >= 10_000);
     }
 }

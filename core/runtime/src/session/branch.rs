@@ -1,8 +1,11 @@
 //! Saved variants of a scenario, and the search for the event at which two runs diverge.
 //!
-//! A branch is only a scenario's source text; its run is simulated on demand. A run *halts* before
-//! an event that takes too much wall-clock time to compute, unless that time limit has been lifted.
-//! A *session* is the open scenario and its run.
+//! A user saves a *branch* to try something else and compare the outcomes. Because runs are
+//! deterministic, a branch needs only the scenario's text. [`TraceDiff`] simulates that text beside
+//! the open session and compares the digests of their events one by one. For example, if only the
+//! branch enables a planted bug, the first differing event shows where that bug took effect.
+//!
+//! The [`session`](crate::session) module explains why a run may *halt*.
 
 use super::{Session, TraceDivergence};
 use alloc::boxed::Box;
@@ -13,10 +16,18 @@ use shardlab_sim::Event;
 
 const MAX_BRANCHES: usize = 12;
 
+/// A saved variant of the scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Branch {
+    pub name: String,
+    /// The scenario's text.
+    pub source: String,
+}
+
 impl Session {
-    /// The saved branches as `(name, source)`.
+    /// The saved branches, oldest first.
     #[must_use]
-    pub fn branches(&self) -> Vec<(String, String)> {
+    pub fn branches(&self) -> Vec<Branch> {
         self.branches.clone()
     }
 
@@ -26,15 +37,15 @@ impl Session {
         if self.branches.len() == MAX_BRANCHES {
             self.branches.remove(0);
         }
-        self.branches.push((name, self.text.clone()));
+        self.branches.push(Branch { name, source: self.text.clone() });
         self.revision += 1;
     }
 
     /// Swaps the current source with that of a saved branch.
     pub fn switch_branch(&mut self, branch: u32) {
-        let Some((name, text)) = self.branches.get(branch as usize).cloned() else { return };
-        self.branches[branch as usize] = (name, self.text.clone());
-        self.edit(&text);
+        let Some(branch) = self.branches.get_mut(branch as usize) else { return };
+        let source = core::mem::replace(&mut branch.source, self.text.clone());
+        self.edit(&source);
         self.revision += 1;
     }
 }
@@ -48,6 +59,7 @@ pub struct TraceDiff {
     common_prefix: u32,
 }
 
+/// How far a [`TraceDiff`] has got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TraceDiffStatus {
     /// This many events match so far.
@@ -96,6 +108,7 @@ impl TraceDiff {
         let mut theirs = other.timeline.trace().since(self.common_prefix).map(Event::digest);
         for seq in self.common_prefix..self.common_prefix.saturating_add(max_events) {
             match (ours.next(), theirs.next()) {
+                // One run has not been simulated this far, so a later step continues from here.
                 (None, _) if !session.is_complete() => break,
                 (_, None) if !other.is_complete() => break,
                 (None, None) => return TraceDiffStatus::Identical,

@@ -1,19 +1,21 @@
-//! Builds the simulated world for a scenario and implements `BuildContext` for its labs.
+//! Builds the simulated world for a scenario.
 //!
-//! A lab implements one kind of cluster, such as Raft. A node has a short name within its cluster
-//! (`n1`) and a full name within the run (`a.n1`). *Untimed* statements, which have no time or
-//! trigger, take effect at the start. A `Script` is a compiled scenario, and a `Run` is the state
-//! of one execution of it. `out` collects trace events.
+//! Each lab creates the nodes of its own clusters, but knows nothing of the run around them. It
+//! therefore works through a [`BuildContext`], which `ClusterBuilder` implements here. The builder
+//! assigns node IDs, and gives each new node the disk, clock and CPU settings that the scenario
+//! declares for it. It serves again whenever a node joins during the run.
+//!
+//! The [`session`](crate::session) module defines *untimed* statements, *short names* and `out`.
 
 use super::execute::execute;
 use super::key_source;
 use super::name::full_name;
 use super::precomputed::Precomputed;
 use super::run::{ExecutionId, Run};
-use super::script::{Script, is_environment_setting};
+use super::script::{Script, initial_commands, is_environment_setting};
 use crate::lab::{Bug, BuildContext, Config, PlannedOperation, Process, Request};
 use crate::scenario::ast::{DiskChange, LocationSpec};
-use crate::scenario::{ClusterSpec, Command, Scenario, When};
+use crate::scenario::{ClusterSpec, Command, Scenario};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
@@ -26,12 +28,17 @@ use shardlab_placement::keys::KeySet;
 use shardlab_sim::{DiskProfile, Event, LinkProfile, World};
 use shardlab_storage::{Item, Value};
 
+/// The list to which the simulator appends the events that a call causes.
 pub(super) type EventBuffer<'o> = &'o mut Vec<Event<Process>>;
+
+/// A placement weight of 1.0, in hundredths.
+pub(super) const DEFAULT_WEIGHT: u32 = 100;
 
 /// Clients reuse the strings of up to this many preloaded keys instead of allocating their own.
 /// Building a larger table would stall the UI.
 const MAX_INTERNED_KEYS: usize = 10_000;
 
+/// The settings of a link that no statement has changed. They are the same for every scenario.
 #[must_use]
 pub fn default_link_profile(_: &Scenario) -> LinkProfile {
     LinkProfile::default()
@@ -48,9 +55,7 @@ pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
         }
     }
     run.clusters = Rc::new(cluster_states);
-    let at_start = scenario.statements.iter().filter(|statement| statement.when == When::Start);
-    let commands: Vec<&Command> = at_start.map(|statement| &statement.command).collect();
-    for command in commands.iter().copied().filter(|command| is_environment_setting(command)) {
+    for command in initial_commands(scenario).filter(|command| is_environment_setting(command)) {
         execute(run, script, command, out);
     }
 }
@@ -66,10 +71,9 @@ pub(super) fn execute_initial_statements(run: &mut Run, script: &Script, out: Ev
 #[must_use]
 pub fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> u32 {
     let qualified_name = full_name(scenario, cluster, short_name);
-    let mut weight = 100; // A weight of 1.0.
-    for statement in &scenario.statements {
-        if let (When::Start, Command::Weight { nodes: names, weight: new_weight }) =
-            (&statement.when, &statement.command)
+    let mut weight = DEFAULT_WEIGHT;
+    for command in initial_commands(scenario) {
+        if let Command::Weight { nodes: names, weight: new_weight } = command
             && names.iter().any(|name| name == short_name || *name == qualified_name)
         {
             weight = *new_weight;
@@ -89,10 +93,9 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
         ring_position(&format!("{cluster_name}/{}", entry.short_name))
     });
     let mut profile = DiskProfile::default();
-    for statement in &scenario.statements {
-        if let (When::Start, Command::Disk(names, change)) = (&statement.when, &statement.command)
-            && (names.is_empty()
-                || names.iter().any(|name| run.nodes.resolve(name).contains(&node)))
+    for command in initial_commands(scenario) {
+        if let Command::Disk(names, change) = command
+            && (names.is_empty() || is_named(run, names, node))
         {
             apply_disk_change(&mut profile, change);
         }
@@ -102,15 +105,17 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     run.apply_clock_overrides(node);
     let is_server = is_server(run, scenario, node);
     // `Command::SetNodeCosts` sets processing costs and network card bandwidth.
-    for statement in &scenario.statements {
-        if let (When::Start, Command::SetNodeCosts(names, change)) =
-            (&statement.when, &statement.command)
-            && (names.is_empty() && is_server
-                || names.iter().any(|name| run.nodes.resolve(name).contains(&node)))
+    for command in initial_commands(scenario) {
+        if let Command::SetNodeCosts(names, change) = command
+            && ((names.is_empty() && is_server) || is_named(run, names, node))
         {
             run.world.preset_costs(node, *change);
         }
     }
+}
+
+fn is_named(run: &Run, names: &[String], node: NodeId) -> bool {
+    names.iter().any(|name| run.nodes.resolve(name).contains(&node))
 }
 
 /// Whether a `node` statement without names applies to the node.
@@ -118,15 +123,12 @@ pub(super) fn is_server(run: &Run, scenario: &Scenario, node: NodeId) -> bool {
     let Some(entry) = run.nodes.get(node) else { return false };
     matches!(entry.role, Role::Storage | Role::Replica | Role::Controller)
         || scenario.cluster(entry.cluster).is_some_and(|cluster| {
-            cluster
-                .lab_spec
-                .capabilities()
-                .named_servers()
-                .iter()
-                .any(|it| **it == *entry.short_name)
+            let named_servers = cluster.lab_spec.capabilities().named_servers();
+            named_servers.iter().any(|name| **name == *entry.short_name)
         })
 }
 
+/// Overwrites the settings of `profile` that `change` specifies.
 pub(super) fn apply_disk_change(profile: &mut DiskProfile, change: &DiskChange) {
     profile.access_latency = change.write_latency.unwrap_or(profile.access_latency);
     profile.sync_latency = change.sync_latency.unwrap_or(profile.sync_latency);
@@ -202,7 +204,7 @@ impl BuildContext for ClusterBuilder<'_> {
     }
 
     fn short_name(&self, node: NodeId) -> String {
-        self.run.nodes.get(node).map_or_else(String::new, |it| String::from(&*it.short_name))
+        self.run.nodes.get(node).map_or_else(String::new, |entry| String::from(&*entry.short_name))
     }
 
     fn full_name(&self, short_name: &str) -> String {

@@ -1,8 +1,9 @@
-//! Formats trace events for display.
+//! Turns trace events into the one-line descriptions of the event log and the timeline.
 //!
-//! `SimEventKind::Traced` wraps an event that a node or the scenario reported; the simulator
-//! generates the other kinds. `Number::fraction` takes millionths and formats as a percentage.
-//! A *partition* with sides is a network partition.
+//! The simulator's own events, such as a delivery or a crash, are described here. A
+//! `SimEventKind::Traced` event was reported by a node or by the scenario, and describes itself. A
+//! *partition* in this file is a network partition, and a *link rule* changes the links between two
+//! sets of nodes.
 
 use super::view_model::{EventCategory, EventView, TimelineLane};
 use crate::client::display;
@@ -19,14 +20,27 @@ use shardlab_sim::{
     SimEventKind,
 };
 
-/// The keyword and node by which a scenario's `when` statement can match this event, if any.
-#[must_use]
-pub fn trigger(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
+/// The `slowdown_percent` of a link or node that runs at normal speed.
+pub(super) const NORMAL_SPEED_PERCENT: u32 = 100;
+
+/// An event as a `when` statement names it, such as `n1 crashed`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TriggerEvent {
+    pub(super) keyword: &'static str,
+    pub(super) node: NodeId,
+}
+
+/// Returns `None` if no `when` statement can match the event.
+pub(super) fn trigger(event: &Event<Process>) -> Option<TriggerEvent> {
+    let of_this_node = |keyword: &'static str| Some(TriggerEvent { keyword, node: event.node });
     match &event.kind {
-        SimEventKind::Traced(traced) => traced.trigger(event.node),
-        SimEventKind::Fault(Fault::Crashed) => Some(("crashed", event.node)),
-        SimEventKind::Fault(Fault::Halted) => Some(("halted", event.node)),
-        SimEventKind::Fault(Fault::Started) => Some(("started", event.node)),
+        SimEventKind::Traced(traced) => {
+            let (keyword, node) = traced.trigger(event.node)?;
+            Some(TriggerEvent { keyword, node })
+        }
+        SimEventKind::Fault(Fault::Crashed) => of_this_node("crashed"),
+        SimEventKind::Fault(Fault::Halted) => of_this_node("halted"),
+        SimEventKind::Fault(Fault::Started) => of_this_node("started"),
         SimEventKind::Fault(_)
         | SimEventKind::Sent { .. }
         | SimEventKind::Delivered { .. }
@@ -40,7 +54,7 @@ pub fn trigger(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
 
 #[must_use]
 pub fn event_view(event: &Event<Process>, nodes: &NodeTable) -> EventView {
-    let (lane, kind, text) = describe_event(event, nodes);
+    let EventText { lane, kind, text } = describe_event(event, nodes);
     EventView {
         seq: event.seq,
         at: event.at,
@@ -73,20 +87,26 @@ fn category(event: &Event<Process>) -> EventCategory {
     }
 }
 
-/// Returns the event's lane, a short identifier of its kind, and its display text. A lane is a
-/// category on the page's timeline; `Network` also holds timers, disk writes and replies.
-fn describe_event(
-    event: &Event<Process>,
-    nodes: &NodeTable,
-) -> (TimelineLane, &'static str, String) {
+/// The parts of an `EventView` that depend on the kind of event.
+struct EventText {
+    /// The row of the page's timeline. `Network` also holds timers, disk writes and replies.
+    lane: TimelineLane,
+    /// A short identifier, such as `sent`.
+    kind: &'static str,
+    text: String,
+}
+
+fn describe_event(event: &Event<Process>, nodes: &NodeTable) -> EventText {
     let name = |node: NodeId| nodes.name(node);
+    let network =
+        |kind: &'static str, text: String| EventText { lane: TimelineLane::Network, kind, text };
     match &event.kind {
         SimEventKind::Sent { to, bytes, message } => {
             let text = message.text(nodes);
-            (TimelineLane::Network, "sent", format!("→ {} {text} ({bytes} B)", name(*to)))
+            network("sent", format!("→ {} {text} ({bytes} B)", name(*to)))
         }
         SimEventKind::Delivered { from } => {
-            (TimelineLane::Network, "delivered", format!("received from {}", name(*from)))
+            network("delivered", format!("received from {}", name(*from)))
         }
         SimEventKind::Lost { reason } => {
             let reason = match reason {
@@ -95,27 +115,27 @@ fn describe_event(
                 LossReason::ReceiverDown => "receiver is down",
                 LossReason::Dropped => "dropped by the scenario",
             };
-            (TimelineLane::Network, "lost", format!("⇥ message lost: {reason}"))
+            network("lost", format!("⇥ message lost: {reason}"))
         }
         SimEventKind::TimerFired(timer) => {
-            (TimelineLane::Network, "timer-fired", format!("timer fired: {}", timer.text()))
+            network("timer-fired", format!("timer fired: {}", timer.text()))
         }
         SimEventKind::WriteCompleted { bytes } => {
-            (TimelineLane::Network, "write-completed", format!("wrote {bytes} B to disk"))
+            network("write-completed", format!("wrote {bytes} B to disk"))
         }
         SimEventKind::Requested { request, .. } => {
-            (TimelineLane::Operation, "requested", request.text())
+            EventText { lane: TimelineLane::Operation, kind: "requested", text: request.text() }
         }
-        SimEventKind::Replied { reply, .. } => {
-            (TimelineLane::Network, "replied", display::format_reply(reply))
-        }
+        SimEventKind::Replied { reply, .. } => network("replied", display::format_reply(reply)),
         SimEventKind::Traced(traced) => {
             let description = traced.describe(nodes);
-            (description.lane, description.kind, description.text)
+            EventText { lane: description.lane, kind: description.kind, text: description.text }
         }
-        SimEventKind::Fault(fault) => {
-            (TimelineLane::Fault, fault_kind(*fault), format_fault(*fault))
-        }
+        SimEventKind::Fault(fault) => EventText {
+            lane: TimelineLane::Fault,
+            kind: fault_kind(*fault),
+            text: format_fault(*fault),
+        },
     }
 }
 
@@ -131,12 +151,14 @@ fn format_side(side: &NodeSelector, declared_names: &[String], nodes: &NodeTable
     if names.len() > MAX_NAMES { format!("{} nodes", names.len()) } else { names.join(" ") }
 }
 
+/// Describes the links that a rule affects and its changes, as in `n1 to n2: no loss`.
 #[must_use]
-pub fn format_link_rule(
-    (rule, (from, to)): (&LinkRule, SideNames<'_>),
-    nodes: &NodeTable,
-) -> String {
-    let is_all = |side: &NodeSelector| matches!(side, NodeSelector::AllExcept(excluded) if excluded.is_empty());
+pub fn format_link_rule(rule: &LinkRule, names: SideNames<'_>, nodes: &NodeTable) -> String {
+    let (from, to) = names;
+    let is_all = |side: &NodeSelector| match side {
+        NodeSelector::AllExcept(excluded) => excluded.is_empty(),
+        NodeSelector::Only(_) => false,
+    };
     let links = if is_all(&rule.from) && is_all(&rule.to) {
         String::from("all links")
     } else {
@@ -160,8 +182,8 @@ pub fn format_link_rule(
         rate => format!("{}/s", Number::bytes(rate).format()),
     });
     let slow = change.slowdown_percent.map(|percent| match percent {
-        100 => String::from("normal speed"),
-        // 100% is normal speed. `Number::ratio` takes millionths, and 1% is 10,000 of them.
+        NORMAL_SPEED_PERCENT => String::from("normal speed"),
+        // `Number::ratio` takes millionths, and 1% is 10,000 of them.
         slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
     });
     let parts = [
@@ -176,17 +198,22 @@ pub fn format_link_rule(
     format!("{links}: {}", parts.join(", "))
 }
 
+/// Describes a network partition, as in `isolated: n3` or `partition: n1 n2 | n3`.
 #[must_use]
 pub fn format_partition(
-    (partition, (left, right)): (&NetworkPartition, SideNames<'_>),
+    partition: &NetworkPartition,
+    names: SideNames<'_>,
     nodes: &NodeTable,
 ) -> String {
+    let (left, right) = names;
     let left = format_side(&partition.left, left, nodes);
     let right = format_side(&partition.right, right, nodes);
-    match (&partition.left, &partition.right, partition.one_way) {
-        (_, _, true) => format!("one-way partition: {left} cannot reach {right}"),
-        (NodeSelector::Only(_), NodeSelector::AllExcept(_), false) => format!("isolated: {left}"),
-        (NodeSelector::AllExcept(_), NodeSelector::Only(_), false) => format!("isolated: {right}"),
+    if partition.one_way {
+        return format!("one-way partition: {left} cannot reach {right}");
+    }
+    match (&partition.left, &partition.right) {
+        (NodeSelector::Only(_), NodeSelector::AllExcept(_)) => format!("isolated: {left}"),
+        (NodeSelector::AllExcept(_), NodeSelector::Only(_)) => format!("isolated: {right}"),
         _ => format!("partition: {left} | {right}"),
     }
 }

@@ -1,7 +1,11 @@
-//! Edits of the scenario's source text, with undo and redo.
+//! Edits the scenario's source text, with undo and redo.
+//!
+//! The text is a run's only input, so every action on the page ends up here. For example, the
+//! button that crashes a node inserts a `crash` statement at the playback position. Undo therefore
+//! only has to keep the earlier texts.
 
 use super::Session;
-use crate::scenario::{Edit, LoadSource, When, apply_edit, rewrite};
+use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, rewrite};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,8 +15,10 @@ const MAX_UNDO_DEPTH: usize = 200;
 /// Time added to a run when a statement is inserted at its end.
 const RUN_EXTENSION: Duration = Duration::seconds(5);
 
+/// Returns `text` with its `seed` statement set to `seed`.
 #[must_use]
 pub fn with_seed(text: &str, seed: u64) -> String {
+    // Only other kinds of edit depend on the end of the run.
     let unused_run_end = Time::ZERO;
     apply_edit(text, &Edit::Seed(seed), unused_run_end)
 }
@@ -70,7 +76,7 @@ impl Session {
         self.insert_statement_at(self.seek_target(), statement);
     }
 
-    /// Inserts a statement at time `now`. If that is after the playback position, no past event is
+    /// Inserts a statement at `time`. If that is after the playback position, no past event is
     /// recomputed.
     pub fn insert_statement_at(&mut self, time: Time, statement: &str) {
         let mut text = self.text.clone();
@@ -78,24 +84,29 @@ impl Session {
             text.push('\n');
         }
         let line = format!("{:<8} {statement}\n", format!("at {time}"));
-        // Keep trailing expectations at the end of the source. `span.0` is a starting byte offset.
-        let offset =
-            self.script.scenario.expectations.first().map_or(text.len(), |e| e.span.0 as usize);
-        let offset = if text.is_char_boundary(offset) { offset } else { text.len() };
-        let expectations_are_last =
-            self.script.scenario.expectations.iter().all(|e| e.span.0 as usize >= offset)
-                && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < offset);
-        text.insert_str(if expectations_are_last { offset } else { text.len() }, &line);
+        text.insert_str(self.insertion_offset(&text), &line);
         // A cluster that only computes key placement simulates no machines and needs no more time.
         let has_machines = self
-            .script
-            .scenario
+            .scenario()
             .key_holding_clusters()
             .any(|spec| spec.lab_spec.lab().simulates_nodes());
         if has_machines && time >= self.end() {
             text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
         }
         self.edit(&text);
+    }
+
+    /// The byte offset in `text` for a new statement: before the expectations if they come last, so
+    /// that they stay there, and otherwise at the end.
+    fn insertion_offset(&self, text: &str) -> usize {
+        let Scenario { statements, expectations, .. } = self.scenario();
+        let Some(first_expectation) = expectations.first() else { return text.len() };
+        // `span.0` is the byte offset at which a statement or expectation starts.
+        let offset = first_expectation.span.0;
+        let expectations_are_last = statements.iter().all(|statement| statement.span.0 < offset)
+            && expectations.iter().all(|expectation| expectation.span.0 >= offset);
+        let offset = offset as usize;
+        if expectations_are_last && text.is_char_boundary(offset) { offset } else { text.len() }
     }
 
     /// Removes statements scheduled after the playback position and triggers that have not fired,
@@ -111,7 +122,8 @@ impl Session {
             When::On { .. } => !self.view.has_fired(&self.script, *index),
         });
         let lines: Vec<u32> = future_statements.map(|(_, statement)| statement.line).collect();
-        let retained = (1..).zip(self.text.lines()).filter(|(line, _)| !lines.contains(line));
+        let numbered_lines = (1..).zip(self.text.lines());
+        let retained = numbered_lines.filter(|(number, _)| !lines.contains(number));
         let text: String = retained.flat_map(|(_, line)| [line, "\n"]).collect();
         if !lines.is_empty() {
             self.edit(&text);

@@ -1,16 +1,17 @@
-//! Queries over the trace: events, causal chains and timeline markers.
+//! Queries over the trace, from which the page draws its event log, causal chains and timeline.
 //!
-//! A session holds two simulation instances: `self.view` is at the playback position, and the
-//! timeline's *frontier* is the furthest state computed. `EventView` and `MarkerView` are unrelated
-//! to `self.view`; they are formatted for display. A *lane* is a row of the displayed timeline, and
-//! a *verdict* is the result of a scenario's `expect` line. A *lab* is a kind of simulated system.
+//! The trace reaches up to the frontier, so a query that should show only the past stops at the
+//! playback position. The [`session`](crate::session) module defines *frontier*, *lane*, *marker*
+//! and `seq`.
 
-use super::{EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe};
+use super::{
+    Arrival, EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe,
+};
 use crate::lab::{ExplanationStep, TraceView};
 use crate::scenario::{self, Command};
 use alloc::vec::Vec;
 use shardlab_base::text::bidi::isolate_rtl;
-use shardlab_base::{Duration, MessageClass, NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::SimEventKind;
 
 impl Session {
@@ -43,15 +44,16 @@ impl Session {
         self.timeline.trace().get(seq).map(|event| self.timeline.describe_event(event))
     }
 
+    /// Up to `count` events, starting at sequence number `from`.
     #[must_use]
     pub fn events(&self, from: u32, count: u32) -> Vec<EventView> {
         let events = self.timeline.trace().since(from).take(count as usize);
         events.map(|event| self.timeline.describe_event(event)).collect()
     }
 
-    /// Sender, receiver and class of each message delivered in the given range of events.
+    /// The messages that are delivered by the `count` events starting at sequence number `from`.
     #[must_use]
-    pub fn arrivals(&self, from: u32, count: u32) -> Vec<(NodeId, NodeId, MessageClass)> {
+    pub fn arrivals(&self, from: u32, count: u32) -> Vec<Arrival> {
         let trace = self.timeline.trace();
         let arrival = |seq: u32| {
             let event = trace.get(seq)?;
@@ -59,7 +61,7 @@ impl Session {
             let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
                 return None;
             };
-            Some((from, event.node, message.class()))
+            Some(Arrival { from, to: event.node, class: message.class() })
         };
         (from..from.saturating_add(count)).filter_map(arrival).collect()
     }
@@ -88,6 +90,7 @@ impl Session {
     /// messages.
     #[must_use]
     pub fn recent_foreground_events(&self, max_events: usize) -> Vec<EventView> {
+        // The search is bounded, because an idle cluster may have no other events for a long time.
         const MAX_LOOKBACK: u32 = 30_000;
         let (nodes, end) = (&self.timeline.frontier().nodes, self.seq_after(self.now()));
         let seqs = (end.saturating_sub(MAX_LOOKBACK)..end).rev();
@@ -162,12 +165,9 @@ impl Session {
             if let (Some(_), Some(at)) = (verdict.holds, verdict.at) {
                 let outcome = verdict.outcome();
                 // The marker links to the first trace event that supports the verdict.
-                // `is_recovery` applies only to fault markers, such as a restart.
                 let seq = verdict.evidence.first().copied();
-                lanes.verdicts.push((
-                    MarkerView { at, seq, text: verdict.text, is_recovery: false },
-                    outcome,
-                ));
+                let marker = MarkerView { at, seq, text: verdict.text, is_recovery: false };
+                lanes.verdicts.push((marker, outcome));
             }
         }
         lanes

@@ -1,11 +1,13 @@
-//! Executes scenario commands against a run.
+//! Executes a scenario's commands against a run.
 //!
-//! A node's full name may have a cluster prefix, as in `a.n1`; its *short name* is `n1`. The name
-//! `leader` stands for the current leaders, optionally of one cluster (`a.leader`) or replica group
-//! (`g1.leader`). `run.world` is the simulator, and `out` collects trace events.
+//! [`execute`] first resolves the command's names to nodes. It then injects a fault into the
+//! simulator, asks a lab to change its cluster's topology, or hands an operation to a client, which
+//! it creates on first use. The submodules handle node faults, network faults and the commands that
+//! labs define.
 //!
-//! One name may stand for several nodes: it may name a set of nodes, a rack or a region, and a
-//! short name matches in every cluster. A *lab* is one kind of simulated system, such as Raft.
+//! The name `leader` is resolved when the command runs. It stands for the current leader of every
+//! cluster, or for that of one cluster (`a.leader`) or replica group (`g1.leader`). The
+//! [`session`](crate::session) module explains the other kinds of name, and `out`.
 
 mod fault;
 mod lab;
@@ -31,6 +33,13 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_storage::{Key, Value};
 
+/// The keys that traffic uses if the scenario does not load any from a pattern.
+const DEFAULT_KEY_PATTERN: &str = "user:{n}";
+const DEFAULT_KEY_COUNT: u32 = 1_000;
+
+/// About 35 years, which is small enough to add to a time without overflow.
+const MAX_INTERVAL_MICROS: u128 = 1 << 50;
+
 /// Executes `command` at the current simulation time.
 pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: EventBuffer<'_>) {
     let resolver = NameResolver {
@@ -49,8 +58,6 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             // counts as one.
             run.record_fault(script, node, run.world.now());
         }),
-        // `EnableTornWrites` makes the next crash tear in-flight writes. `Disk` and `SetNodeCosts` change the simulated
-        // hardware: the disk, or processing costs and network card bandwidth.
         Command::Pause(names)
         | Command::Resume(names)
         | Command::Wipe(names)
@@ -170,12 +177,12 @@ fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
     let is_match = |short_name: &str| {
         short_name
             .strip_prefix(name)
-            .is_some_and(|suffix| suffix.bytes().all(|b| b.is_ascii_digit()))
+            .is_some_and(|suffix| suffix.bytes().all(|byte| byte.is_ascii_digit()))
     };
     let entries = run.nodes.all().iter().enumerate();
     let clients: Vec<NodeId> = entries
         .filter(|(_, entry)| entry.role == Role::Client && is_match(&entry.short_name))
-        .map(|(n, _)| NodeId(n as u32))
+        .map(|(index, _)| NodeId(index as u32))
         .collect();
     for_each_node(run, &clients, |run, node| {
         send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
@@ -208,39 +215,49 @@ fn execute_placement_command(
     }
 }
 
-/// Resolves `leader` to each cluster's node with the highest `leader_rank`: the term in which it
-/// leads or, with several Raft groups, how many it leads. `restart` and `resume` reuse the previous
-/// resolution: after `crash leader`, `restart leader` means the crashed node, not its successor.
+/// Resolves the names of leaders in `command`, and returns the node that `leader` stands for in
+/// each cluster. `restart` and `resume` reuse the previous resolution: after `crash leader`,
+/// `restart leader` means the crashed node, not its successor.
 fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
-    for name in
-        referenced_names(command).filter(|name| !is_recovery && leader_qualifier(name).is_some())
-    {
-        if let Some(group) = group_of_leader(scenario, name) {
-            resolve_group_leaders(run, name, resolve_prefix(scenario, group));
-            continue;
-        }
-        let mut best: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
-        for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
-            if let Some(rank) = run.world.machine(node).and_then(|process| process.leader_rank()) {
-                let best = best.entry(entry.cluster).or_insert_with(|| (rank, node));
-                *best = (*best).max((rank, node));
+    if !is_recovery {
+        for name in referenced_names(command).filter(|name| leader_qualifier(name).is_some()) {
+            match group_of_leader(scenario, name) {
+                Some(group) => resolve_group_leaders(run, scenario, name, group),
+                None => run.resolved_leaders = current_leaders(run),
             }
         }
-        run.resolved_leaders = best.into_iter().map(|(_, (_, node))| node).collect();
     }
     run.resolved_leaders.clone()
 }
 
-/// Binds `name` to the leader of `group` in each of `clusters`.
-fn resolve_group_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
+/// Each cluster's node with the highest `leader_rank`, which is the term in which it leads or, with
+/// several Raft groups, how many it leads. A deposed leader may not know yet that it was replaced.
+fn current_leaders(run: &Run) -> Vec<NodeId> {
+    let mut best_by_cluster: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
+    for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
+        if let Some(rank) = run.world.machine(node).and_then(|process| process.leader_rank()) {
+            let best = best_by_cluster.entry(entry.cluster).or_insert((rank, node));
+            *best = (*best).max((rank, node));
+        }
+    }
+    best_by_cluster.into_values().map(|(_rank, node)| node).collect()
+}
+
+/// Binds `name` to the leader of `group` in each cluster that the group's prefix selects.
+fn resolve_group_leaders(run: &mut Run, scenario: &Scenario, name: &str, group: &str) {
+    let (clusters, group) = resolve_prefix(scenario, group);
     run.resolved_group_leaders.retain(|(leader_name, _)| leader_name != name);
     for cluster in clusters {
-        let members =
-            (0..).map(NodeId).zip(run.nodes.all()).filter(|(_, entry)| entry.cluster == cluster);
-        let term = |(node, _)| Some((run.world.machine(node)?.group_leader_term(group)?, node));
-        let newest = members.filter_map(term).max();
-        run.resolved_group_leaders.extend(newest.map(|(_, node)| (String::from(name), node)));
+        let nodes = (0..).map(NodeId).zip(run.nodes.all());
+        let members = nodes.filter(|(_, entry)| entry.cluster == cluster);
+        let leaders = members.filter_map(|(node, _)| {
+            let term = run.world.machine(node)?.group_leader_term(group)?;
+            Some((term, node))
+        });
+        if let Some((_highest_term, leader)) = leaders.max() {
+            run.resolved_group_leaders.push((String::from(name), leader));
+        }
     }
 }
 
@@ -334,6 +351,7 @@ pub(super) fn ensure_client(
     Some(node)
 }
 
+/// Hands `operation` to the client `name` in each selected cluster whose lab supports it.
 pub(super) fn submit_operation(
     run: &mut Run,
     script: &Script,
@@ -360,6 +378,40 @@ fn send_admin_command(run: &mut Run, node: NodeId, command: &AdminCommand, out: 
     }
 }
 
+/// The keys of a `traffic` statement. Clients use the keys that `load` statements preloaded, from a
+/// file or a pattern, if there are any.
+fn traffic_keys(run: &Run, script: &Script, spec: &TrafficSpec) -> KeyGenerator {
+    let scenario = &script.scenario;
+    let pattern = match scenario.loads.first().map(|load| &load.source) {
+        Some(LoadSource::Pattern(pattern)) => pattern.as_str(),
+        _ => DEFAULT_KEY_PATTERN,
+    };
+    let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
+    let count = spec.key_count.unwrap_or(if loaded > 0 { loaded } else { DEFAULT_KEY_COUNT });
+    let mut file_keys = sample_file_keys(scenario, &script.files);
+    if file_keys.is_empty() {
+        // `with_interned` only saves memory, by sharing the preloaded keys' allocations.
+        KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
+    } else {
+        file_keys.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
+        KeyGenerator::from_list(file_keys, pattern, spec.distribution)
+    }
+}
+
+/// The mean time that each client of a `traffic` statement leaves between its operations.
+fn mean_interval(spec: &TrafficSpec) -> Duration {
+    let micros = match spec.think_time {
+        Some(think_time) => u128::from(think_time.0),
+        // The clients share the rate, which is in millionths of an operation per second. With the
+        // conversion to microseconds, that gives a factor of 10^6 * 10^6.
+        None => {
+            u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate_millionths.max(1))
+        }
+    };
+    Duration(micros.min(MAX_INTERVAL_MICROS) as u64)
+}
+
+/// Creates the clients of a `traffic` statement if necessary, and replaces their workload.
 pub(super) fn start_traffic(
     run: &mut Run,
     script: &Script,
@@ -367,35 +419,7 @@ pub(super) fn start_traffic(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
-    // Clients use the keys that `load` statements preloaded, from a file or a pattern, if any.
-    let first_load = scenario.loads.first();
-    let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
-    let pattern = match first_load.map(|load| &load.source) {
-        Some(LoadSource::Pattern(pattern)) => pattern.as_str(),
-        _ => "user:{n}",
-    };
-    let count = spec.key_count.unwrap_or(if loaded > 0 { loaded } else { 1_000 });
-    let mut file_keys = sample_file_keys(scenario, &script.files);
-    let keys = match file_keys.is_empty() {
-        true => {
-            // `with_interned` only saves memory, by sharing the preloaded keys' allocations.
-            KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
-        }
-        false => {
-            file_keys.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
-            KeyGenerator::from_list(file_keys, pattern, spec.distribution)
-        }
-    };
-    // About 35 years, which is small enough to add to a time without overflow.
-    const MAX_INTERVAL_MICROS: u128 = 1 << 50;
-    // Mean interval per client in microseconds. The rate is in millionths of an operation per
-    // second, hence the factor of 10^6 * 10^6.
-    let interval = match spec.think_time {
-        Some(think_time) => u128::from(think_time.0),
-        None => {
-            u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate_millionths.max(1))
-        }
-    };
+    let keys = traffic_keys(run, script, spec);
     for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
         let targets_other_cluster =
             spec.cluster.as_ref().is_some_and(|name| *name != cluster_spec.name);
@@ -408,7 +432,7 @@ pub(super) fn start_traffic(
                 continue;
             };
             let workload = Workload {
-                mean_interval: Duration(interval.min(MAX_INTERVAL_MICROS) as u64),
+                mean_interval: mean_interval(spec),
                 // The share of each kind of operation, in parts per million.
                 get_ppm: spec.get_ppm,
                 put_ppm: spec.put_ppm,

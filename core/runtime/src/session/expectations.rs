@@ -3,7 +3,7 @@
 //! An *expectation* is an `expect` line: an assertion (an invariant or a metric comparison) with a
 //! temporal operator and an optional negation. An assertion's *subject* is the name in parentheses,
 //! such as the cluster `a` in `moved(a)`. A lab may have one combined invariant, whose *conjuncts*
-//! are all its other invariants. A run is *truncated* if a resource limit stopped it early.
+//! are all its other invariants.
 //!
 //! `always`, `sometimes` and `eventually` speak of the whole run, so the checker evaluates their
 //! assertions as the run proceeds and hands the results to a `PropertyMonitor`. It begins once all
@@ -24,11 +24,11 @@ mod verdict;
 
 use super::metric_source::MetricSource;
 use super::run::Truncation;
-use super::view_model::Verdict;
+use super::view_model::{UntestedConjunct, Verdict};
 use crate::client;
 use crate::lab::{ErasedCheckInput, InvariantRef, Registry};
 use crate::scenario::{self, Assertion, Expectation, Expected, Scenario};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -64,8 +64,8 @@ pub struct ExpectationChecker {
     optimistic_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
-    /// Expectation index and measurement at the first violation of each `always` expectation.
-    first_violations: Vec<(usize, Rc<str>)>,
+    /// The measurement at the first violation of each `always` expectation, by expectation index.
+    first_violations: BTreeMap<usize, Rc<str>>,
     /// The indexes of the expectations that have met a `result` which they could not compare.
     with_incomparable_results: BTreeSet<usize>,
     /// Whether any expectation has an explicit temporal operator.
@@ -87,11 +87,10 @@ impl ExpectationChecker {
             .clone()
             .map(|expectation| ResolvedInvariant::new(scenario, expectation))
             .collect();
-        let monitors = expectations.zip(resolved_invariants.iter());
-        let monitors = monitors.map(|(expectation, resolved)| {
-            PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref()))
-        });
-        let monitors: Vec<_> = monitors.collect();
+        let mut monitors = Vec::new();
+        for (expectation, resolved) in expectations.zip(resolved_invariants.iter()) {
+            monitors.push(PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref())));
+        }
         let followed_metrics: Vec<&str> = scenario
             .expectations
             .iter()
@@ -104,7 +103,7 @@ impl ExpectationChecker {
             temporal_monitors: monitors,
             resolved_invariants,
             implicit,
-            first_violations: Vec::new(),
+            first_violations: BTreeMap::new(),
             with_incomparable_results: BTreeSet::new(),
             follows_clock: scenario.expectations.iter().any(has_temporal_operator),
             follows_messages: followed_metrics.iter().any(|name| MESSAGE_METRICS.contains(name)),
@@ -160,6 +159,7 @@ impl ExpectationChecker {
     /// Samples the assertions from `source.now` to `until`, a gap in which only the clock changes.
     /// `seq` is the event before the gap.
     pub fn observe_gap(&mut self, source: MetricSource<'_>, until: Time, seq: u32) {
+        // A tick is a multiple of `SAMPLE_INTERVAL`, and every `stride`-th one is sampled.
         let first_tick = source.now.0 / SAMPLE_INTERVAL.0 + 1;
         let last_tick = until.0 / SAMPLE_INTERVAL.0;
         let Some(span) = last_tick.checked_sub(first_tick) else { return };
@@ -180,6 +180,8 @@ impl ExpectationChecker {
         }
     }
 
+    /// Evaluates the expectation at `index` and, if the result counts as evidence, passes it to the
+    /// expectation's monitors.
     fn observe_expectation(&mut self, source: &MetricSource<'_>, index: usize, seq: u32) {
         let monitor = &mut self.temporal_monitors[index];
         let operator = monitor.operator();
@@ -217,7 +219,7 @@ impl ExpectationChecker {
         }
         if operator == TemporalOperator::Always && !holds {
             let measured = format_measurement(source, assertion, resolved);
-            self.first_violations.push((index, measured.into()));
+            self.first_violations.entry(index).or_insert_with(|| measured.into());
         }
         monitor.observe(source.now, seq, holds);
         if let TemporalOperator::Eventually(within) = operator {
@@ -234,20 +236,20 @@ impl ExpectationChecker {
         &self,
         source: &MetricSource<'_>,
         expectation_index: usize,
-    ) -> Vec<(&'static str, &'static str)> {
-        self.map_conjuncts(source, expectation_index, |invariant, cluster| {
-            invariant.vacuous_reason(cluster)
+    ) -> Vec<UntestedConjunct> {
+        self.map_conjuncts(source, expectation_index, |name, invariant, cluster| {
+            Some(UntestedConjunct { name, reason: invariant.vacuous_reason(cluster)? })
         })
     }
 
-    /// Applies `find` to each conjunct in each cluster. Returns the distinct results with the
-    /// conjuncts' names.
+    /// Calls `find` with the name and definition of each conjunct, for each cluster. Returns the
+    /// distinct results.
     fn map_conjuncts<F: PartialEq>(
         &self,
         source: &MetricSource<'_>,
         expectation_index: usize,
-        find: impl Fn(InvariantRef, &ErasedCheckInput<'_>) -> Option<F>,
-    ) -> Vec<(&'static str, F)> {
+        find: impl Fn(&'static str, InvariantRef, &ErasedCheckInput<'_>) -> Option<F>,
+    ) -> Vec<F> {
         let expectation = source.scenario.expectations.get(expectation_index);
         let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) = (
             self.resolved_invariants.get(expectation_index),
@@ -259,15 +261,12 @@ impl ExpectationChecker {
         for (index, cluster) in resolved.cluster_ids.iter().zip(resolved.inputs(source)) {
             let Some(spec) = source.scenario.cluster(*index) else { continue };
             for conjunct in spec.lab_spec.lab().conjuncts(keyword) {
-                let result = source
-                    .scenario
-                    .labs
-                    .invariant(conjunct)
-                    .and_then(|invariant| find(invariant, &cluster));
-                let result = result
-                    .map(|result| (conjunct, result))
-                    .filter(|result| !found.contains(result));
-                found.extend(result);
+                if let Some(invariant) = source.scenario.labs.invariant(conjunct)
+                    && let Some(result) = find(conjunct, invariant, &cluster)
+                    && !found.contains(&result)
+                {
+                    found.push(result);
+                }
             }
         }
         found
@@ -284,16 +283,16 @@ impl ExpectationChecker {
         )
     }
 
+    /// The names of the expectation's conjuncts that are violated in some cluster.
     #[must_use]
     pub fn violated_conjuncts(
         &self,
         source: &MetricSource<'_>,
         expectation_index: usize,
     ) -> Vec<&'static str> {
-        let violated = self.map_conjuncts(source, expectation_index, |invariant, cluster| {
-            (!invariant.holds(cluster)).then_some(())
-        });
-        violated.into_iter().map(|(conjunct, ())| conjunct).collect()
+        self.map_conjuncts(source, expectation_index, |name, invariant, cluster| {
+            (!invariant.holds(cluster)).then_some(name)
+        })
     }
 
     /// The verdicts so far. Expectations still open when a run is truncated remain undecided.
@@ -314,8 +313,6 @@ impl ExpectationChecker {
             if !is_explicit && end_seq.is_none() && monitor.decision(/* ended */ None).is_none() {
                 continue;
             }
-            let first_violation =
-                self.first_violations.iter().find(|(violated, _)| *violated == index);
             let restricted = assertion::restrict_to_worst_cluster(source, &expectation.assertion);
             let input = VerdictInput {
                 source,
@@ -324,7 +321,7 @@ impl ExpectationChecker {
                 resolved: self.resolved_invariants[index].as_ref(),
                 monitor,
                 optimistic_monitor: &self.optimistic_monitors[index],
-                first_violation: first_violation.map(|(_, measured)| &**measured),
+                first_violation: self.first_violations.get(&index).map(|measured| &**measured),
                 had_incomparable_result: self.with_incomparable_results.contains(&index),
                 end_seq,
                 truncated,
@@ -394,6 +391,7 @@ fn concerns(scenario: &Scenario, assertion: &Assertion, cluster: usize) -> bool 
     }
 }
 
+/// The operator with which an expectation is monitored, which may differ from the one written.
 fn temporal_operator(
     expectation: &Expectation,
     resolved: Option<&ResolvedInvariant>,

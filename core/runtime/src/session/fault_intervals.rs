@@ -1,8 +1,14 @@
-//! Tracks the intervals with an active fault, which charts shade.
+//! Finds the intervals during which some fault is active, so that charts can shade them.
 //!
-//! CPUs, disks and links have a *severity* score that grows as they get slower or less reliable. A
-//! score above the baseline counts as a fault. A *link rule* changes all links between two sets of
-//! nodes.
+//! Crashes and partitions have clear ends, but a slow disk or a lossy link is a fault only in
+//! comparison with how the run began. The simulator therefore gives CPUs, disks and links a
+//! *severity* score, which grows as they get slower or less reliable. The score at time zero is the
+//! *baseline*, and anything above it counts as a fault. For example, a scenario that starts with 1
+//! % message loss, raises it to 9 % at 2 s and returns to 1 % at 3 s has one interval, from 2 to 3
+//! s.
+//!
+//! A *link rule* changes all links between two sets of nodes. Only one of those links is tracked,
+//! as a sample, because their number is quadratic.
 
 use super::view_model::FaultInterval;
 use crate::lab::Process;
@@ -11,24 +17,41 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{Fault, LinkProfile, World};
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Component {
+    CpuAndNic,
+    Disk,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Severity {
+    baseline: u32,
+    current: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct TrackedLink {
+    baseline_severity: u32,
+    current: LinkProfile,
+}
+
 /// The currently active faults. Settings at time zero form the baseline.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FaultTracker {
     /// Crashed, halted or paused nodes.
     down_nodes: Vec<NodeId>,
     partitioned: bool,
-    /// Maps `(node, is_disk)` to the `(baseline, current)` severity of the node's disk or, if
-    /// `is_disk` is false, of its CPU and NIC.
-    node_severities: BTreeMap<(NodeId, bool), (u32, u32)>,
+    /// The components whose settings have changed after time zero.
+    node_severities: BTreeMap<(NodeId, Component), Severity>,
     /// Number of link rules at time zero.
     initial_rules: u32,
-    /// For each rule added after time zero, one `(from, to)` link that it matches, with the link's
-    /// baseline severity and current settings.
-    links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
+    /// For each rule added after time zero, one link that it matches, keyed by sender and receiver.
+    links: BTreeMap<(NodeId, NodeId), TrackedLink>,
     pub(super) intervals: Vec<FaultInterval>,
 }
 
 impl FaultTracker {
+    /// Applies a fault event, and opens or closes an interval if that was the first or last fault.
     pub(super) fn record_fault(
         &mut self,
         world: &World<Process>,
@@ -47,27 +70,29 @@ impl FaultTracker {
                 self.initial_rules = rule_index.0 + 1;
             }
             Fault::LinkRuleAdded { rule_index } => self.apply_link_rule(world, rule_index.0),
-            Fault::NodeCostChanged { before: previous, after: current }
-            | Fault::DiskChanged { before: previous, after: current }
-                if now > Time::ZERO =>
-            {
-                // `previous` and `current` wrap the severity scores before and after the change.
-                let key = (node, matches!(fault, Fault::DiskChanged { .. }));
-                let baseline =
-                    self.node_severities.get(&key).map_or(previous.0, |(baseline, _)| *baseline);
-                self.node_severities.insert(key, (baseline, current.0));
+            Fault::NodeCostChanged { before, after } if now > Time::ZERO => {
+                self.record_severity(node, Component::CpuAndNic, before.0, after.0);
+            }
+            Fault::DiskChanged { before, after } if now > Time::ZERO => {
+                self.record_severity(node, Component::Disk, before.0, after.0);
             }
             _ => {}
         }
         let is_degraded = self.partitioned
             || !self.down_nodes.is_empty()
-            || self.node_severities.values().any(|(baseline, current)| current > baseline)
-            || self.links.values().any(|(baseline, current)| current.severity() > *baseline);
+            || self.node_severities.values().any(|severity| severity.current > severity.baseline)
+            || self.links.values().any(|link| link.current.severity() > link.baseline_severity);
         match self.intervals.last_mut().filter(|interval| interval.until.is_none()) {
             Some(open) if !is_degraded => open.until = Some(now),
             None if is_degraded => self.intervals.push(FaultInterval { from: now, until: None }),
             _ => {}
         }
+    }
+
+    /// The score `before` the first change of a component is its baseline.
+    fn record_severity(&mut self, node: NodeId, component: Component, before: u32, after: u32) {
+        let unchanged = Severity { baseline: before, current: before };
+        self.node_severities.entry((node, component)).or_insert(unchanged).current = after;
     }
 
     /// Starts tracking a link that the rule matches, and applies the rule to all tracked links.
@@ -76,17 +101,19 @@ impl FaultTracker {
         let Some((rule, _)) = network.rule(rule_index) else { return };
         let nodes = || (0..world.len() as u32).map(NodeId);
         let sample = nodes().filter(|from| rule.from.contains(*from)).find_map(|from| {
-            Some((from, nodes().find(|to| *to != from && rule.to.contains(*to))?))
+            let to = nodes().find(|to| *to != from && rule.to.contains(*to))?;
+            Some((from, to))
         });
         if let Some((from, to)) = sample.filter(|sample| !self.links.contains_key(sample)) {
-            // The link under the initial rules, and under all rules that precede the new one.
-            let [baseline, current] = [self.initial_rules, rule_index]
-                .map(|rule_count| network.profile_under_first_rules(rule_count, from, to));
-            self.links.insert((from, to), (baseline.severity(), current));
+            let baseline = network.profile_under_first_rules(self.initial_rules, from, to);
+            // This excludes the new rule, which the loop below applies.
+            let current = network.profile_under_first_rules(rule_index, from, to);
+            let link = TrackedLink { baseline_severity: baseline.severity(), current };
+            self.links.insert((from, to), link);
         }
-        for ((from, to), (_, current)) in self.links.iter_mut() {
+        for ((from, to), link) in &mut self.links {
             if rule.from.contains(*from) && rule.to.contains(*to) {
-                rule.change.apply(current);
+                rule.change.apply(&mut link.current);
             }
         }
     }

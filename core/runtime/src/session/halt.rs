@@ -1,6 +1,10 @@
-//! To keep the UI responsive, an event that exceeds its wall-clock time limit is interrupted and
-//! rolled back. An interactive run then halts just before that event until the user lifts the
-//! limit.
+//! Stops an interactive run before an event that would freeze the page.
+//!
+//! One event, such as a SQL query over millions of rows, can take seconds to compute. If it exceeds
+//! the wall-clock limit, it is interrupted, which leaves the simulation in an inconsistent state.
+//! The session then restores a checkpoint, replays to just before the event, and *halts* there
+//! until the user lifts the limit. The limit thus decides how far a run gets, but never what
+//! happens in it.
 
 use super::Session;
 use shardlab_base::Time;

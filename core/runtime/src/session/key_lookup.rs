@@ -1,4 +1,8 @@
-//! Shows where a key is placed by each cluster and by real systems' hash functions.
+//! Answers the page's question "where does this key live?".
+//!
+//! Each simulated cluster explains its own lookup step by step. For comparison, the key is also
+//! hashed as Redis Cluster, Cassandra and memcached would hash it, so that a reader can check the
+//! result against a real system.
 
 use super::run::Run;
 use super::script::Script;
@@ -8,6 +12,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::{HashFunction, md5, random_partitioner_token};
 use shardlab_placement::slots::{hash_tag, redis_slot};
 
+/// The place of a key in one simulated cluster or real system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLookupView {
     /// Name of the simulated cluster, or of a real system shown for comparison, such as Cassandra.
@@ -28,10 +33,8 @@ pub struct KeyLookupView {
 pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookupView> {
     let mut views = Vec::new();
     for (index, spec) in script.scenario.clusters.iter().enumerate() {
-        let found = run
-            .clusters
-            .get(index)
-            .and_then(|it| it.locate_key(&run.world, &run.nodes, index, key));
+        let state = run.clusters.get(index);
+        let found = state.and_then(|state| state.locate_key(&run.world, &run.nodes, index, key));
         let Some(KeyLocation { position, lookup_steps, owners: mut names }) = found else {
             continue;
         };
@@ -48,9 +51,12 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             other_replicas: names,
         });
     }
-    let digest = md5(key.as_bytes());
-    // Ketama uses the digest's first four bytes; the remainder modulo 2^32 is its last four.
-    let [a, b, c, d, .., w, x, y, z] = digest;
+    views.extend(real_system_lookups(key));
+    views
+}
+
+fn real_system_lookups(key: &str) -> Vec<KeyLookupView> {
+    let mut views = Vec::new();
     let real_system = |system: &str, steps: Vec<(&'static str, String)>| KeyLookupView {
         system: String::from(system),
         cluster: None,
@@ -68,9 +74,12 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
     views.push(real_system("Cassandra, Murmur3", alloc::vec![("token", token.to_string())]));
     let token = random_partitioner_token(key.as_bytes());
     views.push(real_system("Cassandra, random", alloc::vec![("token", token.to_string())]));
-    let point = u32::from_le_bytes([a, b, c, d]);
+    // Ketama reads the digest's first four bytes as a little-endian number. The remainder modulo
+    // 2^32 is its last four bytes, read as a big-endian number.
+    let digest = md5(key.as_bytes());
+    let point = u128::from_le_bytes(digest) as u32;
     views.push(real_system("memcached, ketama", alloc::vec![("point", point.to_string())]));
-    let point = u32::from_be_bytes([w, x, y, z]);
+    let point = u128::from_be_bytes(digest) as u32;
     views.push(real_system("md5(key) % 2^32", alloc::vec![("point", point.to_string())]));
     views
 }

@@ -1,5 +1,10 @@
-//! Key sources for `load` statements, which preload keys: patterns, inline lists and CSV files.
-//! Also looks up a node's region and rack, another input to key placement.
+//! Produces the keys of `load` statements, which store data in a cluster before the run begins.
+//!
+//! A load takes its keys from a pattern such as `user:{n}`, from an inline list, or from a column
+//! of a CSV file. There can be millions, so [`LoadCursor`] reads them one at a time without
+//! allocating, and can be put aside while the page renders.
+//!
+//! The module also looks up a node's region and rack, which are the other input to key placement.
 
 use crate::client::pattern::KeyPattern;
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
@@ -25,25 +30,31 @@ const IS_LAST_CHUNK: bool = true;
 
 /// All keys of one load, in order. A pattern such as `user:{n}` yields one key per number.
 /// A file yields at most `MAX_FILE_KEYS`, and none if it is missing.
-pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
-    let (mut pattern, mut listed, mut cells) = (None, [].iter(), None);
+pub fn keys<'l>(
+    load: &'l LoadSpec,
+    files: &'l Files,
+) -> Box<dyn Iterator<Item = Cow<'l, [u8]>> + 'l> {
     match &load.source {
-        LoadSource::Pattern(text) => pattern = Some((text, 0..u64::from(load.count))),
-        LoadSource::List(keys) => listed = keys.iter(),
+        LoadSource::Pattern(text) => {
+            let pattern = KeyPattern::new(text, load.count);
+            let numbers = 0..u64::from(load.count);
+            Box::new(
+                numbers.map(move |number| Cow::<[u8]>::Owned(pattern.text(number).into_bytes())),
+            )
+        }
+        LoadSource::List(keys) => Box::new(keys.iter().map(|key| Cow::Borrowed(key.as_bytes()))),
         LoadSource::File { name, column } => {
-            cells = files.get(name).map(|bytes| column_of(bytes, column));
+            let cells = files.get(name).map(|bytes| column_of(bytes, column));
+            Box::new(cells.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::<[u8]>::Owned))
         }
     }
-    let generated = pattern.into_iter().flat_map(|(text, numbers)| {
-        let pattern = KeyPattern::new(text, load.count);
-        numbers.map(move |number| Cow::Owned(pattern.text(number).into_bytes()))
-    });
-    let file_keys = cells.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
-    generated.chain(listed.map(|key| Cow::Borrowed(key.as_bytes()))).chain(file_keys)
 }
 
 /// Approximate number of evenly spaced rows sampled from a large file.
 const TARGET_SAMPLE_ROWS: usize = 20_000;
+
+/// The bytes that reading a sample is assumed to consume, which need not be skipped.
+const ESTIMATED_ROW_BYTES: usize = 64;
 
 /// Samples the keys that simulated clients will request. Keeps duplicates, so that key frequency
 /// follows the file. Empty without files.
@@ -69,25 +80,32 @@ pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
     rows
 }
 
-const ESTIMATED_ROW_BYTES: usize = 64;
+/// A key that a `load` statement yields.
+#[derive(Clone, Copy, Debug)]
+pub struct LoadedKey<'k> {
+    /// The position of the statement among the cursor's loads.
+    pub load_index: usize,
+    /// The position of the key within that load.
+    pub key_index: usize,
+    pub bytes: &'k [u8],
+}
 
 /// A resumable position in the keys of several loads.
 #[derive(Clone, Debug, Default)]
 pub struct LoadCursor {
     /// Index of the current load.
     load: usize,
+    /// The number of keys read from the current load.
     keys_read: usize,
+    /// `None` until the current load has been opened.
     reader: Option<LoadReader>,
+    /// Holds the latest key of a pattern or file.
     key_buffer: Vec<u8>,
 }
 
 impl LoadCursor {
-    /// Returns `(load index, key index within the load, key)`.
-    pub fn next<'c>(
-        &'c mut self,
-        loads: &[&'c LoadSpec],
-        files: &Files,
-    ) -> Option<(usize, usize, &'c [u8])> {
+    /// Returns `None` after the last key of the last load. Every call must pass the same `loads`.
+    pub fn next<'c>(&'c mut self, loads: &[&'c LoadSpec], files: &Files) -> Option<LoadedKey<'c>> {
         loop {
             let load = *loads.get(self.load)?;
             let reader = self.reader.get_or_insert_with(|| LoadReader::new(load, files));
@@ -115,15 +133,16 @@ impl LoadCursor {
             }
             self.skip_load();
         }
-        let (load, key_index) = (self.load, self.keys_read);
+        let (load_index, key_index) = (self.load, self.keys_read);
         self.keys_read += 1;
-        let key = match &loads[load].source {
+        let bytes = match &loads[load_index].source {
             LoadSource::List(keys) => keys[key_index].as_bytes(),
             LoadSource::Pattern(_) | LoadSource::File { .. } => &self.key_buffer[..],
         };
-        Some((load, key_index, key))
+        Some(LoadedKey { load_index, key_index, bytes })
     }
 
+    /// Abandons the remaining keys of the current load, and moves on to the next.
     pub fn skip_load(&mut self) {
         (self.load, self.keys_read, self.reader) = (self.load + 1, 0, None);
     }
@@ -136,6 +155,7 @@ pub struct KeyCollector {
     cursor: LoadCursor,
 }
 
+/// The state that a cursor needs to read one kind of source.
 #[derive(Clone, Debug)]
 enum LoadReader {
     Pattern(KeyPattern),
@@ -157,10 +177,10 @@ impl KeyCollector {
     /// Collects up to `max_keys` more keys. Returns the set once the loads are exhausted.
     pub fn step(&mut self, loads: &[&LoadSpec], files: &Files, max_keys: usize) -> Option<KeySet> {
         for _ in 0..max_keys {
-            let Some((.., key)) = self.cursor.next(loads, files) else {
+            let Some(key) = self.cursor.next(loads, files) else {
                 return Some(core::mem::take(&mut self.set).finish());
             };
-            if !self.set.push(key) {
+            if !self.set.push(key.bytes) {
                 // The key would exceed the set's byte limit, so drop the rest of this load.
                 self.cursor.skip_load();
             }
@@ -195,6 +215,7 @@ pub fn loads_of<'s>(scenario: &'s Scenario, cluster: &str) -> Vec<&'s LoadSpec> 
     scenario.loads.iter().filter(applies).collect()
 }
 
+/// Collects all keys of `cluster` at once.
 #[must_use]
 pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
     let mut collector = KeyCollector::default();
@@ -213,7 +234,11 @@ pub fn node_location(scenario: &Scenario, short_name: &str, full_name: &str) -> 
     let mut location = FailureDomain::default();
     for (number, spec) in (1..).zip(&scenario.locations) {
         if spec.nodes.iter().any(|name| name == short_name || name == full_name) {
-            *(if spec.is_region { &mut location.region } else { &mut location.rack }) = number;
+            if spec.is_region {
+                location.region = number;
+            } else {
+                location.rack = number;
+            }
         }
     }
     location
@@ -222,18 +247,27 @@ pub fn node_location(scenario: &Scenario, short_name: &str, full_name: &str) -> 
 /// Length of the file prefix in which `lacks_column` looks for a first value of the column.
 const PROBE_BYTES: usize = 65_536;
 
+/// Whether the start of a CSV file has no value in `column`.
 #[must_use]
 pub fn lacks_column(csv: &[u8], column: &str) -> bool {
     let mut head = &csv[..csv.len().min(PROBE_BYTES)];
     ColumnReader::new(head, column).next(&mut head, IS_LAST_CHUNK).is_none()
 }
 
-/// Each `(file, column)` that the scenario loads but the supplied file lacks.
+/// A column from which the scenario loads keys, but which the supplied file lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingColumn {
+    pub file: String,
+    pub column: String,
+}
+
+/// Checks the files that have been supplied. `missing_files` lists the others.
 #[must_use]
-pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, String)> {
+pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<MissingColumn> {
     let missing = |load: &LoadSpec| {
         let LoadSource::File { name, column } = &load.source else { return None };
-        lacks_column(files.get(name)?, column).then(|| (name.clone(), column.clone()))
+        lacks_column(files.get(name)?, column)
+            .then(|| MissingColumn { file: name.clone(), column: column.clone() })
     };
     scenario.loads.iter().filter_map(missing).collect()
 }

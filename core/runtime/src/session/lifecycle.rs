@@ -1,20 +1,21 @@
-//! Opens, reloads and computes a session, either synchronously or incrementally.
+//! Opens a session, reloads it after an edit, and drives its computation.
 //!
-//! A session holds two simulation instances: the timeline's *frontier* computes ahead, and the
-//! *view* is at the playback position. A `Script` is a scenario with its schedule and input files.
+//! The CLI can simply run a scenario to its end, but the page has one thread and must keep
+//! rendering. [`Session::compute`] therefore does a bounded amount of work per call, in the first
+//! of these phases that is unfinished:
 //!
-//! Startup has two phases. First the labs do their *precomputation*, such as placing the initial
-//! keys, and then the timeline preloads disks and boots nodes (`is_starting`). The `budget` limits
-//! the wall-clock time of a single event; the run *halts* just before an event that exceeds it,
-//! until the user chooses to continue.
+//! 1. The labs do their *precomputation*, such as placing the keys of a placement analysis.
+//! 2. The timeline preloads the disks and boots the nodes (see `startup`).
+//! 3. The frontier simulates the run.
+//! 4. The clients' histories are checked for linearizability, if that was requested.
 //!
-//! A *precomputed* cluster only analyzes key placement, all of it in the first phase.
-//! `Progress::clusters_done` counts those whose keys are placed. `revision` is a change counter
-//! that tells the UI to redraw.
+//! A reload keeps the run up to the time at which the old and new scripts diverge. The
+//! [`session`](crate::session) module defines *frontier*, *view*, *incremental* and *halt*.
 
 use super::Session;
 use super::key_source::Files;
 use super::precomputed::{Precomputed, Progress};
+use super::run::WORK_PER_EVENT;
 use super::script::Script;
 use super::startup;
 use super::time_series::TimeSeries;
@@ -26,8 +27,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, ExecutionBudget, Time};
 
-/// Startup measures its CPU cost in work units; this many take about as long as one event.
-const WORK_PER_EVENT: u64 = 64;
+/// The step size of `run_to_end`. It only has to be large enough to make the loop's cost small.
+const EVENTS_PER_BATCH: u32 = 100_000;
+
+/// How a session divides and limits its computation.
+#[derive(Clone, Copy)]
+struct Pacing {
+    incremental: bool,
+    event_time_budget: BudgetRef,
+}
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
 fn new_timeline(script: &Script, incremental: bool) -> Timeline {
@@ -47,8 +55,8 @@ impl Session {
     /// Like `open`, with input files.
     #[must_use]
     pub fn open_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        let (incremental, budget) = (false, None);
-        Self::create(labs, text, files, &Precomputed::default(), (incremental, budget))
+        let pacing = Pacing { incremental: false, event_time_budget: None };
+        Self::create(labs, text, files, &Precomputed::default(), pacing)
     }
 
     /// Opens a scenario, deferring expensive work to `compute`. Until then, clusters that analyze
@@ -61,43 +69,35 @@ impl Session {
     /// Like `open_incremental`, with input files.
     #[must_use]
     pub fn open_incremental_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        let (incremental, budget) = (true, None);
-        Self::create(labs, text, files, &Precomputed::default(), (incremental, budget))
+        let pacing = Pacing { incremental: true, event_time_budget: None };
+        Self::create(labs, text, files, &Precomputed::default(), pacing)
     }
 
     /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted_at`.
     #[must_use]
     pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
-        let incremental = true;
-        Self::create(
-            labs,
-            text,
-            Rc::default(),
-            &Precomputed::default(),
-            (incremental, Some(budget)),
-        )
+        let pacing = Pacing { incremental: true, event_time_budget: Some(budget) };
+        Self::create(labs, text, Rc::default(), &Precomputed::default(), pacing)
     }
 
     /// Opens another scenario that shares this session's files and precomputed results.
     #[must_use]
     pub fn open_sibling(&self, text: &str) -> Self {
         let Script { files, precomputed, event_time_budget, .. } = &self.script;
-        Self::create(
-            self.labs(),
-            text,
-            files.clone(),
-            precomputed,
-            (self.incremental, *event_time_budget),
-        )
+        let pacing =
+            Pacing { incremental: self.incremental, event_time_budget: *event_time_budget };
+        Self::create(self.labs(), text, files.clone(), precomputed, pacing)
     }
 
+    /// The labs may reuse the results in `previous` instead of computing them again.
     fn create(
         labs: Registry,
         text: &str,
         files: Rc<Files>,
         previous: &Precomputed,
-        (incremental, event_time_budget): (bool, BudgetRef),
+        pacing: Pacing,
     ) -> Self {
+        let Pacing { incremental, event_time_budget } = pacing;
         let (scenario, diagnostics) = scenario::parse(labs, text);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         let pending_precomputation = precomputed.finish_or_defer(&scenario, incremental);
@@ -153,10 +153,10 @@ impl Session {
         // Otherwise progress is simulated time.
         let preparation =
             self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
-        let (done, total) = preparation
-            .map_or((self.frontier_time().min(target).0, target.0), |(done, total)| {
-                (done as u64, total as u64)
-            });
+        let (done, total) = match preparation {
+            Some((placed_keys, total_keys)) => (placed_keys as u64, total_keys as u64),
+            None => (self.frontier_time().min(target).0, target.0),
+        };
         Some(Progress {
             done,
             total: total.max(1),
@@ -182,6 +182,7 @@ impl Session {
         self.pending_precomputation.is_some() || self.pending_seek.is_some() || self.is_starting()
     }
 
+    /// Whether the timeline is still preloading disks and booting nodes.
     pub(super) fn is_starting(&self) -> bool {
         self.timeline.startup_work_done().is_some()
     }
@@ -215,14 +216,13 @@ impl Session {
         let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
         // Keep the old run up to the time at which the two scripts start to differ. It is reusable
         // only if it had started and the new keys are ready.
-        match self.script.divergence_time(&script).filter(|_| {
-            !is_deferred && self.script.precomputed.is_complete() && !self.is_starting()
-        }) {
+        let is_reusable =
+            !is_deferred && self.script.precomputed.is_complete() && !self.is_starting();
+        match self.script.divergence_time(&script).filter(|_| is_reusable) {
             Some(time) => self.timeline.invalidate_from(time, &self.view),
             None => self.timeline = new_timeline(&script, self.incremental),
         }
-        (self.checked_histories, self.history_checker) = (None, None);
-        self.time_series = TimeSeries::default();
+        self.discard_trace_analyses();
         self.text = text;
         self.script = script;
         self.diagnostics = diagnostics;
@@ -266,7 +266,7 @@ impl Session {
 
     /// Computes the whole run without checkpoints. Seeking still works, but replays from the start.
     pub fn run_to_end(&mut self) {
-        while !self.compute_without_checkpoints(100_000) {}
+        while !self.compute_without_checkpoints(EVENTS_PER_BATCH) {}
     }
 
     pub(super) fn compute_without_checkpoints(&mut self, max_events: u32) -> bool {
@@ -286,9 +286,16 @@ impl Session {
         }
     }
 
-    pub(super) fn reset_view_to(&mut self, time: Time) {
-        (self.checked_histories, self.history_checker) = (None, None);
+    /// Discards what was derived from the trace, after part of the trace may have been replaced.
+    fn discard_trace_analyses(&mut self) {
+        self.checked_histories = None;
+        self.history_checker = None;
         self.time_series = TimeSeries::default();
+    }
+
+    /// Replaces the view, which may belong to a discarded run, and seeks to `time`.
+    pub(super) fn reset_view_to(&mut self, time: Time) {
+        self.discard_trace_analyses();
         self.view = self.timeline.checkpoint_at(Time::ZERO).clone();
         self.seek(time);
     }

@@ -1,9 +1,17 @@
-//! Evaluates the scenario language's metrics by name.
+//! Evaluates the scenario language's metrics by name, for expectations and for display.
 //!
-//! In `moved(a)`, `moved` is the metric's *keyword* and `a` its *subject*: a cluster, node, table
-//! or other named object. Each cluster belongs to a *lab*, a kind of system that may define metrics
-//! of its own. A *placement analysis* is a lab that assigns keys to nodes without simulating
-//! machines. A cluster's `ledger` tracks which nodes hold each key.
+//! In `moved(a)`, `moved` is the metric's *keyword* and `a` is its *subject*: a cluster, node,
+//! table or other named object. Without a subject, a metric covers all clusters.
+//! [`MetricSource::evaluate`] first resolves the subject. For clusters, it then asks the labs, the
+//! shared key-value client and the replica ledger, which tracks the nodes that hold each key, and
+//! takes the first answer.
+//!
+//! A value alone can mislead. For example, `lost` is zero in a cluster that never held a key, which
+//! says nothing about its durability. Such a metric is *vacuous*, and
+//! [`MetricSource::vacuous_reason`] says why. The submodules recognize further values on which a
+//! verdict must not rely.
+//!
+//! The [`session`](crate::session) module defines *placement analysis*.
 
 mod per_cluster;
 mod stalled;
@@ -16,6 +24,7 @@ use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
 use crate::metric::ReplicaLedger;
+use crate::metric::ledger::NodeUsage;
 use crate::scenario::{MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -33,6 +42,34 @@ pub use shardlab_base::number::{DisplayUnit, Number};
 const START_UP: Time = Time(100_000);
 
 const NO_KEYS: &str = "no key was loaded or written";
+
+/// The metrics that are vacuous in a cluster without keys.
+const KEY_METRICS: [&str; 9] = [
+    "lost",
+    "balance",
+    "load-cv",
+    "moved",
+    "moved-keys",
+    "unavailable",
+    "unavailable-now",
+    "unavailable-time",
+    "size-variance",
+];
+
+/// How unevenly a cluster's keys are spread over its nodes. Both ratios are in millionths.
+#[derive(Default)]
+struct KeyImbalance {
+    peak_to_mean: i64,
+    coefficient_of_variation: i64,
+}
+
+/// The first of the reasons, provided that none of them is missing.
+fn unanimous_reason(
+    mut reasons: impl Iterator<Item = Option<&'static str>>,
+) -> Option<&'static str> {
+    let first = reasons.next()??;
+    reasons.all(|reason| reason.is_some()).then_some(first)
+}
 
 /// The run state from which metrics and invariants are evaluated.
 #[derive(Clone, Copy, Debug)]
@@ -64,81 +101,85 @@ impl MetricSource<'_> {
         if keyword == "share" && subject.is_some_and(|nodes| self.names_empty_analysis(nodes)) {
             return Some("no key was placed");
         }
-        let targets = self.scenario.cluster_names().enumerate();
-        let targets =
-            targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
-        let reports_metric = |index: &usize| {
-            let lab_spec = self.scenario.cluster(*index).map(|it| &it.lab_spec);
-            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().is_analysis()) {
-                true => self.metrics.clusters().get(*index).is_some_and(|m| {
-                    self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
-                }),
-                false => {
-                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().simulates_nodes())
-                        && self.scenario.has_metric(*index, keyword)
-                }
-            }
-        };
-        let indexes: Vec<usize> = targets.map(|(index, _)| index).filter(reports_metric).collect();
+        let indexes = self.reporting_clusters(name);
         if subject.is_none() && indexes.len() > 1 {
             // Labs keep their samples in different places, so each cluster is asked separately.
-            let mut reasons = indexes.iter().map(|index| {
+            return unanimous_reason(indexes.iter().map(|index| {
                 let subject = Some(self.scenario.cluster(*index)?.name.clone());
                 self.vacuous_reason(&MetricName { keyword: keyword.into(), subject })
-            });
-            let first = reasons.next()??;
-            return reasons.all(|reason| reason.is_some()).then_some(first);
+            }));
         }
-        let per_cluster: Vec<_> =
+        let per_cluster: Vec<&ClusterMetrics> =
             indexes.iter().filter_map(|index| self.metrics.clusters().get(*index)).collect();
         if per_cluster.is_empty() {
             return None;
         }
+        let client_reason = || {
+            if indexes.iter().any(|index| self.has_other_client_samples(*index, keyword)) {
+                return None;
+            }
+            client::metrics::vacuous_reason(
+                keyword,
+                &per_cluster.iter().map(|metrics| &metrics.client),
+            )
+        };
         let lab_reason = || {
-            let mut per_cluster = per_cluster.iter().map(|m| m.lab.vacuous_reason(keyword));
-            let first = per_cluster.next()??;
-            per_cluster.all(|other| other.is_some()).then_some(first)
+            unanimous_reason(per_cluster.iter().map(|metrics| metrics.lab.vacuous_reason(keyword)))
         };
         let key_reason = || {
-            let is_key_metric = matches!(
-                keyword,
-                "lost"
-                    | "balance"
-                    | "load-cv"
-                    | "moved"
-                    | "moved-keys"
-                    | "unavailable"
-                    | "unavailable-now"
-                    | "unavailable-time"
-                    | "size-variance"
-            );
-            let is_analysis = |index: &usize| {
-                self.scenario.cluster(*index).is_some_and(|it| it.lab_spec.lab().is_analysis())
+            let lacks_keys = KEY_METRICS.contains(&keyword)
+                && !indexes.iter().any(|index| self.has_held_keys(*index, keyword));
+            lacks_keys.then_some(NO_KEYS)
+        };
+        client_reason().or_else(lab_reason).or_else(key_reason)
+    }
+
+    /// The indexes of the clusters that the metric's subject selects and that report the metric.
+    fn reporting_clusters(&self, name: &MetricName) -> Vec<usize> {
+        let keyword = name.keyword.as_str();
+        let mut indexes = Vec::new();
+        for (index, spec) in self.scenario.clusters.iter().enumerate() {
+            if name.subject.as_ref().is_some_and(|subject| *subject != spec.name) {
+                continue;
+            }
+            let lab = spec.lab_spec.lab();
+            let reports_metric = if lab.is_analysis() {
+                self.metrics.clusters().get(index).is_some_and(|metrics| {
+                    self.scenario
+                        .labs
+                        .metric(keyword, core::iter::once(&metrics.lab), self.now)
+                        .is_some()
+                })
+            } else {
+                lab.simulates_nodes() && self.scenario.has_metric(index, keyword)
             };
-            let mut has_keys =
-                indexes.iter().zip(&per_cluster).map(|(index, m)| match is_analysis(index) {
-                    true => m.lab.vacuous_reason(keyword).is_none(),
-                    false => m.common.ledger.has_acked_writes(),
-                });
-            let mut has_no_keys = || !has_keys.any(|has| has);
-            (is_key_metric && has_no_keys()).then_some(NO_KEYS)
-        };
-        // A lab with a built-in workload measures this client metric itself, so the shared client
-        // metrics being empty proves nothing.
-        let has_lab_clients = |index: &usize| {
-            self.scenario
-                .cluster(*index)
-                .is_some_and(|it| it.lab_spec.capabilities().reports_client_metric(keyword))
-        };
-        let client_reason =
-            || client::metrics::vacuous_reason(keyword, &per_cluster.iter().map(|m| &m.client));
+            if reports_metric {
+                indexes.push(index);
+            }
+        }
+        indexes
+    }
+
+    /// Whether a client metric may have samples although the shared client has completed nothing.
+    fn has_other_client_samples(&self, cluster: usize, keyword: &str) -> bool {
+        // A lab with a built-in workload measures the metric itself.
+        let spec = self.scenario.cluster(cluster);
+        let is_measured_by_lab =
+            spec.is_some_and(|spec| spec.lab_spec.capabilities().reports_client_metric(keyword));
         // An overdue operation has not completed, but already counts against availability.
-        let has_overdue_samples =
-            |index: &usize| keyword == "available" && self.overdue_op_count(*index) > 0;
-        let has_other_samples =
-            indexes.iter().any(|index| has_lab_clients(index) || has_overdue_samples(index));
-        let client_reason = if has_other_samples { None } else { client_reason() };
-        client_reason.or_else(lab_reason).or_else(key_reason)
+        is_measured_by_lab || (keyword == "available" && self.overdue_op_count(cluster) > 0)
+    }
+
+    /// Whether the cluster has had keys to which the metric `keyword` could apply.
+    fn has_held_keys(&self, cluster: usize, keyword: &str) -> bool {
+        let Some(metrics) = self.metrics.clusters().get(cluster) else { return false };
+        let spec = self.scenario.cluster(cluster);
+        if spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis()) {
+            // A placement analysis writes no keys, so the ledger knows nothing of them.
+            metrics.lab.vacuous_reason(keyword).is_none()
+        } else {
+            metrics.common.ledger.has_acked_writes()
+        }
     }
 
     /// Whether the metric's value only stands in for a missing measurement. A count without samples
@@ -148,8 +189,9 @@ impl MetricSource<'_> {
             && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
     }
 
-    /// Whether the metric is a utilization of a run that has just begun. It is an average since time
-    /// zero, so an overloaded cluster starts at 0 %, and one message takes an idle one to 50 %.
+    /// Whether the metric is a utilization of a run that has just begun. It is an average since
+    /// time zero, so an overloaded cluster starts at 0 %, and one message takes an idle one to 50
+    /// %.
     pub(super) fn is_starting_up(&self, name: &MetricName) -> bool {
         name.keyword == "busy" && self.now < START_UP
     }
@@ -264,20 +306,21 @@ impl MetricSource<'_> {
         clusters.filter_map(value_of).reduce(Number::combine).unwrap_or(lab_value)
     }
 
+    /// The metric's value over a range of cluster indexes, from the first collector that has one.
     fn metric_of_clusters(&self, keyword: &str, clusters: Range<usize>) -> Option<Number> {
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
         let lab_specs = clusters
             .clone()
             .filter_map(|index| self.scenario.cluster(index))
-            .map(|it| &it.lab_spec);
-        let lab_metrics = per_cluster.iter().map(|m| &m.lab);
+            .map(|spec| &spec.lab_spec);
+        let lab_metrics = per_cluster.iter().map(|metrics| &metrics.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(self.combine_labs(keyword, clusters, number));
         }
         // A metric of reads is undefined without reads.
         if client::metrics::is_read_metric(keyword)
-            && per_cluster.iter().all(|m| m.client.read_latency.sample_count() == 0)
+            && per_cluster.iter().all(|metrics| metrics.client.read_latency.sample_count() == 0)
         {
             return None;
         }
@@ -285,7 +328,9 @@ impl MetricSource<'_> {
             || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes());
         match keyword {
             // `touched` counts the partitions read by the query of the last `explain` statement.
-            "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
+            "touched" if per_cluster.iter().all(|metrics| metrics.scanned_partitions.is_none()) => {
+                return None;
+            }
             "touched" => {}
             // The remaining metrics need simulated machines.
             _ if !has_machines => return None,
@@ -308,7 +353,7 @@ impl MetricSource<'_> {
         let overdue = || clusters.clone().map(|cluster| self.overdue_op_count(cluster)).sum();
         client::metrics::aggregate(
             keyword,
-            &per_cluster.iter().map(|m| &m.client),
+            &per_cluster.iter().map(|metrics| &metrics.client),
             self.now,
             overdue,
         )
@@ -334,55 +379,62 @@ impl MetricSource<'_> {
         clusters: Range<usize>,
         per_cluster: &[ClusterMetrics],
     ) -> Option<Number> {
-        let sum = |f: fn(&ClusterMetrics) -> u64| -> u64 { per_cluster.iter().map(f).sum() };
-        let keys = || sum(|m| m.common.ledger.live_key_count());
+        let sum =
+            |count: fn(&ClusterMetrics) -> u64| -> u64 { per_cluster.iter().map(count).sum() };
+        let keys = || sum(|metrics| metrics.common.ledger.live_key_count());
         Some(match keyword {
             "moved" => {
                 let ledgers = per_cluster.iter().map(|metrics| &metrics.common.ledger);
                 Number::fraction(ReplicaLedger::moved_ppm(ledgers))
             }
-            "moved-keys" => Number::count(sum(|m| m.common.ledger.moved())),
-            "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.total_transferred().bytes)),
-            "copied" => Number::count(sum(|m| m.common.ledger.total_transferred().keys)),
+            "moved-keys" => Number::count(sum(|metrics| metrics.common.ledger.moved())),
+            "moved-bytes" => {
+                Number::bytes(sum(|metrics| metrics.common.ledger.total_transferred().bytes))
+            }
+            "copied" => {
+                Number::count(sum(|metrics| metrics.common.ledger.total_transferred().keys))
+            }
             "balance" => {
-                let max_to_mean =
-                    clusters.map(|index| self.key_imbalance(index)).map(|(ratio, _)| ratio);
-                Number::ratio(max_to_mean.max().unwrap_or(0))
+                let ratios = clusters.map(|index| self.key_imbalance(index).peak_to_mean);
+                Number::ratio(ratios.max().unwrap_or(0))
             }
             "load-cv" => {
-                let variation = clusters.map(|index| self.key_imbalance(index)).map(|(_, cv)| cv);
+                let variation =
+                    clusters.map(|index| self.key_imbalance(index).coefficient_of_variation);
                 Number::ratio(variation.max().unwrap_or(0))
             }
             "keys" => Number::count(keys()),
             "bytes" => {
                 let cluster_bytes = |index: usize| {
                     self.storage_nodes(index)
-                        .map(|node| self.keys_and_bytes(index, node).1)
+                        .map(|node| self.node_usage(index, node).bytes)
                         .sum::<u64>()
                 };
                 Number::bytes(clusters.map(cluster_bytes).sum())
             }
             // A whole cluster stores 100 % of its keys; fractions are in millionths.
             "share" => Number::fraction(1_000_000),
-            "lost" => Number::count(sum(|m| m.common.ledger.lost())),
-            "unavailable" => Number::count(sum(|m| m.common.ledger.peak_unavailable())),
-            "unavailable-now" => Number::count(sum(|m| m.common.ledger.unavailable())),
+            "lost" => Number::count(sum(|metrics| metrics.common.ledger.lost())),
+            "unavailable" => Number::count(sum(|metrics| metrics.common.ledger.peak_unavailable())),
+            "unavailable-now" => Number::count(sum(|metrics| metrics.common.ledger.unavailable())),
             "unavailable-time" => {
-                let longest = per_cluster.iter().map(|m| m.common.ledger.longest_outage(self.now));
+                let longest = per_cluster
+                    .iter()
+                    .map(|metrics| metrics.common.ledger.longest_outage(self.now));
                 Number::time(longest.max().unwrap_or(0))
             }
             "messages-per-read" => {
-                let read_message_millionths = sum(|m| m.read_cost.message_millionths());
-                let reads = sum(|m| m.client.read_latency.sample_count()).max(1);
+                let read_message_millionths = sum(|metrics| metrics.read_cost.message_millionths());
+                let reads = sum(|metrics| metrics.client.read_latency.sample_count()).max(1);
                 Number::ratio(
                     i64::try_from(read_message_millionths / reads).unwrap_or(MAX_MILLIONTHS),
                 )
             }
-            "messages" => Number::count(sum(|m| m.sent_messages)),
-            "sent-bytes" => Number::bytes(sum(|m| m.sent_bytes)),
-            "lost-messages" => Number::count(sum(|m| m.lost_messages)),
+            "messages" => Number::count(sum(|metrics| metrics.sent_messages)),
+            "sent-bytes" => Number::bytes(sum(|metrics| metrics.sent_bytes)),
+            "lost-messages" => Number::count(sum(|metrics| metrics.lost_messages)),
             "touched" => {
-                let touched = per_cluster.iter().filter_map(|m| m.scanned_partitions);
+                let touched = per_cluster.iter().filter_map(|metrics| metrics.scanned_partitions);
                 Number::count(touched.map(|(scanned, _total)| u64::from(scanned)).sum())
             }
             _ => return None,
@@ -399,8 +451,8 @@ impl MetricSource<'_> {
     }
 
     /// A metric over all nodes that `name` matches: the peak of queues and utilization, else the
-    /// sum. A `share` is relative to the keys of the clusters to which the nodes belong. A name that
-    /// matches no node is looked up as another kind of object, such as a client.
+    /// sum. A `share` is relative to the keys of the clusters to which the nodes belong. A name
+    /// that matches no node is looked up as another kind of object, such as a client.
     fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.resolve(name);
         if nodes.is_empty() {
@@ -414,9 +466,9 @@ impl MetricSource<'_> {
         let mut lab_value: Option<Number> = None;
         for node in nodes {
             let entry = self.nodes.get(node)?;
-            let (node_keys, node_bytes) = self.keys_and_bytes(entry.cluster, node);
-            keys += node_keys;
-            bytes += node_bytes;
+            let usage = self.node_usage(entry.cluster, node);
+            keys += usage.keys;
+            bytes += usage.bytes;
             let metrics = self.metrics.clusters().get(entry.cluster)?;
             if counted_clusters.insert(entry.cluster) {
                 cluster_keys += metrics.common.ledger.live_key_count();
@@ -490,17 +542,14 @@ impl MetricSource<'_> {
             .map(|(node, _)| NodeId(node))
     }
 
-    /// The `(keys, bytes)` stored on a node.
-    fn keys_and_bytes(&self, cluster: usize, node: NodeId) -> (u64, u64) {
+    fn node_usage(&self, cluster: usize, node: NodeId) -> NodeUsage {
         let metrics = self.metrics.clusters().get(cluster);
-        let usage = metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default();
-        (usage.keys, usage.bytes)
+        metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default()
     }
 
-    /// Max-to-mean ratio and coefficient of variation of key counts, in millionths. A node without
-    /// keys counts only if it is a current member, to which keys could be assigned.
-    fn key_imbalance(&self, cluster: usize) -> (i64, i64) {
-        let Some(spec) = self.scenario.cluster(cluster) else { return (0, 0) };
+    /// A node without keys counts only if it is a current member, to which keys could be assigned.
+    fn key_imbalance(&self, cluster: usize) -> KeyImbalance {
+        let Some(spec) = self.scenario.cluster(cluster) else { return KeyImbalance::default() };
         let is_member = |node: NodeId| {
             let recorded =
                 self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
@@ -511,10 +560,14 @@ impl MetricSource<'_> {
                     && recorded.unwrap_or(number <= spec.common.nodes),
             )
         };
-        let key_counts =
-            self.storage_nodes(cluster).map(|node| (node, self.keys_and_bytes(cluster, node).0));
-        let key_counts =
-            key_counts.filter(|(node, keys)| *keys > 0 || is_member(*node) == Some(true));
-        peak_to_mean_and_cv(&key_counts.map(|(_, keys)| keys).collect::<Vec<u64>>())
+        let mut key_counts = Vec::new();
+        for node in self.storage_nodes(cluster) {
+            let keys = self.node_usage(cluster, node).keys;
+            if keys > 0 || is_member(node) == Some(true) {
+                key_counts.push(keys);
+            }
+        }
+        let (peak_to_mean, coefficient_of_variation) = peak_to_mean_and_cv(&key_counts);
+        KeyImbalance { peak_to_mean, coefficient_of_variation }
     }
 }

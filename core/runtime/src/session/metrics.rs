@@ -1,20 +1,25 @@
-//! Metric values and series for display.
+//! Collects metric values and time series for the page's tables and charts, and for the CLI.
 //!
-//! A session holds two simulation instances: `view` is at the playback position, and the frontier
-//! is at the furthest time simulated so far. A metric's subject is the cluster or table that it is
-//! restricted to, such as `b` in `moved(b)`.
+//! `MetricSource` computes each value. This module decides which metrics to list, and converts the
+//! time buckets of the metric collectors into the units that charts show.
 //!
-//! Metric values are fixed-point numbers, in millionths of a base unit such as a second or a byte.
-//! Times and latency sums are in microseconds.
+//! A metric's *subject* is the cluster or table to which it is restricted, such as `b` in
+//! `moved(b)`. Values are fixed-point numbers, in millionths of a base unit such as a second or a
+//! byte. The [`session`](crate::session) module defines *frontier*.
 
 use super::run::Run;
-use super::{MetricView, SeriesView, Session};
+use super::{MetricView, Number, SeriesView, Session};
 use crate::metric::series::SERIES_BUCKETS;
 use crate::scenario::{self, Assertion, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::text::{Listing, MetricDoc};
+
+/// A metric value of one base unit. A time is thus in microseconds.
+const MILLIONTHS_PER_UNIT: f64 = 1e6;
+const MICROS_PER_MILLI: f64 = 1e3;
+const BYTES_PER_MB: f64 = 1e6;
 
 impl MetricView {
     /// The metric's name in scenario syntax, such as `moved(b)`.
@@ -53,21 +58,21 @@ impl Session {
             if listing == Listing::Never {
                 continue;
             }
+            let to_view = |subject: Option<String>, number: Number| MetricView {
+                name: MetricView::qualified_name(keyword, subject.as_deref()),
+                keyword,
+                subject,
+                formatted: number.format(),
+                value: number.millionths,
+                description,
+            };
+            // A metric of declared objects, such as tables, is listed for each of them.
             if let Some(declared) = scenario.declarations_with_metric(keyword) {
                 for object in declared.names() {
-                    let metric = MetricName {
-                        keyword: keyword.to_string(),
-                        subject: Some(object.to_string()),
-                    };
+                    let subject = Some(object.to_string());
+                    let metric = MetricName { keyword: keyword.to_string(), subject };
                     if let Some(number) = source.evaluate(&metric) {
-                        views.push(MetricView {
-                            name: MetricView::qualified_name(keyword, Some(object)),
-                            keyword,
-                            subject: metric.subject,
-                            formatted: number.format(),
-                            value: number.millionths,
-                            description,
-                        });
+                        views.push(to_view(metric.subject, number));
                     }
                 }
                 continue;
@@ -79,19 +84,12 @@ impl Session {
                     continue;
                 }
                 let subject = is_multi_cluster.then(|| spec.name.clone());
-                let metric = MetricName { keyword: keyword.to_string(), subject: subject.clone() };
+                let metric = MetricName { keyword: keyword.to_string(), subject };
                 let Some(number) = source.evaluate(&metric) else { continue };
                 if number.millionths == 0 && listing == Listing::UnlessZero {
                     continue;
                 }
-                views.push(MetricView {
-                    name: MetricView::qualified_name(keyword, subject.as_deref()),
-                    keyword,
-                    subject,
-                    formatted: number.format(),
-                    value: number.millionths,
-                    description,
-                });
+                views.push(to_view(metric.subject, number));
             }
         }
         views
@@ -115,17 +113,18 @@ impl Session {
             .map(|(_, metrics)| metrics.common.series.buckets())
             .collect();
         let bucket_width = frontier.metrics.clusters().first()?.common.series.bucket_width();
-        let bucket_seconds = bucket_width.0 as f64 / 1e6;
+        let bucket_seconds = bucket_width.0 as f64 / MILLIONTHS_PER_UNIT;
         let len = cluster_buckets.iter().map(|buckets| buckets.len()).max()?;
         // Include the empty buckets after the last event.
         let elapsed_buckets =
             self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
         let len = len.max(elapsed_buckets).min(SERIES_BUCKETS as usize);
+        // `elections` and `moved-bytes` are charted as running totals.
         let mut cumulative = 0.0;
         let mut values = Vec::with_capacity(len);
         for index in 0..len {
             let counters = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
-            // Gauges keep their last value.
+            // After a cluster's last bucket, its counters are zero and its gauges keep their value.
             let gauges = || {
                 cluster_buckets.iter().filter_map(|buckets| buckets.get(index).or(buckets.last()))
             };
@@ -147,8 +146,8 @@ impl Session {
                     cumulative
                 }
                 "moved-bytes" => {
-                    cumulative +=
-                        counters().map(|bucket| bucket.moved_bytes as f64).sum::<f64>() / 1e6;
+                    cumulative += counters().map(|bucket| bucket.moved_bytes as f64).sum::<f64>()
+                        / BYTES_PER_MB;
                     cumulative
                 }
                 "latency" => {
@@ -156,7 +155,7 @@ impl Session {
                     let count: u32 =
                         counters().map(|bucket| bucket.succeeded + bucket.wrong_results).sum();
                     let sum: u64 = counters().map(|bucket| bucket.latency_sum).sum();
-                    if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / 1e3 }
+                    if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / MICROS_PER_MILLI }
                 }
                 _ => return None,
             });
@@ -180,7 +179,8 @@ impl Session {
         keyword: &str,
         subject: Option<&str>,
     ) -> Option<(f64, f64)> {
-        self.expected_range(keyword, subject).map(|(low, high)| (low * 1e6, high * 1e6))
+        self.expected_range(keyword, subject)
+            .map(|(low, high)| (low * MILLIONTHS_PER_UNIT, high * MILLIONTHS_PER_UNIT))
     }
 
     /// The `(low, high)` range that an `expect` line allows for a metric: in MB for `moved-bytes`,
@@ -188,9 +188,9 @@ impl Session {
     fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<(f64, f64)> {
         // Bounds are in millionths of the base unit; these two series are in MB and ms.
         let scale = match keyword {
-            "moved-bytes" => 1e12,
-            "latency" => 1e3,
-            _ => 1e6,
+            "moved-bytes" => MILLIONTHS_PER_UNIT * BYTES_PER_MB,
+            "latency" => MICROS_PER_MILLI,
+            _ => MILLIONTHS_PER_UNIT,
         };
         let mut expectations = self.script.scenario.expectations.iter();
         expectations.find_map(|expectation| {

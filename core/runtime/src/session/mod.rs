@@ -1,17 +1,36 @@
 //! An interactive simulation: open a scenario, seek through time, edit it and inspect its state.
 //!
-//! The source is parsed into a `Script`, which a `Timeline` simulates while recording the trace and
-//! checkpoints. The *frontier* is the furthest state computed; the *view* is the state at the
-//! playback position. Both are runs of the same script, so seeking backward restores a checkpoint
-//! and replays from it. Every user action is an edit of the source.
+//! A simulation only runs forward, but a user wants to scrub back and forth as in a video. A
+//! [`Session`] therefore holds two instances of it. The *frontier* computes ahead, and records the
+//! trace and occasional *checkpoints*, which are copies of its state. The *view* is the instance at
+//! the playback position. To seek backward, the view restores an earlier checkpoint and replays
+//! from there, which gives the same events because runs are deterministic.
 //!
-//! A *lab* implements one kind of cluster, such as Raft or SQL. The *execution budget* is the
-//! wall-clock time for which one event may block the UI; a run *halts* before an event that exceeds
-//! it. Types named `...View` are read-only data for the UI, unrelated to the field `view`.
+//! Every user action is an edit of the scenario's text. For example, crashing n3 at 2.4 s inserts
+//! `at 2.4s crash n3`. The session keeps what it has computed before that time, and recomputes the
+//! rest.
 //!
 //! Invariant: a session does not depend on the UI, and calls into it only to check the execution
-//! budget. The UI instead polls `Session::revision`, which increases whenever a `...View` may have
-//! changed.
+//! budget. The UI instead polls [`Session::revision`], which increases whenever its data may have
+//! changed. That data has types named `...View`, which are unrelated to the view above.
+//!
+//! # Terms
+//!
+//! - A [`Script`] is a scenario compiled for execution, and a [`Run`] is one state of that
+//!   execution. `run.world` is the simulator, and a parameter named `out` collects its events.
+//!   `seq` is an event's position in the trace.
+//! - A statement is *timed* (`at`, `every`), a *trigger* that waits for an event (`when`), or
+//!   *untimed*, in which case it runs at the start. A *nemesis* statement stands for random faults.
+//! - A node has a *short name* within its cluster (`n1`) and a *full name* within the run (`a.n1`).
+//!   A name in a statement may stand for several nodes, such as a rack, or `n1` in every cluster.
+//! - An *expectation* is an `expect` statement, and a *verdict* is its result.
+//! - A *placement analysis* is a cluster that assigns keys to nodes without simulating machines.
+//! - *Work units* estimate the computation that an event count misses, such as placing keys.
+//! - An *incremental* session divides long work into steps, between which the page can render.
+//! - The *execution budget* limits the wall-clock time of one event. The run *halts* before an
+//!   event that exceeds it, until the user lifts the limit.
+//! - A run is *truncated* if a limit on its events or work units ends it early for good.
+//! - A *lane* is a row of the page's timeline, and a *marker* is a labelled point in a lane.
 
 mod before_after;
 pub mod benchmark;
@@ -51,13 +70,15 @@ mod warnings;
 pub use crate::scenario::parse::MAX_SOURCE_BYTES;
 pub use crate::scenario::reference::search_reference;
 pub use crate::scenario::rewrite::with_line;
-pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, encode_link};
-pub use branch::{TraceDiff, TraceDiffStatus};
+pub use crate::scenario::{
+    Completion, Diagnostic, Edit, Interleavings, LinkError, decode_link, encode_link,
+};
+pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use edit::with_seed;
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
 pub use key_lookup::KeyLookupView;
-pub use key_source::MAX_FILE_KEYS;
+pub use key_source::{MAX_FILE_KEYS, MissingColumn};
 pub use metric_source::Number;
 pub use precomputed::Progress;
 pub use run::Truncation;
@@ -87,10 +108,11 @@ pub struct Session {
     /// The simulation state at the playback position.
     view: Run,
     revision: u64,
+    /// Earlier versions of `text`, oldest first.
     undo_stack: Vec<String>,
     redo_stack: Vec<String>,
-    /// Saved variants of the scenario, as `(name, source)`.
-    branches: Vec<(String, String)>,
+    /// Saved variants of the scenario.
+    branches: Vec<Branch>,
     /// Chart data, derived lazily from the trace.
     time_series: TimeSeries,
     /// Linearizability results, computed on demand after the run ends.
@@ -107,11 +129,6 @@ pub struct Session {
     pending_seek: Option<Time>,
     /// The last seek target, if the run halted before it at an event that took too long to compute.
     seek_beyond_halt: Option<Time>,
-}
-
-/// Decodes a share link. An error holds the source that could still be decoded, and a message.
-pub fn decode_link(link: &str) -> Result<String, (String, String)> {
-    scenario::decode_link(link).map_err(|error| (error.recovered, error.message))
 }
 
 impl Session {
@@ -148,16 +165,14 @@ impl Session {
     /// Whether the scenario has `caption` statements, which narrate the run during playback.
     #[must_use]
     pub fn has_captions(&self) -> bool {
-        self.scenario()
-            .statements
-            .iter()
-            .any(|it| matches!(it.command, scenario::Command::Caption(_)))
+        let mut statements = self.scenario().statements.iter();
+        statements.any(|statement| matches!(statement.command, scenario::Command::Caption(_)))
     }
 
     /// The first cluster or node named by a metric expectation.
     #[must_use]
     pub fn first_expectation_subject(&self) -> Option<&str> {
-        self.scenario().expectations.iter().find_map(|it| match &it.assertion {
+        self.scenario().expectations.iter().find_map(|expectation| match &expectation.assertion {
             scenario::Assertion::Metric { metric, .. } => metric.subject.as_deref(),
             scenario::Assertion::Invariant(..) => None,
         })
@@ -192,9 +207,9 @@ impl Session {
         self.script.files.clone()
     }
 
-    /// Each `(file, column)` that the scenario loads but the supplied file lacks.
+    /// The columns that the scenario loads but the supplied files lack.
     #[must_use]
-    pub fn missing_columns(&self) -> Vec<(String, String)> {
+    pub fn missing_columns(&self) -> Vec<MissingColumn> {
         key_source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
@@ -280,14 +295,15 @@ impl Session {
     /// The current state of one cluster, or `None` if it belongs to another lab.
     #[must_use]
     pub fn lab_view<L: Lab>(&self, cluster: usize) -> Option<LabView<'_, L>> {
-        self.lab_views().nth(self.clusters_of::<L>().iter().position(|index| *index == cluster)?)
+        let position_in_lab = self.clusters_of::<L>().iter().position(|index| *index == cluster)?;
+        self.lab_views().nth(position_in_lab)
     }
 
     fn views_of<'s, L: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, L>> {
         let Run { world, nodes, metrics, .. } = run;
         self.clusters_of::<L>().into_iter().filter_map(move |index| {
-            let (spec, metrics) =
-                (self.script.scenario.cluster(index)?, metrics.clusters().get(index)?);
+            let spec = self.script.scenario.cluster(index)?;
+            let metrics = metrics.clusters().get(index)?;
             Some(LabView { cluster: ClusterView::new(world, nodes, index), spec, metrics })
         })
     }
@@ -338,10 +354,8 @@ impl Session {
     pub fn current_line(&self) -> Option<u32> {
         let executed_count =
             self.script.schedule.partition_point(|scheduled| scheduled.at <= self.now());
-        let last_scheduled =
-            executed_count.checked_sub(1).and_then(|index| self.script.schedule.get(index));
-        let last =
-            last_scheduled.and_then(|scheduled| self.script.statement(scheduled.statement))?;
+        let last_scheduled = self.script.schedule[..executed_count].last()?;
+        let last = self.script.statement(last_scheduled.statement)?;
         (!matches!(last.when, When::Start)).then_some(last.line)
     }
 }

@@ -1,4 +1,5 @@
-//! Resolves and allocates node names.
+//! Converts between a node's short name (`n1`) and its full name (`a.n1`), and proposes a name for
+//! a node that the user adds.
 
 use super::Session;
 use crate::scenario::Scenario;
@@ -15,7 +16,8 @@ pub(super) fn full_name(scenario: &Scenario, cluster: usize, short_name: &str) -
     }
 }
 
-/// The clusters selected by a name's prefix (all, without one), and the unqualified name.
+/// Splits a name into the indexes of the clusters that its prefix selects, and the short name. A
+/// name without a prefix selects all clusters.
 #[must_use]
 pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
     if let Some((prefix, short_name)) = name.split_once('.')
@@ -49,7 +51,8 @@ impl Session {
             }
         }
         // The frontier is the furthest state simulated, which may be ahead of the playback time.
-        for node in self.timeline.frontier().nodes.all().iter().filter(|it| is_target(it.cluster)) {
+        let existing = self.timeline.frontier().nodes.all();
+        for node in existing.iter().filter(|node| is_target(node.cluster)) {
             highest = highest.max(number(&node.short_name).unwrap_or(0));
         }
         let short_name = format!("n{}", highest.saturating_add(1));

@@ -1,8 +1,8 @@
 //! Lists the kinds of operation that a scenario's clients will issue, and until when.
 //!
-//! Whether a cluster is available depends on what its clients ask of it. A leaderless store with one
-//! replica left can serve a read at `ONE`, but not a write at `QUORUM`. The trace shows only past
-//! requests, so this module reads the future ones from the scenario's statements.
+//! Whether a cluster is available depends on what its clients ask of it. A leaderless store with
+//! one replica left can serve a read at `ONE`, but not a write at `QUORUM`. The trace shows only
+//! past requests, so this module reads the future ones from the scenario's statements.
 //!
 //! For example, traffic of gets and puts that is stopped at 5 s yields two entries that last until
 //! 5 s. A statement that an event triggers may run at any time, so its entry never ends.
@@ -17,7 +17,8 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// The operations of the cluster with index `cluster`, without those that follow the end of the run.
+/// The operations of the cluster with index `cluster`, without those that follow the end of the
+/// run.
 pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<PlannedOperation> {
     let scenario = &script.scenario;
     let Some(spec) = scenario.cluster(cluster) else { return Vec::new() };
@@ -44,6 +45,7 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
             {
                 let until = traffic_end(scenario, traffic, last_at);
                 planned.extend(traffic_kinds(traffic).map(|kind| PlannedOperation {
+                    // All clients of the traffic behave alike, so the first stands for them.
                     client: format!("{}1", traffic.name),
                     kind,
                     mode: None,
@@ -73,8 +75,10 @@ fn traffic_kinds(traffic: &TrafficSpec) -> impl Iterator<Item = OpKind> {
         (OpKind::Put, traffic.put_ppm),
         (OpKind::Append, traffic.append_ppm),
         (OpKind::Cas, traffic.compare_and_swap_ppm),
+        // The length of a scan does not affect whether it can be served.
         (OpKind::Scan(1), traffic.scan_ppm),
     ];
+    // Deletes have no share of their own, and take whatever the others leave of 100 %.
     let has_deletes = shares.iter().map(|(_, ppm)| ppm).sum::<u32>() < 1_000_000;
     let reads_before_writing = traffic.write_pattern == WritePattern::ReadModifyWrite;
     let kinds = shares.into_iter().filter(|(_, ppm)| *ppm > 0).map(|(kind, _)| kind);

@@ -1,18 +1,14 @@
-//! Playback: advancing, seeking and single-stepping.
+//! Moves the playback position: playing, seeking and single-stepping.
 //!
-//! A session holds two instances of the simulation. The timeline's *frontier* runs ahead, recording
-//! the trace and checkpoints; `view` replays from those checkpoints to the playback position.
+//! A simulation cannot run backward, so every move is a replay. The frontier first computes up to
+//! the target, recording the trace and checkpoints. The view, which is the simulation at the
+//! playback position, then steps forward to the target, from a checkpoint if that is necessary or
+//! faster. For example, to go from 9 s back to 5 s, the view becomes a copy of the checkpoint at
+//! 4.8 s and replays 200 ms.
 //!
-//! In *incremental* mode, long computations are split up so that the UI can render in between.
-//! *Work* measures the computation within events, such as ring points examined. An `ExtendLimit`
-//! bounds one call, and the next call continues from there.
-//!
-//! Separately, each event has a limit on its computing time. A run *halts* before an event that
-//! exceeds it, and playback cannot pass that point until the user lifts the limit.
-//!
-//! `world.next_event_seq()` equals the number of events so far. `is_starting` means that the
-//! clusters are still being set up. `advance_history_check` continues the linearizability check of
-//! a finished run.
+//! In an incremental session, one call does a bounded amount of work. A seek that needs more stays
+//! *pending*, and `compute` continues it. Playback also cannot pass a halt. The
+//! [`session`](crate::session) module defines these terms.
 
 use super::timeline::ExtendLimit;
 use super::{Session, Truncation};
@@ -72,7 +68,7 @@ impl Session {
     /// Advances playback. A pending seek to a later time takes precedence.
     pub fn advance(&mut self, duration: Duration) {
         // Playback waits until the scenario's keys are generated and the clusters are set up.
-        if self.cache_builder.is_none() && !self.is_starting() {
+        if self.pending_precomputation.is_none() && !self.is_starting() {
             self.replay_to((self.now() + duration).max(self.seek_target()));
         }
     }
@@ -88,24 +84,16 @@ impl Session {
         self.revision += 1;
     }
 
+    /// Moves the view forward to `target`, or leaves the seek pending if the budget runs out.
     fn replay_to(&mut self, target: Time) {
         let target = target.min(self.script.end);
         if self.is_starting() {
             self.pending_seek = Some(target);
             return;
         }
-        // Remember a target beyond the halt, so that lifting the time limit resumes the seek.
-        // The target is then clamped to just before the halt and may become `pending_seek`. A call
-        // that merely continues that pending seek must leave the remembered target alone.
-        if self.pending_seek != Some(target) || self.halted_at().is_some_and(|halt| halt <= target)
-        {
-            self.seek_beyond_halt =
-                self.halted_at().filter(|halt| *halt <= target).and(Some(target));
-        }
-        let target = match self.halted_at() {
-            Some(Time::ZERO) => return self.pending_seek = None,
-            Some(halt) => target.min(Time(halt.0 - 1)),
-            None => target,
+        let Some(target) = self.clamp_to_halt(target) else {
+            self.pending_seek = None;
+            return;
         };
         let budget = self.seek_budget();
         let is_computed = self.timeline.extend_to(&self.script, target, budget);
@@ -116,7 +104,8 @@ impl Session {
         self.advance_history_check();
         let seq_before = self.view.world.next_event_seq();
         let checkpoint = self.timeline.checkpoint_at(target);
-        // `progress` counts events, plus work converted to an equivalent number of events.
+        // Skip ahead to the checkpoint if copying it is cheaper than replaying up to it. `progress`
+        // counts events, plus work converted to an equivalent number of events.
         if checkpoint.world.next_event_seq() > seq_before
             && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
         {
@@ -142,6 +131,23 @@ impl Session {
         if self.view.world.next_event_seq() != seq_before {
             self.revision += 1;
         }
+    }
+
+    /// The latest time up to `target` that playback can reach; `None` if the run halted at its
+    /// start.
+    ///
+    /// A target beyond the halt is remembered, so that lifting the time limit resumes the seek.
+    fn clamp_to_halt(&mut self, target: Time) -> Option<Time> {
+        if let Some(halt) = self.halted_at().filter(|halt| *halt <= target) {
+            self.seek_beyond_halt = Some(target);
+            return halt.0.checked_sub(1).map(Time);
+        }
+        // A clamped target may have become the pending seek. A call that merely continues that seek
+        // must leave the remembered target alone.
+        if self.pending_seek != Some(target) {
+            self.seek_beyond_halt = None;
+        }
+        Some(target)
     }
 
     fn seek_budget(&self) -> ExtendLimit {
@@ -172,9 +178,11 @@ impl Session {
         let SimEventKind::Sent { message, .. } = &event.kind else { return false };
         let sender = self.timeline.frontier().nodes.get(event.node);
         let cluster = sender.and_then(|node| self.script.scenario.clusters.get(node.cluster));
-        cluster.is_some_and(|it| it.lab_spec.lab().background_messages.contains(&message.kind()))
+        cluster
+            .is_some_and(|spec| spec.lab_spec.lab().background_messages.contains(&message.kind()))
     }
 
+    /// Steps the view until it emits an event that `should_stop` accepts, or can go no further.
     fn step_until(&mut self, should_stop: impl Fn(&Self, &Event<crate::lab::Process>) -> bool) {
         if self.is_starting() {
             return;
@@ -195,7 +203,7 @@ impl Session {
             }
             events.clear();
             if !self.view.step(&self.script, &mut events)
-                || events.iter().any(|e| should_stop(self, e))
+                || events.iter().any(|event| should_stop(self, event))
             {
                 break;
             }
@@ -222,6 +230,7 @@ impl Session {
             }
             discarded.clear();
         }
+        // Then replay the view itself, up to that boundary.
         self.view = start;
         while self.view.world.next_event_seq() < boundary
             && self.view.step(&self.script, &mut discarded)

@@ -2,17 +2,24 @@
 //! a cluster, before the simulated network has its link rules.
 
 use super::build::default_link_profile;
-use crate::scenario::{Command, Scenario, When};
+use super::script::initial_commands;
+use crate::scenario::{Command, Scenario};
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, NodeTable};
 
+/// The longest median round trip between any two of `nodes`; zero if there are fewer than two.
 pub(super) fn max_round_trip(scenario: &Scenario, table: &NodeTable, nodes: &[NodeId]) -> Duration {
     let latencies = median_latencies(scenario, table, nodes);
-    let pairs = (0..nodes.len()).flat_map(|a| (0..a).map(move |b| (a, b)));
-    let round_trips = pairs.map(|(a, b)| latencies[a][b].0.saturating_add(latencies[b][a].0));
-    Duration(round_trips.max().unwrap_or(0))
+    let mut longest_micros = 0;
+    for (sender, outbound) in latencies.iter().enumerate() {
+        for (receiver, there) in outbound.iter().enumerate().take(sender) {
+            let back = latencies[receiver][sender];
+            longest_micros = there.0.saturating_add(back.0).max(longest_micros);
+        }
+    }
+    Duration(longest_micros)
 }
 
 /// One-way latencies, indexed by the positions of sender and receiver in `nodes`.
@@ -30,11 +37,12 @@ fn median_latencies(
     };
     let default = default_link_profile(scenario).latency.median();
     let mut latencies = vec![vec![default; nodes.len()]; nodes.len()];
-    for statement in scenario.statements.iter().filter(|it| it.when == When::Start) {
-        let Command::Link { from, to, bidirectional, change } = &statement.command else {
+    // Later rules override earlier ones, as they do in the simulated network.
+    for command in initial_commands(scenario) {
+        let Command::Link { from, to, bidirectional, change } = command else { continue };
+        let Some(latency) = change.latency.map(|distribution| distribution.median()) else {
             continue;
         };
-        let Some(latency) = change.latency.map(|it| it.median()) else { continue };
         let receivers = side(to, from);
         for sender in side(from, to) {
             for &receiver in &receivers {

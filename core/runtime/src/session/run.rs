@@ -1,16 +1,22 @@
 //! One run of a scenario: the simulated world, its position in the script, and its observers.
 //!
-//! The script is the scenario's statements, arranged into a schedule and triggers. A trigger is a
-//! `when` statement, which runs when a matching event occurs.
+//! The simulator knows nothing of scenarios. A [`Run`] merges the script's statements with the
+//! simulator's event queue: each [`Run::step`] executes whichever is due first, and a statement
+//! wins a tie. Every resulting event then goes to the metrics, the invariant monitors, the
+//! expectations and the triggers. A trigger may execute its statement at once, whose events are
+//! observed in turn.
 //!
-//! A placement analysis computes the owners of many keys without simulating messages. That can take
-//! longer than a browser frame, so its node *prepares* each join or leave in slices before the
-//! request is delivered. The effort is counted in work units (see `Run::work`).
+//! For example, with `at 1s crash n1` and `when n1 crashed restart n1`, one step at 1 s executes
+//! the crash, observes its event, executes the restart, and observes that too.
+//!
+//! A placement analysis can need longer than a browser frame to handle one join or leave. Its node
+//! therefore *prepares* such a request over several steps, while simulated time stands still. The
+//! [`session`](crate::session) module defines *placement analysis*, *trigger* and *work units*.
 //!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
 use super::build;
-use super::describe::trigger;
+use super::describe::{TriggerEvent, trigger};
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::metric_source::MetricSource;
@@ -43,8 +49,35 @@ pub enum ExecutionId {
     Triggered(u32),
 }
 
+/// How often a statement has been executed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ExecutionCounts {
+    pub executions: u32,
+    /// The executions that had no effect, such as crashing a node that was already down.
+    pub no_ops: u32,
+}
+
+/// The progress of a run's triggers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TriggerState<'r> {
+    /// The triggers that have fired and are waiting out their delay, earliest first.
+    pub delayed: &'r [PendingTrigger],
+    /// The triggers that have fired at least once, as indexes into `Script::triggers`.
+    pub fired: &'r [u32],
+}
+
+/// What the metrics and the invariant monitors made of one event.
+#[derive(Clone, Copy)]
+struct Observation {
+    violated_invariant: bool,
+    /// Whether the value of some expectation may have changed.
+    affects_expectations: bool,
+}
+
+/// Bounds the memory of `Run::no_ops`, which every checkpoint copies.
 const MAX_RECORDED_NO_OPS: usize = 10_000;
 
+/// The statement that is due next.
 #[derive(Clone, Copy, Debug)]
 enum NextStatement {
     Scheduled(ScheduledStatement),
@@ -69,7 +102,7 @@ pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
 /// Work units of request preparation per call to `Run::step`, chosen to take less than a frame.
 const WORK_PER_STEP: u64 = 250_000;
 /// Work units that take about as long as one event.
-const WORK_PER_EVENT: u64 = 64;
+pub(super) const WORK_PER_EVENT: u64 = 64;
 /// Work units that take about as long as processing one SQL row.
 const WORK_PER_ROW: u64 = 8;
 
@@ -109,10 +142,12 @@ pub struct ClockOverride {
     drift: Option<i32>,
 }
 
+/// The complete state of a simulation at one point in time.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub world: World<Process>,
     pub nodes: NodeTable,
+    /// What each lab remembers of its cluster outside the nodes, such as the initial placement.
     pub clusters: Rc<Vec<ClusterState>>,
     pub metrics: RunMetrics,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
@@ -144,6 +179,7 @@ pub struct Run {
     fired_triggers: Vec<u32>,
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
+    /// Work units spent on preparing requests.
     placement_work: u64,
     /// Work units spent on SQL rows. Only interactive sessions count rows, as a by-product of their
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
@@ -164,7 +200,10 @@ impl Run {
             world: World::new(scenario.seed, build::default_link_profile(scenario)),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
-            metrics: RunMetrics::new(scenario.clusters.iter().map(|it| &it.lab_spec), script.end),
+            metrics: RunMetrics::new(
+                scenario.clusters.iter().map(|spec| &spec.lab_spec),
+                script.end,
+            ),
             monitors: Vec::new(),
             expectation_checker: ExpectationChecker::new(scenario),
             clock_overrides: Vec::new(),
@@ -184,6 +223,7 @@ impl Run {
             row_work: 0,
         };
         build::build(&mut run, script, out);
+        // A node's configuration knows its lab, so any node can create the cluster's monitor.
         let new_monitor = |cluster: usize| {
             let first_node = run.nodes.all().iter().position(|entry| entry.cluster == cluster)?;
             run.world.config(NodeId(first_node as u32)).map(|config| config.new_monitor())
@@ -197,7 +237,7 @@ impl Run {
         self.world.now()
     }
 
-    /// Returns `None` if nothing more is due before the end of the run.
+    /// The time of the next step; `None` if nothing more is due before the end of the run.
     #[must_use]
     #[inline]
     pub fn next_event_time(&self, script: &Script) -> Option<Time> {
@@ -243,24 +283,7 @@ impl Run {
         let is_due_first =
             |upcoming: &NextStatement| self.world.next_due().is_none_or(|due| upcoming.at() <= due);
         match upcoming.filter(is_due_first) {
-            Some(upcoming) => {
-                self.world.advance_to(upcoming.at());
-                let (statement, execution) = match upcoming {
-                    NextStatement::Scheduled(due) => {
-                        self.next_scheduled += 1;
-                        let index = self.next_scheduled as u32 - 1;
-                        (script.statement(due.statement), ExecutionId::Scheduled(index))
-                    }
-                    NextStatement::Delayed(pending) => {
-                        self.delayed_triggers.remove(0);
-                        let trigger = pending.trigger;
-                        (script.trigger_statement(trigger), ExecutionId::Triggered(trigger))
-                    }
-                };
-                if let Some(statement) = statement {
-                    self.execute_statement(script, &statement.command, execution, out);
-                }
-            }
+            Some(upcoming) => self.execute_next_statement(script, upcoming, out),
             None => {
                 self.world.step(out);
             }
@@ -270,6 +293,30 @@ impl Run {
             self.row_work += u64::from(budget.take_rows()) * WORK_PER_ROW;
         }
         true
+    }
+
+    /// Advances the clock to `next`, removes it from its queue and executes it.
+    fn execute_next_statement(
+        &mut self,
+        script: &Script,
+        next: NextStatement,
+        out: &mut Vec<Event<Process>>,
+    ) {
+        self.world.advance_to(next.at());
+        let (statement, execution) = match next {
+            NextStatement::Scheduled(due) => {
+                let execution = ExecutionId::Scheduled(self.next_scheduled as u32);
+                self.next_scheduled += 1;
+                (script.statement(due.statement), execution)
+            }
+            NextStatement::Delayed(PendingTrigger { trigger, .. }) => {
+                self.delayed_triggers.remove(0);
+                (script.trigger_statement(trigger), ExecutionId::Triggered(trigger))
+            }
+        };
+        if let Some(statement) = statement {
+            self.execute_statement(script, &statement.command, execution, out);
+        }
     }
 
     /// Executes a command and records whether it was a no-op.
@@ -318,29 +365,18 @@ impl Run {
         &self.no_ops
     }
 
-    /// Returns `(executions, no-ops)` for each statement.
+    /// The counts so far for each of the scenario's statements, in source order.
     #[must_use]
-    pub fn execution_counts(&self, script: &Script) -> Vec<(u32, u32)> {
-        let statements = &script.scenario.statements;
-        let mut counts = alloc::vec![(0, 0); statements.len()];
+    pub fn execution_counts(&self, script: &Script) -> Vec<ExecutionCounts> {
+        let mut counts = alloc::vec![ExecutionCounts::default(); script.scenario.statements.len()];
         let at_start: Vec<u32> =
             script.initial_statements().map(|(statement_index, _)| statement_index).collect();
-        let mut add_counts = |statement_index: Option<u32>, executions: u32, no_ops: u32| {
-            if let Some((total_executions, total_no_ops)) =
-                statement_index.and_then(|statement_index| counts.get_mut(statement_index as usize))
-            {
-                *total_executions += executions;
-                *total_no_ops += no_ops;
-            }
-        };
-        for statement_index in &at_start {
-            add_counts(Some(*statement_index), 1, 0);
+        let scheduled = script.schedule[..self.next_scheduled].iter().map(|due| due.statement);
+        for statement_index in at_start.iter().copied().chain(scheduled) {
+            counts[statement_index as usize].executions += 1;
         }
-        for due in &script.schedule[..self.next_scheduled] {
-            add_counts(Some(due.statement), 1, 0);
-        }
-        for (trigger, executions) in script.triggers.iter().zip(&self.trigger_counts) {
-            add_counts(Some(*trigger), *executions, 0);
+        for (statement_index, executions) in script.triggers.iter().zip(&self.trigger_counts) {
+            counts[*statement_index as usize].executions += *executions;
         }
         for execution in &self.no_ops {
             let statement_index = match *execution {
@@ -350,7 +386,9 @@ impl Run {
                 }
                 ExecutionId::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
             };
-            add_counts(statement_index, 0, 1);
+            if let Some(statement_index) = statement_index {
+                counts[statement_index as usize].no_ops += 1;
+            }
         }
         counts
     }
@@ -438,6 +476,7 @@ impl Run {
         }
     }
 
+    /// Ends the run, either because nothing more is due or because it has reached a limit.
     #[cold]
     fn finish(&mut self, script: &Script) {
         if self.ended_at.is_none() {
@@ -449,13 +488,14 @@ impl Run {
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended_at = Some(end);
-            let (hit_work_limit, events) =
-                (self.placement_work >= MAX_PLACEMENT_COST, self.world.next_event_seq());
+            let hit_work_limit = self.placement_work >= MAX_PLACEMENT_COST;
+            let events = self.world.next_event_seq();
             self.truncation = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
             self.check_final_state(script, end);
         }
     }
 
+    /// Lets the monitors audit the final state, and then updates the expectations a last time.
     #[cold]
     fn check_final_state(&mut self, script: &Script, end: Time) {
         for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
@@ -521,17 +561,13 @@ impl Run {
         {
             self.observe_network_change(event);
         }
-        let metrics_changed = self.metrics.revision() != revision_before
+        let affects_expectations = self.metrics.revision() != revision_before
             || self.expectation_checker.needs_event(event.seq);
         // Fast path: most messages and timers affect no expectation or trigger.
         let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
-        if !is_routine_io || violated || metrics_changed || !script.triggers.is_empty() {
-            self.check_and_trigger(
-                script,
-                (out, *cursor - 1),
-                (violated, metrics_changed),
-                cascade_len,
-            );
+        if !is_routine_io || violated || affects_expectations || !script.triggers.is_empty() {
+            let observation = Observation { violated_invariant: violated, affects_expectations };
+            self.check_and_trigger(script, out, *cursor - 1, observation, cascade_len);
         }
     }
 
@@ -545,14 +581,14 @@ impl Run {
         }
     }
 
-    /// Updates expectations and fires triggers for `out[index]`. `violated` says that a monitor
-    /// found an invariant violation at that event.
+    /// Updates the expectations and fires the triggers for the event `out[index]`.
     #[inline(never)]
     fn check_and_trigger(
         &mut self,
         script: &Script,
-        (out, index): (&mut Vec<Event<Process>>, usize),
-        (violated, metrics_changed): (bool, bool),
+        out: &mut Vec<Event<Process>>,
+        index: usize,
+        observation: Observation,
         cascade_len: &mut u32,
     ) {
         let event = &out[index];
@@ -572,20 +608,24 @@ impl Run {
             }
             _ => {}
         }
-        let mut fired = match script.triggers.is_empty() {
-            true => Vec::new(),
-            false => self.fire_triggers(script, event.at, trigger(event)),
-        };
-        if violated {
-            fired.extend(self.fire_triggers(script, event.at, Some(("violated", node))));
+        let mut fired = Vec::new();
+        if !script.triggers.is_empty()
+            && let Some(trigger_event) = trigger(event)
+        {
+            fired = self.fire_triggers(script, now, trigger_event);
         }
-        if metrics_changed {
+        if observation.violated_invariant {
+            let violation = TriggerEvent { keyword: "violated", node };
+            fired.extend(self.fire_triggers(script, now, violation));
+        }
+        if observation.affects_expectations {
             self.check_expectations(script, now, seq);
         }
         if stop {
             self.ended_at = Some(now);
             self.check_expectations(script, now, seq);
         }
+        // Execute the triggers that have no delay, and queue the others.
         for mut pending in fired {
             *cascade_len += 1;
             if pending.at <= now && *cascade_len > MAX_CASCADE {
@@ -631,10 +671,9 @@ impl Run {
         }
     }
 
-    /// The delayed triggers and the indexes of all triggers fired so far.
     #[must_use]
-    pub fn trigger_state(&self) -> (&[PendingTrigger], &[u32]) {
-        (&self.delayed_triggers, &self.fired_triggers)
+    pub fn trigger_state(&self) -> TriggerState<'_> {
+        TriggerState { delayed: &self.delayed_triggers, fired: &self.fired_triggers }
     }
 
     /// Whether the `when` statement with this index has fired.
@@ -646,23 +685,21 @@ impl Run {
     }
 
     /// Marks the triggers that match an event as fired and returns their pending executions.
-    /// `event_trigger` holds the keyword by which a `when` statement names the event, and its node.
     fn fire_triggers(
         &mut self,
         script: &Script,
         at: Time,
-        event_trigger: Option<(&'static str, NodeId)>,
+        event: TriggerEvent,
     ) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
-        let Some((keyword, event_node)) = event_trigger else { return fired };
         for (trigger, statement_index) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*statement_index) else { continue };
             let When::On { node, event: expected, repeats, from, delay } = &statement.when else {
                 continue;
             };
-            let is_match = expected == keyword
+            let is_match = expected == event.keyword
                 && at >= *from
-                && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&event_node));
+                && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&event.node));
             if is_match && (*repeats || !self.fired_triggers.contains(&trigger)) {
                 if !self.fired_triggers.contains(&trigger) {
                     self.fired_triggers.push(trigger);

@@ -1,7 +1,11 @@
-//! A scenario compiled into a time-ordered schedule and a list of triggers.
+//! Compiles a scenario into a time-ordered schedule and a list of triggers.
 //!
-//! A statement is *timed* (`at`, `every`), *triggered* by an event (`when`), or *untimed*, in which
-//! case it runs at the start.
+//! A run then only has to walk down the schedule. For example, an `every` statement becomes one
+//! entry for each repetition. Two schedules are also easy to compare: after an edit,
+//! [`Script::divergence_time`] finds the first entry that differs, and the session keeps everything
+//! that it has computed before that time.
+//!
+//! The [`session`](crate::session) module defines *timed*, *untimed* and *trigger*.
 
 use super::key_source::Files;
 use super::precomputed::Precomputed;
@@ -10,6 +14,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Time};
 
+/// One execution of a timed statement. The derived order is by time, and then by source order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScheduledStatement {
     pub at: Time,
@@ -29,6 +34,7 @@ pub struct PendingTrigger {
     pub trigger: u32,
 }
 
+/// Everything that determines a run. It stays unchanged while the run proceeds.
 #[derive(Clone, Debug)]
 pub struct Script {
     pub scenario: Scenario,
@@ -36,6 +42,7 @@ pub struct Script {
     pub schedule: Vec<ScheduledStatement>,
     /// Indexes of the statements that run when an event occurs (`When::On`).
     pub triggers: Vec<u32>,
+    /// The scenario's `end`, or a default that leaves some time after the last statement.
     pub end: Time,
     /// Input files for `load` statements.
     pub files: Rc<Files>,
@@ -51,6 +58,7 @@ pub(super) const MAX_REPEATS: usize = crate::scenario::cost::MAX_REPEATS as usiz
 const MAX_SCHEDULE_LEN: usize = 200_000;
 /// Time simulated after the last statement if the scenario sets no end.
 const DEFAULT_TAIL_MICROS: u64 = 5_000_000;
+/// A scenario that sets no end runs for at least this long.
 const MIN_DEFAULT_END_MICROS: u64 = 10_000_000;
 
 impl Script {
@@ -102,6 +110,7 @@ impl Script {
         })
     }
 
+    /// The statement of the trigger with this index into `triggers`.
     #[must_use]
     pub fn trigger_statement(&self, trigger: u32) -> Option<&Statement> {
         self.statement(*self.triggers.get(trigger as usize)?)
@@ -111,48 +120,61 @@ impl Script {
     /// and `None` if their setup differs, so that the run must restart.
     #[must_use]
     pub fn divergence_time(&self, other: &Self) -> Option<Time> {
-        let (a, b) = (&self.scenario, &other.scenario);
-        let is_unscheduled =
-            |statement: &&Statement| !matches!(statement.when, When::At(_) | When::Every { .. });
-        let unscheduled = |scenario: &Scenario| {
-            let items = scenario.statements.iter().filter(is_unscheduled);
-            items
-                .map(|statement| (statement.when.clone(), statement.command.clone()))
-                .collect::<Vec<_>>()
-        };
-        let expectations = |scenario: &Scenario| {
-            let items = scenario.expectations.iter();
-            items.map(|e| (e.negated, e.quantifier, e.assertion.clone())).collect::<Vec<_>>()
-        };
-        // Anything but a timed statement can affect the run from its start. That includes the end
-        // time, which sets the metrics' bucket width, and expectations, which are checked as it
-        // runs.
-        let same_setup = a.seed == b.seed
-            && self.end == other.end
-            && a.clusters == b.clusters
-            && a.declarations == b.declarations
-            && a.groups == b.groups
-            && a.locations == b.locations
-            && Rc::ptr_eq(&self.files, &other.files)
-            && a.bugs == b.bugs
-            && a.loads == b.loads
-            && unscheduled(a) == unscheduled(b)
-            && expectations(a) == expectations(b);
-        if !same_setup {
+        if !self.has_same_setup(other) {
             return None;
         }
         let command = |script: &'_ Self, scheduled: &ScheduledStatement| {
-            script.statement(scheduled.statement).map(|s| s.command.clone())
+            script.statement(scheduled.statement).map(|statement| statement.command.clone())
         };
         for (ours, theirs) in self.schedule.iter().zip(&other.schedule) {
             if ours.at != theirs.at || command(self, ours) != command(other, theirs) {
                 return Some(ours.at.min(theirs.at));
             }
         }
+        // One schedule is a prefix of the other, so they diverge at the first extra entry.
         let common_len = self.schedule.len().min(other.schedule.len());
         let next = self.schedule.get(common_len).or_else(|| other.schedule.get(common_len));
         Some(next.map_or(Time::NEVER, |scheduled| scheduled.at))
     }
+
+    /// Whether the scripts agree on everything but their timed statements. Anything else can affect
+    /// the run from its start. That includes the end time, which sets the metrics' bucket width,
+    /// and the expectations, which are checked as the run proceeds.
+    fn has_same_setup(&self, other: &Self) -> bool {
+        let (ours, theirs) = (&self.scenario, &other.scenario);
+        // Statements and expectations are compared without their positions in the source.
+        let is_unscheduled =
+            |statement: &&Statement| !matches!(statement.when, When::At(_) | When::Every { .. });
+        let unscheduled = |scenario: &Scenario| {
+            let statements = scenario.statements.iter().filter(is_unscheduled);
+            statements
+                .map(|statement| (statement.when.clone(), statement.command.clone()))
+                .collect::<Vec<_>>()
+        };
+        let expectations = |scenario: &Scenario| {
+            let expectations = scenario.expectations.iter();
+            expectations
+                .map(|expect| (expect.negated, expect.quantifier, expect.assertion.clone()))
+                .collect::<Vec<_>>()
+        };
+        ours.seed == theirs.seed
+            && self.end == other.end
+            && ours.clusters == theirs.clusters
+            && ours.declarations == theirs.declarations
+            && ours.groups == theirs.groups
+            && ours.locations == theirs.locations
+            && Rc::ptr_eq(&self.files, &other.files)
+            && ours.bugs == theirs.bugs
+            && ours.loads == theirs.loads
+            && unscheduled(ours) == unscheduled(theirs)
+            && expectations(ours) == expectations(theirs)
+    }
+}
+
+/// The commands of all untimed statements, in source order.
+pub(super) fn initial_commands(scenario: &Scenario) -> impl Iterator<Item = &Command> {
+    let untimed = scenario.statements.iter().filter(|statement| statement.when == When::Start);
+    untimed.map(|statement| &statement.command)
 }
 
 /// The end of the statement's last execution; `None` for a trigger.
@@ -164,11 +186,11 @@ fn completion_micros(statement: &Statement) -> Option<u64> {
         When::On { .. } => return None,
     };
     let Command::Lab(targeted) = &statement.command else { return Some(start.0) };
-    Some(start.0.saturating_add(targeted.command.duration().map_or(0, |it| it.0)))
+    Some(start.0.saturating_add(targeted.command.duration().map_or(0, |duration| duration.0)))
 }
 
-/// Whether the command configures the network (`Link`), a disk, a node's speed (`SetNodeCosts`) or a clock.
-/// If untimed, it is applied before any node starts.
+/// Whether the command configures the network, a disk, a node's speed or a clock. If untimed, it is
+/// applied before any node starts.
 #[must_use]
 pub fn is_environment_setting(command: &Command) -> bool {
     matches!(

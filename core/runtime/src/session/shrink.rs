@@ -1,12 +1,18 @@
 //! Minimizes a failing scenario, in the style of delta debugging (Zeller and Hildebrandt, 2002).
 //!
-//! Expands the `nemesis` (random faults) into explicit statements, removes statements in chunks of
-//! halving size, shortens the run, and finally reduces counts. Works in steps so that the UI can
-//! show progress and cancel.
+//! A failure found by random faults may come with hundreds of statements, of which only a few
+//! matter. The shrinker repeatedly runs a smaller *candidate*, and keeps it if it still fails. It
+//! expands the `nemesis` (random faults) into explicit statements, removes statements in chunks of
+//! halving size, shortens the run, and finally reduces counts such as the number of nodes.
+//!
+//! For example, if only the sixth of eight faults matters, removing all eight loses the failure,
+//! but removing the first four keeps it. Chunks of two and then of one remove the other three.
 //!
 //! A candidate must match the original `FailureSignature`, not merely fail the same expectation:
 //! removing all clients would fail any throughput bound. Passing expectations must still pass, and
 //! a recovery statement such as `restart` stays as long as its fault does (see `recovery`).
+//!
+//! Each call of [`Shrinker::step`] does little work, so that the UI can show progress and cancel.
 
 mod failure;
 pub mod recovery;
@@ -19,11 +25,13 @@ use crate::scenario::{Command, When, parse};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 use failure::{FailureSignature, OutageSeverity};
+use recovery::Recovery;
 use shardlab_base::Time;
 
+/// The state of the search for a smaller scenario with the same failure.
 #[derive(Clone, Debug)]
 pub struct Shrinker {
     labs: Registry,
@@ -34,17 +42,32 @@ pub struct Shrinker {
     /// The text of the failing expectation, which identifies it among a run's verdicts.
     expectation: String,
     stage: Stage,
+    /// The number of candidates tried so far.
     attempts: u32,
-    /// When the expectation failed in the best scenario's run, and when that run ended.
-    failure_and_end_times: Option<(Time, Time)>,
+    /// The times of the best scenario's run, if its verdict has one.
+    failure_times: Option<FailureTimes>,
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,
-    /// Cache for `holds_without_faults`: the last scenario text that it ran, and the result.
-    fault_free_result: Option<(String, bool)>,
+    /// The latest result of `holds_without_faults`. Candidates that differ only in faults share it.
+    fault_free_result: Option<FaultFreeResult>,
     /// Contents of the files from which the scenario loads keys.
     files: Rc<Files>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct FailureTimes {
+    failed_at: Time,
+    ended_at: Time,
+}
+
+/// Whether the expectation `holds` in the scenario `text`, which has no faults.
+#[derive(Clone, Debug)]
+struct FaultFreeResult {
+    text: String,
+    holds: bool,
+}
+
+/// The reduction that the next step tries. The stages run in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// Confirm that the original scenario fails.
@@ -69,6 +92,7 @@ enum Stage {
     Done,
 }
 
+/// The search stops after this many candidates, because each costs a whole run.
 const MAX_ATTEMPTS: u32 = 2_000;
 
 /// Lines that start with these keywords are never removed or changed.
@@ -99,7 +123,7 @@ impl Shrinker {
             expectation: String::from(expectation),
             stage: Stage::Reproduce,
             attempts: 0,
-            failure_and_end_times: None,
+            failure_times: None,
             failure: None,
             fault_free_result: None,
             files: Rc::default(),
@@ -174,6 +198,7 @@ impl Shrinker {
         candidates.map(|(index, _)| index).collect()
     }
 
+    /// Tries the scenario without one chunk of lines. At the end of a pass, starts the next one.
     fn remove(&mut self, size: usize, from: usize, removed_any: bool) {
         let removable = self.removable();
         if from >= removable.len() {
@@ -185,12 +210,14 @@ impl Shrinker {
             return;
         }
         let mut removed: Vec<usize> = removable.iter().copied().skip(from).take(size).collect();
-        let orphaned = |(_, faults): &(&usize, &Vec<usize>)| {
-            faults.iter().all(|index| removed.contains(index))
-        };
-        let orphaned: Vec<usize> =
-            self.recoveries.iter().filter(orphaned).map(|(index, _)| *index).collect();
-        removed.extend(orphaned);
+        // A recovery goes once all the faults that it undoes are gone.
+        let mut orphaned_recoveries = Vec::new();
+        for (recovery, faults) in &self.recoveries {
+            if faults.iter().all(|fault| removed.contains(fault)) {
+                orphaned_recoveries.push(*recovery);
+            }
+        }
+        removed.extend(orphaned_recoveries);
         let lines = self.best.iter().enumerate();
         let text: Vec<String> = lines
             .filter(|(index, _)| !removed.contains(index))
@@ -200,6 +227,7 @@ impl Shrinker {
         if fails {
             self.accept(text);
         }
+        // After a removal, the next chunk has moved up to `from`.
         let from = if fails { from } else { from + size };
         self.stage = Stage::Remove { size, from, removed_any: removed_any || fails };
     }
@@ -208,7 +236,7 @@ impl Shrinker {
     /// other expectations may need time.
     fn shrink_end(&mut self, eighths: u64) {
         self.stage = Stage::ReduceCounts { line: 0, word: 0 };
-        let Some((failed_at, ended)) = self.failure_and_end_times else { return };
+        let Some(FailureTimes { failed_at, ended_at }) = self.failure_times else { return };
         let (scenario, _) = parse(self.labs, &join_lines(&self.best));
         let statement_times =
             scenario.statements.iter().filter_map(|statement| match statement.when {
@@ -216,9 +244,10 @@ impl Shrinker {
                 When::Start | When::Every { .. } | When::On { .. } => None,
             });
         let earliest = statement_times.max().unwrap_or(Time::ZERO).max(failed_at);
-        let slack = ended.since(earliest).0;
+        let slack = ended_at.since(earliest).0;
+        // The new end is the first whole millisecond after the time that is kept.
         let end_ms = (earliest.0 + slack / 8 * eighths) / 1_000 + 1;
-        if end_ms * 1_000 >= ended.0 {
+        if end_ms * 1_000 >= ended_at.0 {
             return;
         }
         let is_end = |line: &&String| line.split_whitespace().next() == Some("end");
@@ -246,7 +275,7 @@ impl Shrinker {
         self.stage = Stage::ReduceCounts { line, word: word + 1 };
         let next_word = words.get(word + 1).map(|next| next.trim_end_matches(','));
         let is_count = matches!(next_word, Some("nodes" | "clients" | "keys"))
-            || word > 0 && words[word - 1] == "of";
+            || (word > 0 && words[word - 1] == "of");
         let Ok(number) = words[word].trim_end_matches(',').parse::<u32>() else { return };
         if !is_count || number <= 1 || PRESERVED_KEYWORDS.contains(&words[0]) {
             return;
@@ -256,14 +285,9 @@ impl Shrinker {
             if smaller >= number {
                 break;
             }
-            let new_words: Vec<String> = words
-                .iter()
-                .enumerate()
-                .map(|(index, old)| match index == word {
-                    true => format!("{smaller}{comma}"),
-                    false => old.to_string(),
-                })
-                .collect();
+            let smaller_word = format!("{smaller}{comma}");
+            let mut new_words = words.clone();
+            new_words[word] = &smaller_word;
             let mut candidate = self.best.clone();
             candidate[line] = new_words.join(" ");
             if self.reproduces_failure(&candidate) {
@@ -279,7 +303,7 @@ impl Shrinker {
     fn reproduces_failure(&mut self, lines: &[String]) -> bool {
         self.attempts += 1;
         let text = join_lines(lines);
-        let session = Session::open_with_files(self.labs, &text, self.files.clone());
+        let mut session = Session::open_with_files(self.labs, &text, self.files.clone());
         // Reject candidates with errors or new warnings.
         let original = self.failure.clone();
         let known = |message: &String| {
@@ -289,7 +313,6 @@ impl Shrinker {
         if diagnostics.any(|diagnostic| !diagnostic.is_warning || !known(&diagnostic.message)) {
             return false;
         }
-        let mut session = session;
         // Runs the scenario to its end, noting whether a cluster ever lost its quorum or all nodes.
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
@@ -306,28 +329,32 @@ impl Shrinker {
             }
             Some(original) => {
                 if !original.is_preserved_by(&failure)
-                    || original.caused_by_faults && !self.holds_without_faults(lines)
+                    || (original.caused_by_faults && !self.holds_without_faults(lines))
                 {
                     return false;
                 }
             }
         }
-        self.failure_and_end_times = verdicts[target_index].at.map(|at| (at, session.end()));
+        self.failure_times = verdicts[target_index]
+            .at
+            .map(|failed_at| FailureTimes { failed_at, ended_at: session.end() });
         true
     }
 
+    /// Whether the expectation holds once the faults and planted bugs are removed from `lines`.
     fn holds_without_faults(&mut self, lines: &[String]) -> bool {
         let text = without_faults(self.labs, lines);
-        if let Some((_, holds)) =
-            self.fault_free_result.as_ref().filter(|(cached_text, _)| *cached_text == text)
+        if let Some(cached) = &self.fault_free_result
+            && cached.text == text
         {
-            return *holds;
+            return cached.holds;
         }
-        let session = run(Session::open_with_files(self.labs, &text, self.files.clone()));
+        let mut session = Session::open_with_files(self.labs, &text, self.files.clone());
+        session.run_to_end();
         let verdicts = session.verdicts();
         let mut verdicts = verdicts.iter().filter(|verdict| verdict.text == self.expectation);
         let holds = verdicts.any(|verdict| verdict.holds == Some(true));
-        self.fault_free_result = Some((text, holds));
+        self.fault_free_result = Some(FaultFreeResult { text, holds });
         holds
     }
 }
@@ -336,11 +363,6 @@ fn join_lines(lines: &[String]) -> String {
     let mut text = lines.join("\n");
     text.push('\n');
     text
-}
-
-fn run(mut session: Session) -> Session {
-    session.run_to_end();
-    session
 }
 
 /// The scenario without `bug` statements, which enable deliberate bugs, and without timed faults.
@@ -362,8 +384,8 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
             )
     };
     let timed = scenario.statements.iter().filter(|statement| statement.when != When::Start);
-    let removed: Vec<u32> =
-        timed.filter(|statement| !is_non_fault(&statement.command)).map(|it| it.line).collect();
+    let faults = timed.filter(|statement| !is_non_fault(&statement.command));
+    let removed: Vec<u32> = faults.map(|statement| statement.line).collect();
     let retained = (1..).zip(lines).filter(|(number, line)| {
         !removed.contains(number) && line.split_whitespace().next() != Some("bug")
     });
@@ -375,8 +397,9 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
 fn recovery_lines(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize>> {
     let (scenario, _) = parse(labs, &join_lines(lines));
     let to_index = |line: u32| (line as usize).saturating_sub(1);
-    let found = recovery::recoveries(&scenario).into_iter();
-    found
-        .map(|(line, faults)| (to_index(line), faults.into_iter().map(to_index).collect()))
-        .collect()
+    let mut faults_by_recovery = BTreeMap::new();
+    for Recovery { line, fault_lines } in recovery::recoveries(&scenario) {
+        faults_by_recovery.insert(to_index(line), fault_lines.into_iter().map(to_index).collect());
+    }
+    faults_by_recovery
 }

@@ -1,11 +1,10 @@
-//! Builds view models from the current state of a run.
+//! Builds the [`Snapshot`] from which the page draws a run's clusters, nodes and messages.
 //!
-//! `run.world` is the simulator, and a cluster's `ledger` records which nodes hold each key.
-//! A `PlacementView` describes how a cluster assigns keys to its member nodes; not every kind of
-//! cluster has one. Its `activity` describes a change in progress, such as `joining n5`, and its
-//! `streams` are data transfers between nodes. Its `points` are the virtual nodes on a hash ring.
-//! For placement by fixed hash slots, `slot_runs` run-length encodes the owner of each slot.
+//! A snapshot combines three sources. The simulator, `run.world`, knows the nodes' hardware and the
+//! messages in flight. Each cluster's replica ledger knows which nodes hold each key. A lab that
+//! assigns keys to nodes adds a [`PlacementView`], with its members and the transfers between them.
 
+use super::build::DEFAULT_WEIGHT;
 use super::run::Run;
 use super::script::Script;
 use super::view_model::{
@@ -14,6 +13,7 @@ use super::view_model::{
     Snapshot,
 };
 use crate::lab::{PlacementView, Process};
+use crate::metric::ledger::KeyHolders;
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -25,14 +25,11 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Strategy;
 use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
 
-/// A node's placement weight, in hundredths.
-const DEFAULT_WEIGHT: u32 = 100;
 /// The slowdown factor, in hundredths, of a node or link that runs at normal speed.
 const NO_SLOWDOWN: u64 = 100;
 
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
-    let (messages, in_flight_count) = in_flight_views(run);
     let clusters = (0..).zip(run.clusters.iter());
     let placements =
         clusters.map(|(index, state)| state.placement_view(&run.world, &run.nodes, index));
@@ -47,8 +44,8 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
             })
             .collect(),
         nodes: node_snapshots(run, &placements),
-        in_flight: messages,
-        in_flight_count,
+        in_flight: in_flight_views(run),
+        in_flight_count: run.world.in_flight().count() as u32,
         streams: placements.into_iter().flatten().flat_map(|placement| placement.streams).collect(),
         partitions: partitions(run),
         caption: run
@@ -71,10 +68,8 @@ fn cluster_snapshot(
     let ledger = &run.metrics.clusters()[index].common.ledger;
     let points = placement.map_or(&[][..], |placement| &placement.points);
     let activity = placement.and_then(|placement| {
-        placement
-            .change_description
-            .clone()
-            .or_else(|| describe_down_nodes(run, placement.members.keys().copied()))
+        let down_members = || describe_down_nodes(run, placement.members.keys().copied());
+        placement.change_description.clone().or_else(down_members)
     });
     ClusterSnapshot {
         name: spec.name.clone(),
@@ -96,15 +91,18 @@ fn cluster_snapshot(
     }
 }
 
+/// Names the one node that is not running, or counts several. Returns `None` if all are up.
 fn describe_down_nodes(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
     let mut down = nodes.filter(|node| run.world.power(*node) != PowerState::Up);
     let name = |node| run.nodes.get(node).map_or("", |entry| &*entry.short_name);
-    Some(match (down.next()?, down.count()) {
-        (node, 0) if run.world.power(node) == PowerState::Paused => {
-            format!("{} is paused", name(node))
-        }
-        (node, 0) => format!("{} is down", name(node)),
-        (_, more) => format!("{} nodes are down", more + 1),
+    let first = down.next()?;
+    let down_count = 1 + down.count();
+    Some(if down_count > 1 {
+        format!("{down_count} nodes are down")
+    } else if run.world.power(first) == PowerState::Paused {
+        format!("{} is paused", name(first))
+    } else {
+        format!("{} is down", name(first))
     })
 }
 
@@ -168,7 +166,7 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
     // A higher cost than the fastest peer's is shown as a slowdown factor, in hundredths. If that
     // peer's cost is zero, there is no ratio, so the cost itself is shown.
     let relative_cost =
-        cost.saturating_mul(100).checked_div(fastest_peer_cost).unwrap_or(0).max(100);
+        cost.saturating_mul(100).checked_div(fastest_peer_cost).unwrap_or(0).max(NO_SLOWDOWN);
     let cost_label =
         (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
@@ -216,40 +214,33 @@ fn node_state_fields(run: &Run, node: NodeId) -> Vec<(String, String)> {
     on_disk.map(|text| (String::from("On disk"), text)).into_iter().chain(used).collect()
 }
 
-fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
-    let (messages, count) = earliest_arrivals(run);
-    let mut counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
-    let messages = messages
-        .into_iter()
-        .map(|(envelope, message)| {
-            let position_on_link = counts_by_link.entry((envelope.from, envelope.to)).or_default();
-            *position_on_link += 1;
-            InFlightMessageView {
-                seq: envelope.send_seq,
-                from: envelope.from,
-                to: envelope.to,
-                sent_at: envelope.sent_at,
-                due: envelope.due,
-                bytes: envelope.bytes,
-                kind: message.kind(),
-                class: message.class(),
-                text: isolate_rtl(message.text(&run.nodes)),
-                arrival_rank: *position_on_link,
-            }
-        })
-        .collect();
-    (messages, count)
-}
-
-/// The next `MAX_LISTED_MESSAGES` messages to arrive, and the total in flight.
-fn earliest_arrivals(run: &Run) -> (Vec<(InFlightMessage, &<Process as Machine>::Message)>, u32) {
-    let all: Vec<_> = run.world.in_flight().collect();
-    let indexed = all.iter().enumerate();
-    let mut sort_keys: Vec<(Time, u32, usize)> =
+/// The next `MAX_LISTED_MESSAGES` messages to arrive, in order of arrival.
+fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
+    let in_flight: Vec<_> = run.world.in_flight().collect();
+    let indexed = in_flight.iter().enumerate();
+    let mut arrival_order: Vec<(Time, u32, usize)> =
         indexed.map(|(index, (envelope, _))| (envelope.due, envelope.send_seq, index)).collect();
-    sort_keys.sort();
-    let soonest = sort_keys.into_iter().take(MAX_LISTED_MESSAGES).map(|(.., index)| all[index]);
-    (soonest.collect(), all.len() as u32)
+    arrival_order.sort();
+    let mut counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
+    let mut views = Vec::new();
+    for (.., index) in arrival_order.into_iter().take(MAX_LISTED_MESSAGES) {
+        let (envelope, message) = in_flight[index];
+        let position_on_link = counts_by_link.entry((envelope.from, envelope.to)).or_default();
+        *position_on_link += 1;
+        views.push(InFlightMessageView {
+            seq: envelope.send_seq,
+            from: envelope.from,
+            to: envelope.to,
+            sent_at: envelope.sent_at,
+            due: envelope.due,
+            bytes: envelope.bytes,
+            kind: message.kind(),
+            class: message.class(),
+            text: isolate_rtl(message.text(&run.nodes)),
+            arrival_rank: *position_on_link,
+        });
+    }
+    views
 }
 
 /// Up to `MAX_LISTED_MESSAGES` in-flight messages, unordered and without payloads.
@@ -288,7 +279,7 @@ pub fn sample_keys(run: &Run, cluster: usize, limit: usize) -> Vec<RingKeyView> 
     let Some(metrics) = run.metrics.clusters().get(cluster) else { return Vec::new() };
     let sample = metrics.common.ledger.sample(limit).into_iter();
     sample
-        .map(|(key, holders)| RingKeyView {
+        .map(|KeyHolders { key, holders }| RingKeyView {
             key: String::from(key.text()),
             position: key.position(),
             holders,

@@ -1,13 +1,17 @@
-//! Incremental startup of a run: preloads disks, starts nodes and records the loaded keys in the
-//! metrics. Loading a million replicated keys takes seconds, so the work is split into steps,
-//! between which the UI can render.
+//! Brings a newly built run to its initial state, in steps between which the page can render.
 //!
-//! Work units estimate real CPU cost; they bound how much one call of `step` does. `Script` holds
-//! the parsed scenario and its key files, `run.world` is the simulator, and `out` collects trace
-//! events. A *lab* is a kind of simulated system, such as Raft.
+//! A scenario such as `load 1000000 keys` starts with data in its clusters. Writing that through
+//! the protocol would use up the whole run, so startup places it directly on the disks. Even that
+//! takes seconds, so [`Startup`] is a state machine with three stages:
+//!
+//! 1. It assigns each key to its replicas.
+//! 2. It writes each node's items to its disk, and then boots the nodes.
+//! 3. It shows the resulting events to the metrics, which learn from them where the keys are.
+//!
+//! The [`session`](crate::session) module defines *work units*, *untimed* statements and `out`.
 
 use super::build::{EventBuffer, execute_initial_statements};
-use super::key_source::{LoadCursor, loads_of};
+use super::key_source::{LoadCursor, LoadedKey, loads_of};
 use super::run::Run;
 use super::script::Script;
 use crate::lab::{ScriptEvent, TraceEvent};
@@ -31,12 +35,20 @@ const MAX_BLOCKING_WORK: u64 = 10_000_000;
 /// Interactive sessions also start incrementally above this cluster size.
 const MAX_BLOCKING_NODES: u32 = 150;
 
+/// The progress of one run's startup.
 #[derive(Clone, Debug, Default)]
 pub struct Startup {
     stage: Stage,
-    /// Batches to preload, each with its node, in the order in which they are traced.
-    batches_to_preload: Vec<(NodeId, Rc<Batch>)>,
+    /// The batches of all clusters, in the order in which they are traced.
+    batches_to_preload: Vec<NodeBatch>,
     work_done: u64,
+}
+
+/// Items that `node` holds from the start.
+#[derive(Clone, Debug)]
+struct NodeBatch {
+    node: NodeId,
+    batch: Rc<Batch>,
 }
 
 #[derive(Clone, Debug)]
@@ -60,21 +72,19 @@ impl Default for Stage {
 #[must_use]
 pub fn estimated_work(scenario: &Scenario) -> u64 {
     let preloaded = scenario.clusters.iter().filter(|cluster| preloads_keys(cluster));
-    preloaded
-        .map(|cluster| {
-            let loads = loads_of(scenario, &cluster.name).into_iter();
-            let keys: u64 = loads
-                .map(|load| match &load.source {
-                    LoadSource::List(keys) => keys.len() as u64,
-                    LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
-                })
-                .sum();
-            // Each replica is created, stored and counted: three passes.
-            keys * (lookup_cost(cluster)
-                + 3 * COST_PER_ITEM
-                    * u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common)))
-        })
-        .fold(0, u64::saturating_add)
+    preloaded.map(|cluster| estimated_cluster_work(scenario, cluster)).fold(0, u64::saturating_add)
+}
+
+fn estimated_cluster_work(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
+    let loads = loads_of(scenario, &cluster.name).into_iter();
+    let key_counts = loads.map(|load| match &load.source {
+        LoadSource::List(keys) => keys.len() as u64,
+        LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
+    });
+    let replicas = u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
+    // Each replica is created, stored and counted, which makes three passes.
+    let work_per_key = lookup_cost(cluster) + 3 * COST_PER_ITEM * replicas;
+    key_counts.sum::<u64>() * work_per_key
 }
 
 fn preloads_keys(cluster: &ClusterSpec) -> bool {
@@ -93,7 +103,7 @@ pub fn is_expensive(scenario: &Scenario) -> bool {
         || scenario
             .clusters
             .iter()
-            .any(|it| preloads_keys(it) && it.common.nodes > MAX_BLOCKING_NODES)
+            .any(|cluster| preloads_keys(cluster) && cluster.common.nodes > MAX_BLOCKING_NODES)
 }
 
 impl Startup {
@@ -102,8 +112,8 @@ impl Startup {
         self.work_done
     }
 
-    /// Spends about `work` units and deducts them. Returns true once the run has started. Until
-    /// then the caller must not modify `out`, because `Stage::Observe` holds an index into it.
+    /// Works until `remaining_work` is used up. Returns true once the run has started. Until then
+    /// the caller must not modify `out`, because `Stage::Observe` holds an index into it.
     pub(super) fn step(
         &mut self,
         run: &mut Run,
@@ -128,7 +138,7 @@ impl Startup {
                     }
                 }
                 Stage::Preload(next) => match self.batches_to_preload.get(*next) {
-                    Some((node, batch)) => {
+                    Some(NodeBatch { node, batch }) => {
                         let cluster_index = run.nodes.get(*node).map_or(0, |entry| entry.cluster);
                         if let Some(spec) = script.scenario.cluster(cluster_index) {
                             run.world
@@ -168,13 +178,14 @@ impl Startup {
         let mut preloaded = Vec::new();
         for node in (0..run.world.len() as u32).map(NodeId) {
             if let Some(items) = run.world.config(node).and_then(|config| config.preloaded()) {
-                preloaded.push((node, Rc::new(Batch::new(NodeId::WORLD, items))));
+                preloaded
+                    .push(NodeBatch { node, batch: Rc::new(Batch::new(NodeId::WORLD, items)) });
             }
         }
         for node in 0..run.world.len() {
             run.world.start(NodeId(node as u32), out);
         }
-        for (node, batch) in preloaded.iter().chain(&self.batches_to_preload) {
+        for NodeBatch { node, batch } in preloaded.iter().chain(&self.batches_to_preload) {
             run.world.record_event(
                 *node,
                 TraceEvent::Script(ScriptEvent::Loaded(batch.clone())),
@@ -186,7 +197,7 @@ impl Startup {
     }
 }
 
-/// Assigns keys to their replicas until `work` runs out. Returns true when all are assigned.
+/// Assigns keys to their replicas until the work runs out. Returns true when all are assigned.
 /// Skips the keys of a load beyond the first `MAX_SIMULATED_KEYS`.
 fn assign_keys(
     run: &Run,
@@ -202,7 +213,9 @@ fn assign_keys(
     let lookup = lookup_cost(spec);
     let Some(state) = run.clusters.get(cluster) else { return true };
     while *remaining_work > 0 {
-        let Some((load_index, key_index, key)) = cursor.next(&loads, &script.files) else {
+        let Some(LoadedKey { load_index, key_index, bytes: key }) =
+            cursor.next(&loads, &script.files)
+        else {
             return true;
         };
         if key_index >= MAX_SIMULATED_KEYS {
@@ -223,13 +236,13 @@ fn assign_keys(
 }
 
 /// Splits each node's items into batches of at most `BATCH_SIZE`.
-fn batches(items: BTreeMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
+fn batches(items: BTreeMap<NodeId, Vec<Item>>) -> Vec<NodeBatch> {
     let mut batches = Vec::new();
     for (node, mut items) in items {
         while !items.is_empty() {
             let rest = items.split_off(items.len().min(BATCH_SIZE));
             let part = core::mem::replace(&mut items, rest);
-            batches.push((node, Rc::new(Batch::new(NodeId::WORLD, part))));
+            batches.push(NodeBatch { node, batch: Rc::new(Batch::new(NodeId::WORLD, part)) });
         }
     }
     batches

@@ -1,4 +1,7 @@
-//! Parameter sweeps: runs variants of a scenario that differ in one value.
+//! Runs variants of a scenario that differ in one value, so that metrics can be plotted against it.
+//!
+//! The value is either a parameter that the scenario's `vary` statement lists, or the seed. Each
+//! variant is a scenario text of its own, and yields one [`SweepPoint`].
 
 use super::edit::with_seed;
 use super::key_source::Files;
@@ -8,7 +11,7 @@ use crate::scenario::vary::variants;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::text::quantity::parse_quantity;
+use shardlab_base::text::quantity::{Unit, parse_quantity};
 
 /// Runs each variant to completion, incrementally.
 #[derive(Clone, Debug)]
@@ -17,6 +20,7 @@ pub struct ParameterSweep {
     /// The variants, as `(parameter value, scenario text)`.
     scenarios: Vec<(String, String)>,
     current_variant: usize,
+    /// The session of `current_variant`, once that has been opened.
     running: Option<Session>,
     /// Contents of the input files that the scenario names.
     files: Rc<Files>,
@@ -88,14 +92,14 @@ impl ParameterSweep {
         let session = self.running.get_or_insert_with(|| {
             Session::open_incremental_with_files(self.labs, text, self.files.clone())
         });
-        // Returns whether the run has finished. A sweep never rewinds, so it needs no checkpoints.
-        if !session.compute_without_checkpoints(max_events) {
+        // A sweep never rewinds, so it needs no checkpoints.
+        let is_finished = session.compute_without_checkpoints(max_events);
+        if !is_finished {
             return None;
         }
         let numeric_value = parse_quantity(value).map(|quantity| {
             // Millionths of a second are already microseconds.
-            let scale =
-                if quantity.unit == shardlab_base::text::quantity::Unit::Time { 1.0 } else { 1e6 };
+            let scale = if quantity.unit == Unit::Time { 1.0 } else { 1e6 };
             quantity.millionths as f64 / scale
         });
         let point = SweepPoint {

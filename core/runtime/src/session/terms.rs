@@ -1,4 +1,8 @@
-//! Derives leadership intervals from the trace.
+//! Derives from the trace who led when, for the timeline's row of leader terms.
+//!
+//! A term begins when a node reports its election, and ends when that node steps down or goes down.
+//! The terms of one group can overlap, because a leader that is cut off does not know that it has
+//! been replaced.
 
 use super::view_model::LeaderTermView;
 use crate::lab::{LeadershipChange, Process};
@@ -15,6 +19,7 @@ struct TracePosition {
     at: Time,
 }
 
+/// One node's time as a leader.
 #[derive(Clone, Debug)]
 struct Term {
     cluster: usize,
@@ -26,7 +31,9 @@ struct Term {
 
 /// Terms in order of election.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LeaderTerms(Vec<Term>);
+pub(super) struct LeaderTerms {
+    terms: Vec<Term>,
+}
 
 impl LeaderTerms {
     /// Returns true if the event ends a node's leadership.
@@ -38,9 +45,9 @@ impl LeaderTerms {
                 let ended = self.end_open_term(event.node, position);
                 if let (LeadershipChange::Elected(term), Some(entry)) =
                     (change, nodes.get(event.node))
-                    && self.0.len() < MAX_TERMS
+                    && self.terms.len() < MAX_TERMS
                 {
-                    self.0.push(Term {
+                    self.terms.push(Term {
                         cluster: entry.cluster,
                         term,
                         leader: event.node,
@@ -57,8 +64,9 @@ impl LeaderTerms {
         }
     }
 
+    /// Returns whether `node` was a leader until now.
     fn end_open_term(&mut self, node: NodeId, position: TracePosition) -> bool {
-        let open = self.0.iter_mut().rev().find(|term| term.leader == node);
+        let open = self.terms.iter_mut().rev().find(|term| term.leader == node);
         let Some(term) = open.filter(|term| term.ended.is_none()) else { return false };
         term.ended = Some(position);
         true
@@ -66,14 +74,14 @@ impl LeaderTerms {
 
     /// Discards the effects of all events from the given sequence number on.
     pub(super) fn truncate(&mut self, first_discarded_seq: u32) {
-        self.0.retain(|term| term.began.seq < first_discarded_seq);
-        for term in &mut self.0 {
+        self.terms.retain(|term| term.began.seq < first_discarded_seq);
+        for term in &mut self.terms {
             term.ended = term.ended.filter(|ended| ended.seq < first_discarded_seq);
         }
     }
 
     pub(super) fn to_views(&self, nodes: &NodeTable) -> Vec<LeaderTermView> {
-        let terms = self.0.iter().map(|term| LeaderTermView {
+        let terms = self.terms.iter().map(|term| LeaderTermView {
             cluster: term.cluster as u32,
             term: term.term,
             leader: term.leader,

@@ -1,8 +1,14 @@
-//! Chart data: latency and per-node load in time buckets.
+//! Computes the data of the latency and load charts, by sorting the trace's events into time
+//! buckets.
 //!
-//! Derived from the trace lazily and incrementally, so runs without charts pay nothing.
-//! The data covers the run up to the timeline's frontier, the furthest state simulated so far,
-//! regardless of the playback position.
+//! Unlike the metrics, this data is not part of a run. The page asks for it with
+//! `update_time_series`, which continues where it last stopped, so runs without charts pay nothing
+//! and checkpoints stay small. The data covers the run up to the frontier, the furthest state
+//! simulated so far, regardless of the playback position.
+//!
+//! Latency is measured from the time at which an operation was scheduled, and so includes its wait
+//! in the client's queue. Otherwise a stalled server would hide its own effect by delaying the next
+//! requests, an error known as coordinated omission.
 
 use super::Session;
 use super::fault_intervals::FaultTracker;
@@ -19,6 +25,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::{SimEventKind, Trace};
 
+/// The chart data of all events read so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeSeries {
     /// Sequence number of the next event to read.
@@ -32,18 +39,34 @@ pub(super) struct TimeSeries {
     faults: FaultTracker,
 }
 
+/// A client operation that has been invoked but has not completed.
+#[derive(Clone, Copy, Debug)]
+struct PendingOperation {
+    scheduled_at: Time,
+    kind: OpKind,
+    was_retried: bool,
+}
+
+/// The outcome of a client operation.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FinishedOperation {
+    pub(super) finished_at: Time,
+    /// `None` if the operation failed.
+    pub(super) latency: Option<Duration>,
+}
+
+/// The latencies and failures of one cluster's client operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterLatency {
-    /// Scheduled start, kind and retry flag of each pending operation, by client and operation
-    /// number. Measuring from the scheduled start avoids coordinated omission.
-    pending: BTreeMap<(NodeId, u32), (Time, OpKind, bool)>,
+    /// Keyed by client and operation number.
+    pending: BTreeMap<(NodeId, u32), PendingOperation>,
     overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
     buckets: Vec<Histogram>,
     failures_per_bucket: Vec<u32>,
-    /// Completion time and latency, in time order. Failed operations have no latency.
-    pub(super) finished_operations: Vec<(Time, Option<Duration>)>,
+    /// In order of completion.
+    pub(super) finished_operations: Vec<FinishedOperation>,
 }
 
 /// Returns `list[index]`, growing the list with defaults if needed.
@@ -61,6 +84,11 @@ fn padded<T: Clone + Default>(mut list: Vec<T>, buckets: usize) -> Vec<T> {
 }
 
 impl TimeSeries {
+    fn load_cell(&mut self, node: NodeId, bucket: usize) -> &mut LoadCell {
+        let node_cells = get_or_grow(&mut self.loads, node.index());
+        get_or_grow(node_cells, bucket)
+    }
+
     /// Reads up to `max_events` events. Returns true once caught up with the trace.
     fn read(&mut self, trace: &Trace<Process>, run: &Run, end: Time, max_events: u32) -> bool {
         self.bucket_micros = end.0.div_ceil(CHART_BUCKETS).max(1);
@@ -70,8 +98,7 @@ impl TimeSeries {
             match &event.kind {
                 SimEventKind::Delivered { .. } => {
                     let sent = trace.get(event.cause).map(|event| &event.kind);
-                    let cell =
-                        get_or_grow(get_or_grow(&mut self.loads, event.node.index()), bucket);
+                    let cell = self.load_cell(event.node, bucket);
                     cell.messages += 1;
                     if let Some(SimEventKind::Sent { bytes, .. }) = sent {
                         cell.bytes += u64::from(*bytes);
@@ -94,7 +121,7 @@ impl TimeSeries {
                     if let Some(latency) = latency
                         && let Some(SimEventKind::Delivered { from }) = cause()
                     {
-                        let cell = get_or_grow(get_or_grow(&mut self.loads, from.index()), bucket);
+                        let cell = self.load_cell(*from, bucket);
                         cell.completed += 1;
                         cell.total_latency = cell.total_latency + latency;
                     }
@@ -106,6 +133,8 @@ impl TimeSeries {
             }
         }
         self.next = last;
+        // Nothing is missing before the first unread event, or before the run's time if all are
+        // read.
         let until = trace.get(last).map_or(run.ended_at.unwrap_or(run.now()), |next| next.at);
         self.complete_buckets = (until.0 / self.bucket_micros) as usize;
         last == trace.len()
@@ -124,7 +153,7 @@ impl ClusterLatency {
             AttemptOutcome::Succeeded(latency) => Some(latency),
             AttemptOutcome::Failed => None,
         };
-        self.finished_operations.push((now, latency));
+        self.finished_operations.push(FinishedOperation { finished_at: now, latency });
         match latency {
             Some(latency) => {
                 self.overall.add(latency);
@@ -146,19 +175,20 @@ impl ClusterLatency {
         match event {
             ClientEvent::Invoked(invocation) => {
                 let scheduled_at = Time(now.0.saturating_sub(invocation.queue_time.0));
-                let retried = false;
-                self.pending
-                    .insert((client, invocation.op), (scheduled_at, invocation.kind, retried));
+                let operation =
+                    PendingOperation { scheduled_at, kind: invocation.kind, was_retried: false };
+                self.pending.insert((client, invocation.op), operation);
                 None
             }
             ClientEvent::Completed { op, outcome } => {
-                let (scheduled_at, kind, retried) = self.pending.remove(&(client, *op))?;
+                let PendingOperation { scheduled_at, kind, was_retried } =
+                    self.pending.remove(&(client, *op))?;
                 let attempt = match outcome.is_failure(kind) {
                     true => AttemptOutcome::Failed,
                     false => AttemptOutcome::Succeeded(now.since(scheduled_at)),
                 };
                 self.retried +=
-                    u64::from(retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
+                    u64::from(was_retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
                 self.record_outcome(now, bucket, attempt)
             }
             // The client never sent the operation, for example because its queue was full.
@@ -166,8 +196,8 @@ impl ClusterLatency {
                 self.record_outcome(now, bucket, AttemptOutcome::Failed)
             }
             ClientEvent::Retried { op } => {
-                if let Some((.., retried)) = self.pending.get_mut(&(client, *op)) {
-                    *retried = true;
+                if let Some(operation) = self.pending.get_mut(&(client, *op)) {
+                    operation.was_retried = true;
                 }
                 None
             }
@@ -215,7 +245,7 @@ impl Session {
             .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
         scenario.vary.is_some()
             || metrics_first
-            || scenario.key_holding_clusters().count() > captions.max(1) && has_measurements
+            || (scenario.key_holding_clusters().count() > captions.max(1) && has_measurements)
     }
 
     /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
@@ -228,39 +258,32 @@ impl Session {
     /// Client latency per cluster, as of the last `update_time_series`.
     #[must_use]
     pub fn latencies(&self) -> Vec<LatencyView> {
-        let names = self.script.scenario.cluster_names();
-        let clusters = names.zip(&self.time_series.clusters).enumerate();
-        // `common.timeout` is the pair of per-attempt timeout and overall deadline.
-        let timeout = |cluster| {
-            self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout_and_deadline.0)
-        };
-        let active = clusters.filter(|(_, (_, latency))| {
-            latency.overall.sample_count() > 0 || !latency.failures_per_bucket.is_empty()
-        });
-        let (frontier, complete_buckets) =
-            (self.timeline.frontier(), self.time_series.complete_buckets);
-        let source = self.metric_source(frontier);
-        let to_view = |(cluster, (name, latency)): (usize, (&str, &ClusterLatency))| LatencyView {
-            cluster,
-            name: name.to_string(),
-            bucket_width: Duration(self.time_series.bucket_micros),
-            percentiles: padded(
-                latency.buckets.iter().map(percentiles).collect(),
-                complete_buckets,
-            ),
-            completed: padded(
-                latency.buckets.iter().map(|bucket| bucket.sample_count() as u32).collect(),
-                complete_buckets,
-            ),
-            failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
-            // Operations pending past the timeout, plus those queued behind them.
-            overdue: source.overdue_op_count(cluster),
-            cdf: latency.overall.cumulative_counts().collect(),
-            timeout_dominating_p99: timeout(cluster)
-                .and_then(|timeout| latency.dominant_timeout(timeout)),
-            closed_loop: self.script.scenario.is_closed_loop(name),
-        };
-        active.map(to_view).collect()
+        let scenario = &self.script.scenario;
+        let source = self.metric_source(self.timeline.frontier());
+        let complete_buckets = self.time_series.complete_buckets;
+        let clusters = scenario.clusters.iter().zip(&self.time_series.clusters);
+        let mut views = Vec::new();
+        for (cluster, (spec, latency)) in clusters.enumerate() {
+            if latency.finished_operations.is_empty() {
+                continue;
+            }
+            let (attempt_timeout, _deadline) = spec.common.timeout_and_deadline;
+            let answer_counts = latency.buckets.iter().map(|bucket| bucket.sample_count() as u32);
+            let bucket_percentiles = latency.buckets.iter().map(percentiles);
+            views.push(LatencyView {
+                cluster,
+                name: spec.name.clone(),
+                bucket_width: Duration(self.time_series.bucket_micros),
+                percentiles: padded(bucket_percentiles.collect(), complete_buckets),
+                completed: padded(answer_counts.collect(), complete_buckets),
+                failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
+                overdue: source.overdue_op_count(cluster),
+                cdf: latency.overall.cumulative_counts().collect(),
+                timeout_dominating_p99: latency.dominant_timeout(attempt_timeout),
+                closed_loop: scenario.is_closed_loop(&spec.name),
+            });
+        }
+        views
     }
 
     /// Intervals with an active fault, as of the last `update_time_series`.
@@ -272,34 +295,30 @@ impl Session {
     /// Load per storage node, as of the last `update_time_series`.
     #[must_use]
     pub fn node_loads(&self) -> Vec<ClusterLoadView> {
-        let frontier = self.timeline.frontier();
-        let nodes = &frontier.nodes;
-        let names = self.script.scenario.cluster_names().enumerate();
-        let node_loads = |cluster: usize| {
-            let entries = (0..).zip(nodes.all());
-            let storage_nodes = entries.filter(move |(_, entry)| {
-                entry.cluster == cluster && matches!(entry.role, Role::Storage | Role::Replica)
-            });
-            let load = |node: u32| {
-                let mut cells =
-                    self.time_series.loads.get(node as usize).cloned().unwrap_or_default();
-                for (cell, peak) in
-                    cells.iter_mut().zip(frontier.metrics.queue_peaks.for_node(NodeId(node)))
-                {
-                    cell.peak_queue_len = *peak;
+        let mut views = Vec::new();
+        for (cluster, name) in self.script.scenario.cluster_names().enumerate() {
+            let mut nodes = Vec::new();
+            for (node, entry) in (0..).map(NodeId).zip(self.timeline.frontier().nodes.all()) {
+                if entry.cluster == cluster && matches!(entry.role, Role::Storage | Role::Replica) {
+                    nodes.push((entry.short_name.to_string(), self.load_cells(node)));
                 }
-                cells
-            };
-            storage_nodes
-                .map(move |(node, entry)| (entry.short_name.to_string(), load(node)))
-                .collect::<Vec<_>>()
-        };
-        let views = names.map(|(cluster, name)| ClusterLoadView {
-            name: name.to_string(),
-            bucket_width: Duration(self.time_series.bucket_micros),
-            nodes: node_loads(cluster),
-        });
-        views.filter(|view| view.nodes.iter().any(|(_, cells)| !cells.is_empty())).collect()
+            }
+            if nodes.iter().any(|(_, cells)| !cells.is_empty()) {
+                let bucket_width = Duration(self.time_series.bucket_micros);
+                views.push(ClusterLoadView { name: name.to_string(), bucket_width, nodes });
+            }
+        }
+        views
+    }
+
+    /// A node's load per bucket. Queue lengths are not in the trace, so the run supplies them.
+    fn load_cells(&self, node: NodeId) -> Vec<LoadCell> {
+        let mut cells = self.time_series.loads.get(node.index()).cloned().unwrap_or_default();
+        let queue_peaks = self.timeline.frontier().metrics.queue_peaks.for_node(node);
+        for (cell, peak) in cells.iter_mut().zip(queue_peaks) {
+            cell.peak_queue_len = *peak;
+        }
+        cells
     }
 }
 

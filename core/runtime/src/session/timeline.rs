@@ -1,36 +1,40 @@
-//! The computed part of a run: its trace, timeline markers and checkpoints.
+//! The computed part of a run: its trace, its checkpoints and the markers on the page's timeline.
 //!
-//! A `Run` is a complete simulation state. The *frontier* is the furthest one computed, the *view*
-//! is the one at the user's playback position, and checkpoints are copies from which seeks replay.
+//! Seeking replays from the nearest earlier checkpoint, so more checkpoints make seeks faster but
+//! take more memory. The timeline keeps a fixed number, and spaces them evenly by *progress*: the
+//! number of events, plus the work units converted to events. It estimates the length of the run
+//! from the event rate so far. If that proves too low, it evicts the checkpoint whose neighbors are
+//! closest together. For example, with 36 checkpoints over 700,000 events, a seek replays about
+//! 20,000 events at most.
 //!
-//! *Work* (`Run::work`) counts computation within events, such as hash ring probes. *Progress* is
-//! the event count plus the work converted to events. The *execution budget* is a wall-clock limit
-//! on a single event, which keeps the page from freezing; exceeding it *halts* the run.
+//! Checkpoints also undo computation. After an edit, or after an event that exceeded the execution
+//! budget, [`Timeline::invalidate_from`] returns the frontier to an earlier checkpoint and
+//! truncates the trace to match.
 //!
-//! A `Script` is the scenario being run, and a *lane* is one row of the page's timeline.
-//!
-//! A node may *prepare* an expensive request, by precomputing its result over several steps while
-//! simulated time stands still. No checkpoint is taken meanwhile.
+//! The [`session`](crate::session) module defines *frontier*, *view*, *work units*, *halt* and
+//! *lane*.
 
-use super::describe::{event_view, format_link_rule, format_partition};
+mod markers;
+
+use super::describe::event_view;
 use super::run::Run;
 use super::script::Script;
 use super::startup::Startup;
-use super::terms::LeaderTerms;
-use super::view_model::{EventView, MarkerView, OperationBar, TimelineLane, TimelineLanes};
-use crate::lab::{Alert, Process, ScriptEvent, TraceEvent};
-use alloc::string::String;
+use super::view_model::{EventView, MarkerView, OperationBar, TimelineLanes};
+use crate::lab::{Alert, Process};
 use alloc::vec::Vec;
-use shardlab_base::description::TimelineMarker;
+use markers::Markers;
 use shardlab_base::text::bidi::isolate_rtl;
-use shardlab_base::{BudgetRef, Duration, ExecutionBudget, NodeId, Time};
+use shardlab_base::{BudgetRef, Duration, ExecutionBudget, Time};
 use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, Fault, SimEventKind, Trace};
+use shardlab_sim::{Event, SimEventKind, Trace};
 
+/// The furthest state of a run, with the record of how it got there.
 #[derive(Clone, Debug)]
 pub struct Timeline {
     trace: Trace<Process>,
     frontier: Run,
+    /// Oldest first. The first is the initial state, and is never removed.
     checkpoints: Vec<Run>,
     markers: Markers,
     /// Events that the frontier has emitted, until `record` moves them to `trace`.
@@ -63,39 +67,20 @@ pub struct ExtendLimit {
     pub events: u32,
 }
 
-/// Timeline markers, each tagged with its event's sequence number.
-#[derive(Clone, Debug, Default)]
-struct Markers {
-    /// The first start event of each node.
-    started: Vec<(NodeId, u32)>,
-    faults: Vec<MarkerView>,
-    protocol_events: Vec<MarkerView>,
-    /// Narration from the scenario's `caption` statements.
-    captions: Vec<MarkerView>,
-    /// Rejected administrative commands.
-    rejections: Vec<MarkerView>,
-    /// Descriptions of network events. The events carry only a partition or rule ID, which cannot
-    /// be resolved after it is removed.
-    network_descriptions: Vec<(u32, String)>,
-    terms: LeaderTerms,
-}
-
 /// Minimum distance between checkpoints, in units of `Run::progress`.
 const MIN_CHECKPOINT_GAP: u64 = 8_192;
 /// Most checkpoints kept per run.
 pub const MAX_CHECKPOINTS: usize = 36;
 /// Higher limit for labs with expensive events, to shorten the replay on each seek.
 pub const MAX_DENSE_CHECKPOINTS: usize = 64;
-/// Beyond this much work, `MAX_LARGE_STATE_CHECKPOINTS` overrides both limits above to save memory: each
-/// checkpoint of such a run may hold the placement of a million keys.
+/// Beyond this much work, `MAX_LARGE_STATE_CHECKPOINTS` overrides both limits above to save memory,
+/// because each checkpoint of such a run may hold the placement of a million keys.
 const LARGE_STATE_WORK_THRESHOLD: u64 = 200_000_000;
 const MAX_LARGE_STATE_CHECKPOINTS: usize = 12;
-/// Limit per lane; the timeline could not show more distinctly.
-const MAX_MARKERS: usize = 4_000;
 
 fn checkpoint_limit(script: &Script) -> usize {
     let has_expensive_events =
-        script.scenario.clusters.iter().any(|it| it.lab_spec.lab().has_heavy_events);
+        script.scenario.clusters.iter().any(|spec| spec.lab_spec.lab().has_heavy_events);
     if has_expensive_events { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
 }
 
@@ -143,6 +128,8 @@ impl Timeline {
         let has_begun = startup.step(&mut self.frontier, script, work, &mut self.unrecorded_events);
         let is_over_budget = budget.is_some_and(ExecutionBudget::end);
         if is_over_budget {
+            // There is no consistent checkpoint yet, so startup begins again once the halt is
+            // lifted.
             *self = Self { halt: Halt::Before(Time::ZERO), ..Self::unstarted(script) };
             return false;
         }
@@ -265,6 +252,7 @@ impl Timeline {
             return false;
         }
         self.record();
+        // While a node prepares a request, steps pass without any event to seek to.
         if !self.skip_checkpoints
             && !self.frontier.is_preparing_request()
             && self.should_checkpoint(script)
@@ -316,12 +304,15 @@ impl Timeline {
     fn evict_checkpoint(&mut self) {
         let gaps =
             self.checkpoints.windows(3).map(|window| window[2].progress() - window[0].progress());
+        // Each gap is the one that the middle checkpoint of its window would leave. The first and
+        // last checkpoints are thus never evicted.
         let shortest = (1..).zip(gaps).min_by_key(|(_, gap)| *gap);
         if let Some((index, _)) = shortest {
             self.checkpoints.remove(index);
         }
     }
 
+    /// Moves the frontier's new events to the trace, and creates their markers.
     fn record(&mut self) {
         for event in &self.unrecorded_events {
             if matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)) {
@@ -360,6 +351,7 @@ impl Timeline {
     /// If `view` precedes `time`, it becomes a checkpoint, so that the events before it need no
     /// replay. Even one event can take seconds.
     pub fn invalidate_from(&mut self, time: Time, view: &Run) {
+        // A halt at or after `time` belongs to an event that may no longer happen.
         if self.halted_at().is_none_or(|halt| halt >= time) {
             self.halt = Halt::None;
         }
@@ -418,6 +410,7 @@ impl Timeline {
         }
     }
 
+    /// The alerts that the labs have raised up to the frontier, labelled with their cluster's name.
     pub(super) fn alerts(&self) -> Vec<MarkerView> {
         let mut markers = Vec::new();
         for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
@@ -445,132 +438,5 @@ impl Timeline {
             end.checked_sub(1).map(|index| &lane[index])
         });
         last.max_by_key(|marker| marker.seq)
-    }
-}
-
-impl Markers {
-    #[inline(never)]
-    fn record_event(&mut self, event: &Event<Process>, run: &Run) {
-        let lost_leadership = self.terms.record_event(event, &run.nodes);
-        let network = run.world.network();
-        let description = match &event.kind {
-            SimEventKind::Fault(Fault::Partitioned { partition_index }) => network
-                .partition(*partition_index)
-                .map(|partition| format_partition(partition, &run.nodes)),
-            SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-                network.rule(rule_index.0).map(|rule| format_link_rule(rule, &run.nodes))
-            }
-            _ => None,
-        };
-        if let Some(text) = description.filter(|_| self.network_descriptions.len() < MAX_MARKERS) {
-            self.network_descriptions.push((event.seq, text));
-        }
-        let hidden = match &event.kind {
-            // Initial settings are not faults.
-            SimEventKind::Fault(
-                Fault::LinkRuleAdded { .. }
-                | Fault::DiskChanged { .. }
-                | Fault::NodeCostChanged { .. },
-            ) => event.at == Time::ZERO,
-            // Only restarts are marked. A first start is a join, which has its own trace event.
-            SimEventKind::Fault(Fault::Started) => self.record_first_start(event.node, event.seq),
-            SimEventKind::Fault(_) => false,
-            SimEventKind::Traced(traced) => match traced.marker() {
-                TimelineMarker::Hidden => true,
-                TimelineMarker::Plain
-                | TimelineMarker::LabelledWithNode
-                | TimelineMarker::RejectedCommand => false,
-                TimelineMarker::IfLostLeadership => !lost_leadership,
-            },
-            SimEventKind::Sent { .. }
-            | SimEventKind::Delivered { .. }
-            | SimEventKind::Lost { .. }
-            | SimEventKind::TimerFired(_)
-            | SimEventKind::WriteCompleted { .. }
-            | SimEventKind::Requested { .. }
-            | SimEventKind::Replied { .. } => true,
-        };
-        if hidden {
-            return;
-        }
-        let view = event_view(event, &run.nodes);
-        let text = match view.lane {
-            TimelineLane::Fault if event.node != NodeId::WORLD => {
-                alloc::format!("{} {}", view.node_name, view.text)
-            }
-            TimelineLane::Fault => {
-                self.network_description(event.seq).map_or(view.text, String::from)
-            }
-            TimelineLane::Protocol | TimelineLane::Operation | TimelineLane::Network => {
-                match &event.kind {
-                    SimEventKind::Traced(traced) => match traced.marker() {
-                        TimelineMarker::LabelledWithNode
-                        | TimelineMarker::RejectedCommand
-                        | TimelineMarker::IfLostLeadership => {
-                            let prefix = if lost_leadership { "steps down: " } else { "" };
-                            alloc::format!("{} {prefix}{}", view.node_name, view.text)
-                        }
-                        TimelineMarker::Hidden | TimelineMarker::Plain => {
-                            traced.describe(&run.nodes).marker_label.unwrap_or(view.text)
-                        }
-                    },
-                    _ => view.text,
-                }
-            }
-        };
-        let is_recovery = match event.kind {
-            SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
-            // `before` and `after` are severity scores; lower is healthier.
-            SimEventKind::Fault(
-                Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
-            ) => after.0 < before.0,
-            SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-                // A slowdown of 100 % is a factor of one, so this rule ends an earlier slowdown.
-                let normal_speed =
-                    shardlab_sim::LinkChange { slowdown_percent: Some(100), ..Default::default() };
-                network.rule(rule_index.0).is_some_and(|(rule, _)| rule.change == normal_speed)
-            }
-            _ => false,
-        };
-        let marker = MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery };
-        let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::RejectedCommand);
-        if rejected && self.rejections.len() < MAX_MARKERS {
-            self.rejections.push(marker.clone());
-        }
-        let lane = match (&event.kind, view.lane) {
-            (SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Caption(_))), _) => {
-                &mut self.captions
-            }
-            (_, TimelineLane::Fault) => &mut self.faults,
-            _ => &mut self.protocol_events,
-        };
-        if lane.len() < MAX_MARKERS {
-            lane.push(marker);
-        }
-    }
-
-    /// The saved description of network event `seq`.
-    fn network_description(&self, seq: u32) -> Option<&str> {
-        let index = self.network_descriptions.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
-        Some(&self.network_descriptions[index].1)
-    }
-
-    /// Returns true if the node has not started before.
-    fn record_first_start(&mut self, node: NodeId, seq: u32) -> bool {
-        let first = !self.started.iter().any(|(other, _)| *other == node);
-        if first {
-            self.started.push((node, seq));
-        }
-        first
-    }
-
-    fn truncate(&mut self, len: u32) {
-        self.started.retain(|(_, seq)| *seq < len);
-        self.network_descriptions.retain(|(seq, _)| *seq < len);
-        let Self { faults, protocol_events, captions, rejections, .. } = self;
-        for lane in [faults, protocol_events, captions, rejections] {
-            lane.retain(|marker| marker.seq.is_some_and(|seq| seq < len));
-        }
-        self.terms.truncate(len);
     }
 }

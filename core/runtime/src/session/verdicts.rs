@@ -1,16 +1,16 @@
-//! A session's verdicts and checked client histories.
+//! A session's verdicts, which are the results of the scenario's `expect` statements.
 //!
-//! A verdict is the result of one expectation, an `expect` statement of the scenario. Verdicts are
-//! evaluated at the frontier, the furthest simulation state computed. A run is truncated if a
-//! resource limit ended it early. In incremental mode, work is split to keep the page responsive.
+//! They come from two checkers. The run's `ExpectationChecker` follows metrics and invariants as
+//! the events happen. Linearizability needs the clients' whole history, so a `HistoryChecker`
+//! decides it after the run has ended, and its verdict replaces the other checker's. Both look at
+//! the frontier, and so do not depend on the playback position.
 //!
-//! A run's `checker` evaluates expectations on metrics and invariants. Linearizability is checked
-//! separately, by a `HistoryChecker`, on the clients' operations after the run has ended.
+//! The [`session`](crate::session) module defines *frontier*, *truncated* and *incremental*.
 
 use super::history::{CheckedHistory, HistoryChecker};
 use super::metric_source::MetricSource;
 use super::run::Run;
-use super::view_model::{Outcome, VerdictBasis};
+use super::view_model::{Outcome, UntestedConjunct, VerdictBasis};
 use super::{OperationHistoryView, Session, Verdict, history};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -89,9 +89,9 @@ impl Session {
     }
 
     /// The expectation at `index` may name an invariant that combines several. Returns those that
-    /// the run never exercised, as (invariant, reason). Empty until the run ends.
+    /// the run never exercised, or none until the run ends.
     #[must_use]
-    pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
+    pub fn untested_conjuncts(&self, index: usize) -> Vec<UntestedConjunct> {
         let frontier = self.timeline.frontier();
         match frontier.ended_at {
             Some(_) => {

@@ -1,11 +1,7 @@
-//! View models shared by all labs.
+//! The data that a session hands to the page and the CLI, for the parts that all labs share.
 //!
 //! These are owned values that describe state, never presentation: no colors, positions or pixel
-//! sizes.
-//!
-//! The *frontier* is the latest time simulated so far, which may be ahead of the time displayed. A
-//! *lab* is one kind of simulated system, and a *machine* is the state machine that runs on a node.
-//! An *expectation* is a scenario's `expect` line. `seq` is an event's position in the trace.
+//! sizes. The [`session`](crate::session) module defines *frontier*, *lane*, *verdict* and `seq`.
 
 pub use crate::lab::{MemberStatus, StreamView};
 use alloc::string::String;
@@ -36,6 +32,7 @@ pub struct Snapshot {
 /// In-flight messages beyond this limit are counted but not listed.
 pub const MAX_LISTED_MESSAGES: usize = 2_000;
 
+/// The placement of one cluster's keys, and how many of them are at risk.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterSnapshot {
     pub name: String,
@@ -67,6 +64,7 @@ pub struct ClusterSnapshot {
     pub slot_runs: Vec<(NodeId, u32)>,
 }
 
+/// A virtual node on a consistent hash ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct RingPointView {
     /// Position on the 64-bit hash ring.
@@ -74,6 +72,7 @@ pub struct RingPointView {
     pub node: NodeId,
 }
 
+/// The state of one node, which may be a server, a client or a controller.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeSnapshot {
     pub id: NodeId,
@@ -113,13 +112,13 @@ pub struct NodeSnapshot {
 
 pub use shardlab_sim::PowerState;
 
+/// A message that has been sent but has not arrived yet.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct InFlightMessageView {
     /// Sequence number of the send event, which identifies the message.
     pub seq: u32,
     pub from: NodeId,
     pub to: NodeId,
-    /// Send time.
     pub sent_at: Time,
     /// Arrival time.
     pub due: Time,
@@ -139,13 +138,13 @@ pub struct InFlightMessageView {
 pub struct MessagePathView {
     pub from: NodeId,
     pub to: NodeId,
-    /// Send time.
     pub sent_at: Time,
     /// Arrival time.
     pub due: Time,
     pub class: MessageClass,
 }
 
+/// Two sets of nodes between which the network drops messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NetworkPartitionView {
     /// Empty means all nodes not in `right`.
@@ -161,6 +160,14 @@ pub struct NetworkPartitionView {
 pub struct CaptionView {
     pub at: Time,
     pub text: String,
+}
+
+/// The delivery of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Arrival {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub class: MessageClass,
 }
 
 /// Lab-independent classification of an event.
@@ -185,6 +192,7 @@ pub enum EventCategory {
     Fault,
 }
 
+/// A trace event, formatted for the event log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EventView {
     pub seq: u32,
@@ -227,19 +235,18 @@ pub struct TimelineLanes {
     pub terms: Vec<LeaderTermView>,
     /// Operation counts per time bucket, from zero to the end of the scenario.
     pub operations: Vec<OperationBar>,
-    /// Bucket width.
     pub bucket_width: Duration,
     /// Verdicts, each at its decision time.
     pub verdicts: Vec<(MarkerView, Outcome)>,
 }
 
+/// The interval during which one node led its replica group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LeaderTermView {
     /// Cluster index.
     pub cluster: u32,
     pub term: u32,
     pub leader: NodeId,
-    /// The leader's name.
     pub leader_name: String,
     pub from: Time,
     /// When the leader stepped down or crashed; `None` while it still leads.
@@ -280,6 +287,15 @@ pub struct Verdict {
     pub negated: bool,
 }
 
+/// One of the invariants that an expectation combines, which the run never exercised.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UntestedConjunct {
+    /// The invariant's keyword.
+    pub name: &'static str,
+    /// What the run lacked to test the invariant.
+    pub reason: &'static str,
+}
+
 /// A verdict's result, which takes negation and vacuous checks into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Outcome {
@@ -289,6 +305,7 @@ pub enum Outcome {
     Failed,
     /// The run never exercised the expectation.
     Untested,
+    /// The run is unfinished or truncated, or a checker gave up.
     Undecided,
 }
 
@@ -309,6 +326,7 @@ pub enum VerdictBasis {
     Truncated,
 }
 
+/// The value of one metric, both as a number and as text.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MetricView {
     /// Name in scenario syntax, such as `moved_keys(b)`.
@@ -331,7 +349,6 @@ pub struct SeriesView {
     pub name: String,
     /// For example `/s` or `keys`.
     pub unit: &'static str,
-    /// Bucket width.
     pub bucket_width: Duration,
     /// One value per bucket, up to the frontier.
     pub values: Vec<f64>,
@@ -345,7 +362,6 @@ pub struct LatencyView {
     /// Cluster index.
     pub cluster: usize,
     pub name: String,
-    /// Bucket width.
     pub bucket_width: Duration,
     /// p50, p99 and p99.9 per bucket; `None` for buckets without a response.
     pub percentiles: Vec<Option<[Duration; 3]>>,
@@ -414,12 +430,12 @@ pub struct LoadCell {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterLoadView {
     pub name: String,
-    /// Bucket width.
     pub bucket_width: Duration,
     /// Node names with one cell per bucket.
     pub nodes: Vec<(String, Vec<LoadCell>)>,
 }
 
+/// A sampled key, for drawing on the hash ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RingKeyView {
     pub key: String,

@@ -1,37 +1,56 @@
-//! Warnings about a finished run: statements without effect, and commands that were rejected or
-//! never completed.
+//! Warns about statements of a finished run that did not do what their author intended.
 //!
-//! Statically detectable cases are reported by `scenario::no_effect`. These depend on run state,
-//! such as whether a message was in flight or a leader existed.
+//! A scenario can pass for the wrong reason. For example, `crash leader` during an election crashes
+//! nothing, and the cluster then looks fault tolerant. `scenario::no_effect` reports the cases that
+//! are evident from the text. This module reports those that depend on the run:
 //!
-//! A *nemesis* statement generates random faults, which share its source line. The *frontier* is
-//! the simulation instance that has run furthest, here to the end.
+//! - A statement ran, but each of its executions was a *no-op*, which changed nothing.
+//! - A fault never ran, for example because its trigger did not fire.
+//! - A cluster rejected an administrative command, or had not completed it by the end.
+//! - An expectation compares a metric with a bound in the wrong unit.
 //!
-//! A *no-op* is an execution of a statement that changed nothing. A *trigger* is a statement that
-//! runs `when` an event occurs.
+//! The random faults of a *nemesis* statement all share its source line. The
+//! [`session`](crate::session) module defines the other terms.
 
-use super::metric_source::DisplayUnit;
+use super::execute::select_clusters;
+use super::metric_source::{DisplayUnit, MetricSource};
 use super::name::resolve_prefix;
+use super::run::ExecutionCounts;
 use super::{MarkerView, Session};
 use crate::lab::{CommandGoal, CommandKind};
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_misuse_warning;
-use crate::scenario::{Assertion, Command, Diagnostic, Expected, MessageTarget, Statement, When};
+use crate::scenario::{
+    Assertion, Command, Diagnostic, Expectation, Expected, MessageTarget, Statement, When,
+};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::{MessageFault, SimEventKind};
 
 const MAX_WARNINGS: usize = 100;
 
-/// An administrative command to one cluster. `goal` is the change that it should bring about, or
-/// `None` if its target node does not exist. `CommandGoal::Lab` wraps a command that only one *lab*
-/// (kind of simulated system) defines.
+/// A metric value of 1, or 100 %. Bounds are in millionths.
+const ONE: i64 = 1_000_000;
+
+/// A rejection is assumed to follow its command within this time.
+const MAX_REJECTION_DELAY: Duration = Duration::seconds(1);
+
+/// An administrative command to one cluster.
 struct IssuedCommand<'s> {
     statement: &'s Statement,
     cluster: usize,
+    /// The change that the command should bring about; `None` if its target node does not exist.
     goal: Option<CommandGoal>,
+}
+
+/// The statements that share a source line and a keyword. Only a nemesis generates several.
+struct StatementGroup<'s> {
+    first: &'s Statement,
+    keyword: &'static str,
+    total: ExecutionCounts,
 }
 
 /// Whether the command is a fault that a scenario would use to show fault tolerance.
@@ -70,72 +89,19 @@ impl Session {
         self.timeline.alerts()
     }
 
-    /// One-based line on which a source span starts.
-    fn line_of(&self, (start, _): (u32, u32)) -> u32 {
-        let before = self.text.bytes().take(start as usize);
+    /// The one-based line that contains this byte of the source.
+    fn line_at(&self, offset: u32) -> u32 {
+        let before = self.text.bytes().take(offset as usize);
         before.filter(|byte| *byte == b'\n').count() as u32 + 1
     }
 
-    /// Warns when percentages and plain numbers are confused. For example, `failed` is a count, so
-    /// `failed < 100%` means `failed < 1`.
     fn warn_unit_mismatches(&self, warnings: &mut Vec<Diagnostic>) {
         let source = self.metric_source(self.timeline.frontier());
         for expectation in &self.script.scenario.expectations {
-            let Assertion::Metric { metric, expected, .. } = &expectation.assertion else {
-                continue;
-            };
-            // Splitting at `.` separates the ends of a range such as `1%..5%`.
-            let mut parts = expectation.text.split([' ', '.']).rev();
-            let is_share = |token: &str| token.ends_with('%') || token.ends_with("ppm");
-            let bound = match expected {
-                Expected::Metric(other) => {
-                    let unit = |name| source.evaluate(name).map(|number| number.unit);
-                    if let (Some(left), Some(right)) = (unit(metric), unit(other))
-                        && (left == DisplayUnit::Time) != (right == DisplayUnit::Time)
-                    {
-                        let (left, right) = (&metric.keyword, &other.keyword);
-                        let message = format!(
-                            "only one of `{left}` and `{right}` is a duration, so comparing them \
-                             is meaningless"
-                        );
-                        let line = self.line_of(expectation.span);
-                        push_warning(warnings, (expectation.span, line), message);
-                    }
-                    continue;
-                }
-                Expected::Number(bound) | Expected::Range(_, bound) => *bound,
-            };
-            let measured = source.evaluate(metric);
-            if !parts.any(is_share) {
-                // Bounds are in millionths. A share of 200% or more almost certainly lacks its `%`.
-                if measured.is_some_and(|it| it.unit == DisplayUnit::Percent) && bound >= 2_000_000
-                {
-                    let (keyword, bound) = (&metric.keyword, bound / 1_000_000);
-                    let message = format!(
-                        "`{keyword}` is a fraction, so {bound} means {bound}00%; did you \
-                         mean `{bound}%`?"
-                    );
-                    push_warning(
-                        warnings,
-                        (expectation.span, self.line_of(expectation.span)),
-                        message,
-                    );
-                }
-                continue;
+            if let Some(message) = unit_mismatch(&source, expectation) {
+                let (start, end) = expectation.span;
+                push_warning(warnings, self.line_at(start), start..end, message);
             }
-            let quantity = match measured.map(|number| number.unit) {
-                Some(DisplayUnit::Count) => "a count",
-                Some(DisplayUnit::Bytes) => "a number of bytes",
-                Some(DisplayUnit::Rate) => "a rate",
-                Some(DisplayUnit::Percent | DisplayUnit::Ratio | DisplayUnit::Time) | None => {
-                    continue;
-                }
-            };
-            let keyword = &metric.keyword;
-            let message = format!(
-                "`{keyword}` is {quantity}, not a fraction, so 100% means 1; write the bound without `%`"
-            );
-            push_warning(warnings, (expectation.span, self.line_of(expectation.span)), message);
         }
     }
 
@@ -145,30 +111,28 @@ impl Session {
         let statements = &self.script.scenario.statements;
         let nemeses = self.nemesis_lines();
         let counts = self.timeline.frontier().execution_counts(&self.script);
-        // One entry per source line and keyword, with totals over its statements:
-        // (line, keyword, executions, no-ops, first statement).
-        let mut kinds: Vec<(u32, &'static str, u32, u32, &Statement)> = Vec::new();
-        for (statement, (executions, no_ops)) in statements.iter().zip(counts) {
+        let mut groups: Vec<StatementGroup<'_>> = Vec::new();
+        for (statement, counts) in statements.iter().zip(counts) {
             let from_nemesis = nemeses.contains(&statement.line);
             let Some(keyword) = no_op_keyword(&statement.command, from_nemesis) else { continue };
-            let existing = kinds.iter_mut().find(|(line, other_keyword, ..)| {
-                (*line, *other_keyword) == (statement.line, keyword)
-            });
+            let existing = groups
+                .iter_mut()
+                .find(|group| group.first.line == statement.line && group.keyword == keyword);
             match existing {
-                Some((_, _, total_executions, total_no_ops, _)) => {
-                    (*total_executions, *total_no_ops) =
-                        (*total_executions + executions, *total_no_ops + no_ops);
+                Some(group) => {
+                    group.total.executions += counts.executions;
+                    group.total.no_ops += counts.no_ops;
                 }
-                None => kinds.push((statement.line, keyword, executions, no_ops, statement)),
+                None => groups.push(StatementGroup { first: statement, keyword, total: counts }),
             }
         }
-        for (line, keyword, executions, no_ops, statement) in kinds {
+        for StatementGroup { first: statement, keyword, total } in groups {
             // A static check already warns if a replica group is used as a node, or the reverse.
             let already_reported = group_misuse_warning(&self.script.scenario, statement).is_some();
-            if executions == 0 || no_ops < executions || already_reported {
+            if total.executions == 0 || total.no_ops < total.executions || already_reported {
                 continue;
             }
-            let from_nemesis = nemeses.contains(&line);
+            let from_nemesis = nemeses.contains(&statement.line);
             let reason = no_op_reason(&statement.command, from_nemesis);
             let message = match from_nemesis {
                 true => format!("nemesis fault `{keyword}` had no effect in this run: {reason}"),
@@ -183,8 +147,8 @@ impl Session {
         let (scenario, run) = (&self.script.scenario, self.timeline.frontier());
         let nemeses = self.nemesis_lines();
         let statements = scenario.statements.iter().zip(run.execution_counts(&self.script));
-        for (index, (statement, (executions, _))) in (0..).zip(statements) {
-            if executions > 0
+        for (index, (statement, counts)) in (0..).zip(statements) {
+            if counts.executions > 0
                 || !is_disruptive(&statement.command)
                 || nemeses.contains(&statement.line)
                 || group_misuse_warning(scenario, statement).is_some()
@@ -207,8 +171,10 @@ impl Session {
     }
 
     fn nemesis_lines(&self) -> Vec<u32> {
-        let all = self.script.scenario.statements.iter();
-        all.filter(|it| matches!(it.command, Command::Nemesis(_))).map(|it| it.line).collect()
+        let statements = self.script.scenario.statements.iter();
+        let nemeses =
+            statements.filter(|statement| matches!(statement.command, Command::Nemesis(_)));
+        nemeses.map(|statement| statement.line).collect()
     }
 
     /// Warns about rejected commands. A rejection carries no source line, so the line is guessed.
@@ -237,24 +203,16 @@ impl Session {
                     && self.last_executed_at(issued.statement, rejection.at).is_some()
             };
             let rejected_command_text = description.rejected_command.unwrap_or_default();
-            let best_match = commands.iter().filter(is_candidate).max_by_key(
-                |IssuedCommand { statement, .. }| {
-                    let at = self.last_executed_at(statement, rejection.at);
-                    let is_recent =
-                        at.is_some_and(|at| rejection.at.since(at) < Duration::seconds(1));
-                    let source =
-                        self.text.get(statement.span.0 as usize..statement.span.1 as usize);
-                    let words = source.filter(|_| is_recent).unwrap_or_default().split_whitespace();
-                    // Node and group names end in a digit, as in `n3`.
-                    let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
-                    (
-                        names
-                            .filter(|word| rejected_command_text.split(' ').any(|it| it == *word))
-                            .count(),
-                        at,
-                    )
-                },
-            );
+            let best_match = commands.iter().filter(is_candidate).max_by_key(|issued| {
+                let executed_at = self.last_executed_at(issued.statement, rejection.at);
+                let is_recent =
+                    executed_at.is_some_and(|time| rejection.at.since(time) < MAX_REJECTION_DELAY);
+                let shared_names = match is_recent {
+                    true => self.count_shared_names(issued.statement, &rejected_command_text),
+                    false => 0,
+                };
+                (shared_names, executed_at)
+            });
             let Some(issued) = best_match.filter(is_explicit) else { continue };
             // Several nodes may reject the same command for the same reason.
             let line_and_reason = (issued.statement.line, description.text);
@@ -263,6 +221,16 @@ impl Session {
                 warn(warnings, issued.statement, format!("command failed: {}", rejection.text));
             }
         }
+    }
+
+    /// Counts the node and group names in the source of `statement` that also occur in `text`.
+    fn count_shared_names(&self, statement: &Statement, text: &str) -> usize {
+        let (start, end) = statement.span;
+        let source = self.text.get(start as usize..end as usize).unwrap_or_default();
+        // Node and group names end in a digit, as in `n3`.
+        let is_name = |word: &&str| word.ends_with(|last: char| last.is_ascii_digit());
+        let names = source.split_whitespace().filter(is_name);
+        names.filter(|name| text.split(' ').any(|word| word == *name)).count()
     }
 
     /// Warns about commands still pending at the end of the run.
@@ -288,8 +256,9 @@ impl Session {
                 continue;
             }
             let state = run.clusters.get(issued.cluster);
-            let reason = state
-                .and_then(|it| it.pending_reason(&run.world, &run.nodes, issued.cluster, goal));
+            let reason = state.and_then(|state| {
+                state.pending_reason(&run.world, &run.nodes, issued.cluster, goal)
+            });
             if let Some(reason) = reason {
                 let prefix = affected_node.map(|node| format!("{}: ", run.nodes.name(node)));
                 let prefix = prefix.unwrap_or_default();
@@ -328,25 +297,19 @@ impl Session {
                     add_per_node(names, &|node| CommandGoal::Weight { node, weight: *weight });
                 }
                 Command::Split { cluster: cluster_name, key } => {
-                    for cluster in
-                        super::execute::select_clusters(scenario, cluster_name.as_deref())
-                    {
+                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
                         add(cluster, Some(CommandGoal::Split(key.as_str().into())));
                     }
                 }
                 Command::Merge { cluster: cluster_name, key } => {
-                    for cluster in
-                        super::execute::select_clusters(scenario, cluster_name.as_deref())
-                    {
+                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
                         add(cluster, Some(CommandGoal::Merge(key.as_str().into())));
                     }
                 }
                 Command::Move { cluster: cluster_name, key, destination: to } => {
-                    for cluster in
-                        super::execute::select_clusters(scenario, cluster_name.as_deref())
-                    {
+                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
                         let is_in_cluster = |node: &NodeId| {
-                            run.nodes.get(*node).is_some_and(|it| it.cluster == cluster)
+                            run.nodes.get(*node).is_some_and(|entry| entry.cluster == cluster)
                         };
                         let nodes: Vec<NodeId> =
                             run.nodes.resolve(to).into_iter().filter(is_in_cluster).collect();
@@ -364,9 +327,7 @@ impl Session {
                 Command::Lab(targeted)
                     if matches!(targeted.command.kind(), CommandKind::Request) =>
                 {
-                    for cluster in
-                        super::execute::select_clusters(scenario, targeted.cluster.as_deref())
-                    {
+                    for cluster in select_clusters(scenario, targeted.cluster.as_deref()) {
                         add(cluster, Some(CommandGoal::Lab(targeted.command.clone())));
                     }
                 }
@@ -397,6 +358,49 @@ impl Session {
             }
         }
     }
+}
+
+/// Describes a comparison whose two sides have different units. For example, `failed` is a count,
+/// so `failed < 100%` means `failed < 1`.
+fn unit_mismatch(source: &MetricSource<'_>, expectation: &Expectation) -> Option<String> {
+    let Assertion::Metric { metric, expected, .. } = &expectation.assertion else { return None };
+    let (keyword, unit) = (&metric.keyword, source.evaluate(metric)?.unit);
+    let bound = match expected {
+        Expected::Metric(other) => {
+            let (other_keyword, other_unit) = (&other.keyword, source.evaluate(other)?.unit);
+            let has_one_duration = (unit == DisplayUnit::Time) != (other_unit == DisplayUnit::Time);
+            return has_one_duration.then(|| {
+                format!(
+                    "only one of `{keyword}` and `{other_keyword}` is a duration, so comparing \
+                     them is meaningless"
+                )
+            });
+        }
+        Expected::Number(bound) | Expected::Range(_, bound) => *bound,
+    };
+    // The parsed bound has no unit, so look at the text. Splitting at `.` separates the ends of a
+    // range such as `1%..5%`.
+    let mut tokens = expectation.text.split([' ', '.']);
+    let is_written_as_share = tokens.any(|token| token.ends_with('%') || token.ends_with("ppm"));
+    if !is_written_as_share {
+        // A share of 200% or more almost certainly lacks its `%`.
+        let lacks_percent_sign = unit == DisplayUnit::Percent && bound >= 2 * ONE;
+        let bound = bound / ONE;
+        return lacks_percent_sign.then(|| {
+            format!(
+                "`{keyword}` is a fraction, so {bound} means {bound}00%; did you mean `{bound}%`?"
+            )
+        });
+    }
+    let quantity = match unit {
+        DisplayUnit::Count => "a count",
+        DisplayUnit::Bytes => "a number of bytes",
+        DisplayUnit::Rate => "a rate",
+        DisplayUnit::Percent | DisplayUnit::Ratio | DisplayUnit::Time => return None,
+    };
+    Some(format!(
+        "`{keyword}` is {quantity}, not a fraction, so 100% means 1; write the bound without `%`"
+    ))
 }
 
 /// The node that is to join or leave, if any.
@@ -437,14 +441,13 @@ fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
 
 /// Adds a warning on `statement`, unless it is a duplicate.
 fn warn(warnings: &mut Vec<Diagnostic>, statement: &Statement, message: String) {
-    push_warning(warnings, (statement.span, statement.line), message);
+    let (start, end) = statement.span;
+    push_warning(warnings, statement.line, start..end, message);
 }
 
-fn push_warning(
-    warnings: &mut Vec<Diagnostic>,
-    ((start, end), line): ((u32, u32), u32),
-    message: String,
-) {
+/// Adds a warning on the given bytes of the source, unless it is a duplicate.
+fn push_warning(warnings: &mut Vec<Diagnostic>, line: u32, bytes: Range<u32>, message: String) {
+    let Range { start, end } = bytes;
     let warning = Diagnostic { line, start, end, message, suggestion: None, is_warning: true };
     if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
         warnings.push(warning);
@@ -498,6 +501,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
     })
 }
 
+/// The likely reason why `command` changed nothing.
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     if let Some(MessageTarget { from, to, arrival_rank }) = command.edited_message() {
         let no_message = no_message_reason(&from, &to, arrival_rank);

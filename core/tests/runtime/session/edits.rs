@@ -163,10 +163,10 @@ fn random_edits_match_fresh_runs() {
             );
             if let Some(Time(divergence_micros @ 1..)) = session.script().divergence_time(&script) {
                 let run = session.timeline().checkpoint_at(Time(divergence_micros - 1));
-                let (pending, fired) = run.trigger_state();
+                let triggers = run.trigger_state();
                 reused_checkpoints += u32::from(run.now() > Time::ZERO);
-                with_pending_triggers += u32::from(!pending.is_empty());
-                with_fired_triggers += u32::from(!fired.is_empty());
+                with_pending_triggers += u32::from(!triggers.delayed.is_empty());
+                with_fired_triggers += u32::from(!triggers.fired.is_empty());
             }
             session.edit(&new);
             let mut fresh = Session::open(LABS, &new);

@@ -3,7 +3,7 @@
 
 use shardlab::LABS;
 use shardlab::scenario::parse;
-use shardlab::session::shrink::recovery::recoveries;
+use shardlab::session::shrink::recovery::{Recovery, recoveries};
 
 #[test]
 fn recoveries_are_paired_with_faults() {
@@ -43,8 +43,10 @@ fn recoveries_are_paired_with_faults() {
         let (scenario, _) = parse(LABS, &format!("{header}{text}"));
         let mut actual = recoveries(&scenario);
         actual.sort();
-        let expected: Vec<_> =
-            recovery_lines.iter().map(|(line, faults)| (*line, Vec::from(*faults))).collect();
+        let expected: Vec<_> = recovery_lines
+            .iter()
+            .map(|(line, faults)| Recovery { line: *line, fault_lines: Vec::from(*faults) })
+            .collect();
         assert_eq!(actual, expected, "{text}");
     }
 }

@@ -34,8 +34,8 @@ pub fn Branches(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) 
                     list.get()
                         .into_iter()
                         .enumerate()
-                        .map(|(index, (name, text))| {
-                            let branch = SavedBranch { index: index as u32, name, text };
+                        .map(|(index, saved)| {
+                            let branch = SavedBranch { index: index as u32, name: saved.name, text: saved.source };
                             view! { <Branch player=player branch=branch compared_branch=compared_branch /> }
                         })
                         .collect_view()

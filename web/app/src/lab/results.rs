@@ -158,7 +158,7 @@ fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
     };
     view! {
         <div class="button-row">
-            <For each=move || branches.get().into_iter().enumerate() key=Clone::clone children=move |(_, branch)| button(branch, true) />
+            <For each=move || branches.get().into_iter().enumerate() key=Clone::clone children=move |(_, branch)| button((branch.name, branch.source), true) />
             <For each=move || seeds.get() key=Clone::clone children=move |seed| button(seed, false) />
         </div>
         {move || selected.get().map(|(name, text)| view! { <Overlay player=player name=name text=text overlay=overlay /> })}

@@ -362,7 +362,7 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
 /// Files that are absent or lack the required column. Only the imported column of a file is stored.
 fn missing_inputs(session: &Session) -> Vec<String> {
     let mut names = session.missing_files();
-    names.extend(session.missing_columns().into_iter().map(|(name, _)| name));
+    names.extend(session.missing_columns().into_iter().map(|missing| missing.file));
     names
 }
 

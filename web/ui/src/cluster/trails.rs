@@ -10,7 +10,7 @@ use super::layout::ClusterLayout;
 use super::messages::MAX_MESSAGE_MARKS;
 use crate::paint::trails::{Trail, TrailPainter};
 use crate::player::Player;
-use crate::player::session::{MessageClass, MessagePathView, NodeId, Session};
+use crate::player::session::{Arrival, MessageClass, MessagePathView, NodeId, Session};
 use shardlab_layout::chord::{Chord, transit_fraction};
 use shardlab_layout::point::{Point, Rect, format_px};
 
@@ -88,8 +88,9 @@ pub fn TrailCanvas(
                         Some(transit_fraction(path.sent_at.0, path.due.0, *now)),
                     )
                 });
-                let delivered =
-                    deliveries.iter().filter_map(|&(from, to, class)| trail(from, to, class, None));
+                let delivered = deliveries
+                    .iter()
+                    .filter_map(|&Arrival { from, to, class }| trail(from, to, class, None));
                 in_flight.chain(delivered).collect::<Vec<Trail>>()
             })
         });
@@ -123,7 +124,7 @@ struct Traffic {
     paths: Vec<MessagePathView>,
     /// Deliveries since the last frame, drawn once at full length so that fast messages still show.
     /// Each is a sender, a receiver and a message class.
-    deliveries: Vec<(NodeId, NodeId, MessageClass)>,
+    deliveries: Vec<Arrival>,
 }
 
 impl Traffic {
@@ -138,8 +139,8 @@ impl Traffic {
                 deliveries_since(player, next_unseen_event_seq.get_value());
             next_unseen_event_seq.set_value(next_seq);
             // One line per link.
-            deliveries.sort_by_key(|&(from, to, _)| (from, to));
-            deliveries.dedup_by_key(|&mut (from, to, _)| (from, to));
+            deliveries.sort_by_key(|arrival| (arrival.from, arrival.to));
+            deliveries.dedup_by_key(|arrival| (arrival.from, arrival.to));
             Self { now, paths: player.read(Session::message_paths), deliveries }
         })
     }
@@ -149,7 +150,7 @@ const MAX_EVENTS_PER_FRAME: u32 = 160;
 
 /// Returns the deliveries since event `since` and the sequence number to resume from. Empty while
 /// paused, after a backward seek, and on the first frame, when `since` is 0.
-fn deliveries_since(player: Player, since: u32) -> (Vec<(NodeId, NodeId, MessageClass)>, u32) {
+fn deliveries_since(player: Player, since: u32) -> (Vec<Arrival>, u32) {
     player.read(|session| {
         let end = session.seq_after(session.now());
         if !player.playing.get_untracked() || since > end || since == 0 {

@@ -80,8 +80,9 @@ impl Network {
         let start = start.max(end.saturating_sub(MAX_RECENT_EVENTS));
         let arrivals = session.arrivals(start, end - start);
         [MessageClass::Request, MessageClass::Data].map(|class| {
-            let matching = arrivals.iter().filter(|it| it.2 == class);
-            let links: BTreeSet<_> = matching.map(|(from, to, _)| (from.0, to.0)).collect();
+            let matching = arrivals.iter().filter(|arrival| arrival.class == class);
+            let links: BTreeSet<_> =
+                matching.map(|arrival| (arrival.from.0, arrival.to.0)).collect();
             let routes = links.into_iter().filter_map(|(from, to)| self.route(from, to));
             routes.take(MAX_RECENT_LINKS).map(Route::path).collect()
         })

@@ -407,11 +407,3 @@ impl Player {
 pub fn encode_link(text: &str) -> String {
     shardlab_runtime::session::encode_link(text)
 }
-
-/// Decodes the scenario in a share link.
-///
-/// # Errors
-/// If the link is damaged or from a newer version, returns the recoverable text and a message.
-pub fn decode_link(link: &str) -> Result<String, (String, String)> {
-    shardlab_runtime::session::decode_link(link)
-}

@@ -87,7 +87,7 @@ fn activity(session: &Session, window: Range<u64>) -> Option<Range<u64>> {
 
 /// `None` unless event `seq` delivers a message that an idle cluster would not send.
 fn flight_time(session: &Session, seq: u32) -> Option<Range<u64>> {
-    let (.., class) = session.arrivals(seq, 1).pop()?;
+    let class = session.arrivals(seq, 1).pop()?.class;
     if matches!(class, MessageClass::Heartbeat | MessageClass::Ack) {
         return None;
     }

@@ -1,7 +1,12 @@
-//! Durability tracking for log-replicated stores: counts the keys whose latest acknowledged write
-//! lies beyond the end of a node's durable log.
+//! Counts the keys that a node lacks in a store with a replicated log.
 //!
-//! `entries` is the simulator's record of acknowledged writes, with one `LedgerEntry` per key.
+//! Each node holds a prefix of the log, and the version of a write is its log index. A node thus
+//! lacks exactly the keys whose highest acknowledged version lies beyond its last index. To find
+//! their number without visiting every key, this module keeps a count of keys per version.
+//!
+//! For example, x was last written at index 5 and y at index 9. A node whose log ends at index 7
+//! lacks one key, y. Counts are discarded once every disk has their index, so only the tail of the
+//! log takes memory. They are rebuilt from the ledger's `entries` if a log becomes shorter.
 
 use super::entry::LedgerEntry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -9,7 +14,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{CowMap, Version};
 
-/// A version is the log index of its write, so one index per node describes its disk contents.
+/// The length of each node's log, and the number of keys that depend on each recent index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DurableLogs {
     /// Last durable log index per node.
@@ -39,26 +44,30 @@ impl DurableLogs {
         logs
     }
 
-    pub(super) fn adjust_key_count(&mut self, version: Version, increment: bool) {
-        let version = version.0;
-        if version <= self.floor {
-            return;
+    /// Counts a key whose highest acknowledged version is `version`.
+    pub(super) fn add_key(&mut self, version: Version) {
+        if version.0 > self.floor {
+            *self.key_counts.entry(version.0).or_default() += 1;
         }
-        let keys = self.key_counts.entry(version).or_default();
-        *keys = if increment { *keys + 1 } else { keys.saturating_sub(1) };
+    }
+
+    /// Undoes `add_key`, unless the count has been discarded.
+    pub(super) fn remove_key(&mut self, version: Version) {
+        let Some(keys) = self.key_counts.get_mut(&version.0) else { return };
+        *keys -= 1;
         if *keys == 0 {
-            self.key_counts.remove(&version);
+            self.key_counts.remove(&version.0);
         }
     }
 
     fn rebuild(&mut self, entries: &CowMap<LedgerEntry>) {
         self.key_counts.clear();
         for entry in entries.iter() {
-            self.adjust_key_count(entry.highest_acked_version, /* increment */ true);
+            self.add_key(entry.highest_acked_version);
         }
     }
 
-    /// Returns true if the index changed.
+    /// Sets the last index on a node's disk. Returns true if the index changed.
     pub(super) fn set_last_index(
         &mut self,
         node: NodeId,
@@ -72,14 +81,25 @@ impl DurableLogs {
             return false;
         }
         let min_index = self.last_index.values().copied().min().unwrap_or(0).max(PRELOADED_VERSION);
-        if min_index < self.floor {
-            self.floor = min_index;
+        let needs_discarded_counts = min_index < self.floor;
+        self.floor = min_index;
+        if needs_discarded_counts {
             self.rebuild(entries);
         }
-        self.floor = min_index;
         // Discard the counts of all versions that every disk now holds.
         self.key_counts.extract_if(..=min_index, |_, _| true).for_each(drop);
         true
+    }
+
+    /// The last index that `node` can serve from disk or memory while it runs. Returns `None` if
+    /// the node holds nothing.
+    pub(super) fn served_index(&self, node: NodeId) -> Option<u64> {
+        if self.wiped.contains(&node) {
+            return None;
+        }
+        let on_disk = *self.last_index.get(&node)?;
+        let in_memory = self.memory_index.get(&node).copied().unwrap_or(0);
+        Some(on_disk.max(in_memory))
     }
 
     pub(super) fn are_all_wiped(&self) -> bool {

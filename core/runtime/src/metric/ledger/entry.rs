@@ -1,13 +1,18 @@
-//! Per-key state of the replica ledger, which records the nodes that store each key.
+//! The replica ledger's record of one key: what was acknowledged, and what each node stores.
+//!
+//! The parent module explains how the two are compared, and defines *live*, *lost* and
+//! *unavailable*.
 
 use super::SiblingStatus;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Item, Key, Keyed, Value, Version};
 use smallvec::SmallVec;
 
+/// The acknowledged state of one key, with its copies.
 #[derive(Clone, Debug)]
 pub(super) struct LedgerEntry {
     pub(super) key: Key,
+    /// Zero if no write of the key has been acknowledged.
     pub(super) highest_acked_version: Version,
     /// Whether the highest acknowledged version is a deletion.
     pub(super) is_tombstone: bool,
@@ -23,6 +28,7 @@ pub(super) struct LedgerEntry {
     /// moved only once per rebalance, however many of its replicas move.
     pub(super) moved_in_epoch: u32,
     pub(super) siblings: SiblingStatus,
+    /// At most one copy per node. The usual three need no allocation.
     pub(super) replicas: SmallVec<[KeyReplica; 3]>,
 }
 
@@ -43,6 +49,21 @@ impl KeyReplica {
 }
 
 impl LedgerEntry {
+    /// The entry of a key that has no copy and no acknowledged write.
+    pub(super) fn new(key: &Key) -> Self {
+        Self {
+            key: key.clone(),
+            highest_acked_version: Version(0),
+            is_tombstone: false,
+            acked_value_digest: None,
+            required_tombstone: Version(0),
+            last_write_start: Time::ZERO,
+            moved_in_epoch: 0,
+            siblings: SiblingStatus::default(),
+            replicas: SmallVec::new(),
+        }
+    }
+
     /// Whether the key has an acknowledged version that is not a tombstone.
     pub(super) fn is_live(&self) -> bool {
         self.highest_acked_version > Version(0) && !self.is_tombstone
@@ -62,6 +83,7 @@ impl Keyed for LedgerEntry {
     }
 }
 
+/// The ledger's counts to which a key contributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct KeyStatus {
     pub(super) is_live: bool,

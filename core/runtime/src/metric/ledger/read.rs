@@ -1,8 +1,13 @@
-//! Queries on the replica ledger, which records the nodes that hold each version of each key and
-//! the versions that were acknowledged. `Version(0)` means that no write was acknowledged.
+//! The read-only queries on the replica ledger, from which metrics, invariants and views take their
+//! counts of lost, unavailable, moved and under-replicated keys.
+//!
+//! The parent module defines these terms. A copy is *up to date* if it has the key's highest
+//! acknowledged version or a newer one, and `Version(0)` means that no write was acknowledged.
 
 use super::entry::LedgerEntry;
-use super::{LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats, WHOLE_SHARE};
+use super::{
+    KeyHolders, LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats, WHOLE_SHARE,
+};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -22,6 +27,7 @@ impl ReplicaLedger {
         self.has_acked_values
     }
 
+    /// Returns `None` if no write of `key` has been acknowledged.
     #[must_use]
     pub fn latest_ack(&self, key: &Key) -> Option<LatestAck> {
         let entry = self.entries.get(key)?;
@@ -50,13 +56,16 @@ impl ReplicaLedger {
         acked.map(|entry| (&entry.key, entry.highest_acked_version))
     }
 
-    /// Live keys with no up-to-date replica left, and deleted keys that have only older values left.
+    /// Live keys with no up-to-date replica left, and deleted keys that have only older values
+    /// left.
     #[must_use]
     pub fn lost(&self) -> u64 {
+        // The two sets may overlap, so the larger one is a safe lower bound.
         self.lost.max(self.reported_lost.len() as u64)
     }
 
-    /// Whether the acknowledged write of `key` is lost although the stored versions suggest otherwise.
+    /// Whether the acknowledged write of `key` is lost although the stored versions suggest
+    /// otherwise.
     #[must_use]
     pub fn is_reported_lost(&self, key: &Key) -> bool {
         self.reported_lost.contains(key)
@@ -68,6 +77,7 @@ impl ReplicaLedger {
         self.unavailable
     }
 
+    /// The highest number of keys that were unavailable at the same time.
     #[must_use]
     pub fn peak_unavailable(&self) -> u64 {
         self.peak_unavailable.max(self.unavailable)
@@ -138,7 +148,8 @@ impl ReplicaLedger {
         self.entries.iter().filter(is_under_replicated).map(|entry| &entry.key)
     }
 
-    /// Like `under_replicated`, but a copy counts only if its node is among the `owners` of the key.
+    /// Like `under_replicated`, but a copy counts only if its node is among the `owners` of the
+    /// key.
     #[must_use]
     pub fn under_replicated_on_owners(
         &self,
@@ -172,30 +183,29 @@ impl ReplicaLedger {
     /// In a log-replicated store, the keys of which `node` is no up-to-date, running replica.
     #[must_use]
     pub fn keys_missing_from_log(&self, node: NodeId) -> u64 {
-        match (&self.logs, self.durable_index(node)) {
-            (Some(logs), Some(index))
-                if self.usage(node).running && !logs.wiped.contains(&node) =>
-            {
-                logs.keys_after(index)
-            }
+        let (Some(logs), Some(index)) = (&self.logs, self.durable_index(node)) else {
+            return self.live_keys;
+        };
+        if logs.wiped.contains(&node) {
+            self.live_keys
+        } else if self.usage(node).running {
+            logs.keys_after(index)
+        } else {
             // A node that is down may also have missed the deletes of keys that are no longer live.
-            (Some(logs), Some(index)) if !logs.wiped.contains(&node) => {
-                logs.keys_after(index).max(self.live_keys)
-            }
-            _ => self.live_keys,
+            logs.keys_after(index).max(self.live_keys)
         }
     }
 
     /// Up to `limit` keys with the nodes that hold them, sampled evenly in order of key hash.
     #[must_use]
-    pub fn sample(&self, limit: usize) -> Vec<(Key, Vec<NodeId>)> {
+    pub fn sample(&self, limit: usize) -> Vec<KeyHolders> {
         let stride = (self.entries.len() as usize).div_ceil(limit.max(1)).max(1);
         let holders = |entry: &LedgerEntry| entry.replicas.iter().map(|copy| copy.node).collect();
         self.entries
             .iter()
             .step_by(stride)
             .filter(|entry| !entry.is_tombstone)
-            .map(|entry| (entry.key.clone(), holders(entry)))
+            .map(|entry| KeyHolders { key: entry.key.clone(), holders: holders(entry) })
             .collect()
     }
 
@@ -204,6 +214,7 @@ impl ReplicaLedger {
     pub fn keys_per_arc(&self, buckets: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; buckets.max(1)];
         for entry in self.entries.iter() {
+            // Scales the 64-bit position down to the range of bucket indexes.
             let index = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
             counts[index as usize] += 1;
         }

@@ -1,13 +1,18 @@
-//! Tracks how long keys are unavailable.
+//! Measures the longest time for which any one key was unavailable.
+//!
+//! The replica ledger reports when a key's outage begins and ends, and identifies the key by its
+//! hash (`position`). The longest outage is either a finished one or the oldest that is still going
+//! on. An index of the start times finds the latter without visiting every key.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// Ongoing outages by the key's position on the hash ring.
+/// The ongoing outages, and the length of the longest finished one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnavailabilityTracker {
+    /// The start of each ongoing outage, by key hash. Checkpoints share the map until it changes.
     pub(super) unavailable_since: Rc<BTreeMap<u64, Time>>,
     /// Number of ongoing outages per start time.
     start_counts: BTreeMap<Time, u32>,
@@ -16,12 +21,14 @@ pub(super) struct UnavailabilityTracker {
 }
 
 impl UnavailabilityTracker {
+    /// Starts an outage of a key that was available until `now`.
     pub(super) fn begin(&mut self, position: u64, now: Time) {
         if Rc::make_mut(&mut self.unavailable_since).insert(position, now).is_none() {
             *self.start_counts.entry(now).or_default() += 1;
         }
     }
 
+    /// Ends the key's outage, if it has one.
     pub(super) fn end(&mut self, position: u64, now: Time) {
         let Some(since) = Rc::make_mut(&mut self.unavailable_since).remove(&position) else {
             return;

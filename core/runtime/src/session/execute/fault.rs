@@ -1,6 +1,7 @@
-//! Node faults other than crashes.
+//! Executes the commands that impair a node without crashing it: pauses, disk faults, clock faults
+//! and slow hardware.
 //!
-//! `run.world` is the simulator, and `out` collects its trace events.
+//! Each command maps to one call of the simulator, `run.world`, which appends its events to `out`.
 
 use super::super::build::{EventBuffer, apply_disk_change, is_server};
 use super::super::run::Run;

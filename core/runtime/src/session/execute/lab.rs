@@ -1,4 +1,8 @@
-//! Executes the commands that labs define, with one function for each [`CommandKind`].
+//! Executes the commands that labs define, such as Raft's `learner` or the placement lab's
+//! `explain`.
+//!
+//! The runtime does not know what such a command means. It only knows the [`CommandKind`], which
+//! says how to deliver it, and this module has one function for each kind.
 
 use super::super::build::EventBuffer;
 use super::super::name::resolve_prefix;
@@ -29,6 +33,8 @@ pub(super) fn execute(
     }
 }
 
+/// Sends the command to the nodes that it names, or else to all nodes of its clusters. The lab
+/// decides for each node whether that results in a request.
 fn send_requests(
     run: &mut Run,
     resolver: &NameResolver<'_>,
@@ -81,6 +87,7 @@ fn edit_message(
     out: EventBuffer<'_>,
 ) {
     let [senders, receivers] = &targeted.target_nodes[..] else { return };
+    // The rank counts the link's in-flight messages from one, in order of arrival.
     let index = arrival_rank.saturating_sub(1) as usize;
     for from in resolver.nodes_named(run, senders) {
         for to in resolver.nodes_named(run, receivers) {

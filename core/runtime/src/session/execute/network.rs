@@ -1,7 +1,8 @@
-//! Network faults: partitions, link changes and tampering with in-flight messages.
+//! Executes the commands that impair the network: partitions, link changes, and dropping, delaying
+//! or duplicating a message in flight.
 //!
-//! Commands refer to nodes by name. One name can denote several nodes, such as a region, or `n1`
-//! in every cluster. `run.world` is the simulator, and `out` collects its trace events.
+//! The simulator, `run.world`, knows nodes only by ID, so each command's names are resolved here.
+//! One name can denote several nodes, such as a region, or `n1` in every cluster.
 //!
 //! An `eventually` expectation measures its deadline from the last fault of its cluster, so each
 //! command also records which nodes it has affected.
@@ -16,6 +17,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_sim::{LinkRule, NetworkPartition, NodeSelector};
 
+/// Applies a network command, and ignores any other.
 pub(super) fn apply(
     run: &mut Run,
     script: &Script,
@@ -61,10 +63,10 @@ pub(super) fn apply(
                 run.world.name_last_rule_sides(side_names(to, from), side_names(from, to));
             }
         }
-        // `arrival_rank` is the one-based position of an in-flight message on the link, by arrival time.
         Command::Intercept { from, to, arrival_rank, action } => {
             for from in resolver.nodes_named(run, from) {
                 for to in resolver.nodes_named(run, to) {
+                    // The rank counts the link's in-flight messages from one, in order of arrival.
                     let index = arrival_rank.saturating_sub(1) as usize;
                     // A dropped message is traced as a loss, and not as a fault.
                     if run.world.inject_message_fault(from, to, index, *action, out) {

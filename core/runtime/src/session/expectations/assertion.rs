@@ -8,8 +8,8 @@
 //! For example, a database answers one request in 2 ms and then crashes with six more waiting.
 //! `p99 < 1s` is true, but only because the slow requests are missing from it. This module
 //! therefore also works out what a result depends on: `bounded_operands` finds the operands that
-//! would overturn it by growing, and `stalled_operand` repeats the comparison with the worst outcome
-//! of the waiting requests. The module `verdict` reports such a fragile result as untested.
+//! would overturn it by growing, and `stalled_operand` repeats the comparison with the worst
+//! outcome of the waiting requests. The module `verdict` reports such a fragile result as untested.
 //!
 //! Metrics are compared exactly, as integers in millionths of their unit. Only the text of a
 //! measurement is rounded. The `result` of a query need not fit that form, so `query_results`
@@ -114,6 +114,7 @@ impl ResolvedInvariant {
         source: &MetricSource<'_>,
     ) -> Option<VacuousCluster> {
         let invariant = &self.invariant;
+        // Clusters to which the invariant does not apply are ignored, unless it applies to none.
         let applies_nowhere = !self.inputs(source).any(|input| invariant.is_applicable(&input));
         let inputs = self.cluster_ids.iter().zip(self.inputs(source));
         let mut relevant =
@@ -126,6 +127,7 @@ impl ResolvedInvariant {
         })
     }
 
+    /// The invariant's own summary of what it found in the targeted clusters.
     pub(super) fn describe(&self, source: &MetricSource<'_>) -> String {
         let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
         match inputs.is_empty() {
@@ -134,6 +136,7 @@ impl ResolvedInvariant {
         }
     }
 
+    /// The sequence numbers of the events that the invariant cites.
     pub(super) fn evidence(&self, source: &MetricSource<'_>) -> Vec<u32> {
         let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
         self.invariant.evidence(&inputs)
@@ -286,6 +289,8 @@ pub(super) fn bounded_operands<'a>(
         Expected::Number(high) | Expected::Range(_, high) => (Some(*high), None),
         Expected::Metric(other) => (value_of(other), Some(other)),
     };
+    // Growth can overturn an inequality only from the side that is now the smaller one. For an
+    // equality or a range, the same goes for a side that has not yet passed the other.
     let (is_left_bounded, is_right_bounded) = match comparison {
         Comparison::Less | Comparison::AtMost => (holds, !holds),
         Comparison::Greater | Comparison::AtLeast => (!holds, holds),
@@ -309,6 +314,7 @@ pub(super) fn awaits_first_latency(
         && bounded_operands(source, assertion, holds).into_iter().any(is_unfinished)
 }
 
+/// The metrics of the cluster named `subject`, or of all clusters for `None`.
 fn subject_metrics<'s>(
     source: &MetricSource<'s>,
     subject: Option<&str>,
@@ -319,6 +325,7 @@ fn subject_metrics<'s>(
         .map(|(_, metrics)| metrics)
 }
 
+/// The value that a verdict quotes, such as `18.9 %`, or `3 vs 5` for a comparison of two metrics.
 pub(super) fn format_measurement(
     source: &MetricSource<'_>,
     assertion: &Assertion,

@@ -13,6 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
+/// Whether an operand is the result of a query, so that this module must evaluate the assertion.
 pub(super) fn involves_result(source: &MetricSource<'_>, assertion: &Assertion) -> bool {
     operands(assertion).any(|name| source.query_result(name).is_some())
 }
@@ -41,6 +42,7 @@ pub(super) fn evaluate(source: &MetricSource<'_>, assertion: &Assertion) -> Opti
     }
 }
 
+/// Returns `None` if the comparison needs an order that the operands do not have.
 fn satisfies(relation: Relation, comparison: Comparison) -> Option<bool> {
     match (relation, comparison) {
         (Relation::Ordered(ordering), _) => Some(comparison.accepts(ordering)),
@@ -75,6 +77,7 @@ pub(super) fn format_exact_measurement(
     Some(descriptions.join(" vs "))
 }
 
+/// A query's own result, or the value of any other metric in the same form.
 fn exact_value(source: &MetricSource<'_>, name: &MetricName) -> Option<QueryResult> {
     source.query_result(name).or_else(|| metric_value(source, name))
 }

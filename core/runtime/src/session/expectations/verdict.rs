@@ -1,8 +1,17 @@
 //! Turns what was observed of one expectation into its verdict.
 //!
-//! The temporal monitor's decision is only the first step. An assertion that is undefined fails,
-//! and one for which the run offers no evidence is untested. Negation changes neither, because
-//! `expect not` would otherwise pass whenever nothing was measured.
+//! The temporal monitor decides whether the assertion held always, sometimes or eventually, but a
+//! run can satisfy an assertion without testing it. For example, `expect p99 < 1s` is true of a run
+//! without requests. [`VerdictInput::verdict`] therefore takes three steps:
+//!
+//! 1. It reads the assertion in the latest state. An assertion that names something undefined
+//!    fails.
+//! 2. It asks the monitor for its decision.
+//! 3. It looks for a gap in the evidence, with one function for each kind of gap. If there is one,
+//!    the verdict is untested, and its reason names the gap.
+//!
+//! Negation changes neither an undefined nor an untested verdict, because `expect not` would
+//! otherwise pass whenever nothing was measured. The parent module defines the terms.
 
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
 use super::{query_results, undecided_reason};
@@ -24,6 +33,7 @@ pub(super) struct VerdictInput<'a> {
     pub(super) expectation: &'a Expectation,
     /// The expectation's assertion, restricted to the cluster that decides it, if there is one.
     pub(super) assertion: &'a Assertion,
+    /// The asserted invariant; `None` if the assertion compares a metric.
     pub(super) resolved: Option<&'a ResolvedInvariant>,
     pub(super) monitor: &'a PropertyMonitor,
     /// See `ExpectationChecker::optimistic_monitors`.
@@ -94,7 +104,7 @@ impl VerdictInput<'_> {
                 TemporalOperator::Always | TemporalOperator::Sometimes
             );
         // Unless an earlier state has settled the result, the unknown value could still change it.
-        let is_settled = self.monitor.decision(/* ended */ None).is_some();
+        let is_settled = self.is_settled();
         let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion)
             .or_else(|| self.unknown_value_reason().filter(|_| !is_settled));
         let measured = match (holds, no_samples_reason) {
@@ -105,6 +115,12 @@ impl VerdictInput<'_> {
         Reading { holds, is_undefined, no_samples_reason, measured }
     }
 
+    /// Whether an earlier state has decided the result for good, as a violation does for `always`.
+    fn is_settled(&self) -> bool {
+        self.monitor.decision(/* ended */ None).is_some()
+    }
+
+    /// The reason why an operand that exists has no value that could be compared.
     fn unknown_value_reason(&self) -> Option<&'static str> {
         assertion::operands(self.assertion)
             .find_map(|metric| self.source.unknown_value_reason(metric))
@@ -117,7 +133,8 @@ impl VerdictInput<'_> {
     /// The result before negation, if it is already certain.
     fn decision(&self, reading: &Reading) -> Option<Decision> {
         let at = self.source.now;
-        // If every state was withheld from the monitor, as in a very short run, the last one decides.
+        // If every state was withheld from the monitor, as in a very short run, the last one
+        // decides.
         let is_unobserved =
             self.resolved.is_none() && reading.holds.is_some() && !self.monitor.has_samples();
         if self.monitor.operator() == TemporalOperator::AtEnd || is_unobserved {
@@ -139,15 +156,16 @@ impl VerdictInput<'_> {
         if self.lacks_first_latency(reading) {
             return Some(String::from("The metric has no samples: no request succeeded"));
         }
-        let gap = match (self.monitor.operator(), decision.holds) {
+        let gap = match self.monitor.operator() {
             // The monitor of `sometimes` is only shown states that exercised the assertion.
-            (TemporalOperator::Sometimes, _) if self.monitor.has_samples() => None,
-            (TemporalOperator::Sometimes, _) | (_, true) => self.unexercised_invariant(),
-            (TemporalOperator::Eventually(Some(within)), false) => {
+            TemporalOperator::Sometimes if self.monitor.has_samples() => None,
+            TemporalOperator::Sometimes => self.unexercised_invariant(),
+            _ if decision.holds => self.unexercised_invariant(),
+            TemporalOperator::Eventually(Some(within)) => {
                 self.unobserved_deadline(within, &reading.measured)
             }
             // A violation in one cluster stands, even if another cluster was idle.
-            (_, false) => None,
+            _ => None,
         };
         gap.or_else(|| self.unanswered_cluster(decision))
             .or_else(|| self.skipped_result(decision))
@@ -221,8 +239,7 @@ impl VerdictInput<'_> {
 
     /// A verdict that rests on the final state is unproven if stalled requests could overturn it.
     fn stalled_requests(&self, reading: &Reading, decision: Decision) -> Option<String> {
-        let is_decided_by_past = self.monitor.decision(/* ended */ None).is_some();
-        if is_decided_by_past || reading.holds != Some(decision.holds) {
+        if self.is_settled() || reading.holds != Some(decision.holds) {
             return None;
         }
         let metric = assertion::stalled_operand(self.source, self.assertion, decision.holds)?;
@@ -239,8 +256,7 @@ impl VerdictInput<'_> {
 
     /// Whether the verdict would rest on the latency of requests of which none has succeeded.
     fn lacks_first_latency(&self, reading: &Reading) -> bool {
-        let is_decided_by_past = self.monitor.decision(/* ended */ None).is_some();
-        !is_decided_by_past
+        !self.is_settled()
             && reading.holds.is_some_and(|holds| {
                 assertion::awaits_first_latency(self.source, self.assertion, holds)
             })
@@ -253,18 +269,22 @@ impl VerdictInput<'_> {
         if !self.resolved?.invariant.is_final_audit() {
             return None;
         }
-        match (self.expectation.quantifier, decision.holds) {
-            (TemporalQuantifier::Always | TemporalQuantifier::Eventually(Some(_)), true)
-            | (TemporalQuantifier::Sometimes, false) => Some(String::from(
-                "The invariant is checked only at the end of the run, so earlier states are unknown",
-            )),
-            (TemporalQuantifier::Eventually(Some(within)), false) => {
-                self.unobserved_deadline(within, &reading.measured)
+        let depends_on_earlier_states = match self.expectation.quantifier {
+            TemporalQuantifier::Eventually(Some(within)) if !decision.holds => {
+                return self.unobserved_deadline(within, &reading.measured);
             }
-            _ => None,
-        }
+            TemporalQuantifier::Always | TemporalQuantifier::Eventually(Some(_)) => decision.holds,
+            TemporalQuantifier::Sometimes => !decision.holds,
+            TemporalQuantifier::AtEnd | TemporalQuantifier::Eventually(None) => false,
+        };
+        depends_on_earlier_states.then(|| {
+            String::from(
+                "The invariant is checked only at the end of the run, so earlier states are unknown",
+            )
+        })
     }
 
+    /// An invariant that had nothing to check, such as durability without a write, proves nothing.
     fn unexercised_invariant(&self) -> Option<String> {
         let resolved = self.resolved?;
         let VacuousCluster { index, reason } = resolved.first_vacuous_cluster(self.source)?;
@@ -299,6 +319,7 @@ impl VerdictInput<'_> {
         }
     }
 
+    /// Names the moment from which a `within` deadline counts.
     fn deadline_origin(&self) -> String {
         match self.monitor.last_fault() {
             Time::ZERO => String::from("the start"),
@@ -339,6 +360,7 @@ impl VerdictInput<'_> {
         Some(format!("{past}. Now {}: {description}.", reading.measured))
     }
 
+    /// The reason for a verdict that the current measurement explains.
     fn plain_reason(&self, reading: &Reading, holds: Option<bool>) -> String {
         let (labs, assertion) = (self.source.scenario.labs, self.assertion);
         let reason = match reading.is_undefined {
@@ -362,6 +384,7 @@ impl VerdictInput<'_> {
     }
 }
 
+/// The help text of the asserted invariant or metric.
 fn keyword_description(labs: Registry, assertion: &Assertion) -> &'static str {
     let keyword = assertion_keyword(assertion);
     let help = match assertion {
@@ -382,6 +405,7 @@ fn assertion_keyword(assertion: &Assertion) -> &str {
     }
 }
 
+/// Explains why an assertion has no value, with advice for the common causes.
 fn undefined_reason(source: &MetricSource<'_>, assertion: &Assertion) -> String {
     // Either side of a comparison may be the undefined one.
     let operand = assertion::operands(assertion).find(|metric| source.evaluate(metric).is_none());

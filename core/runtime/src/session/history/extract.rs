@@ -1,11 +1,18 @@
 //! Extracts one operation history per cluster from the trace, for the linearizability checker.
 //!
-//! Trace events are identified by sequence number (`seq`), and `op` is a client's request ID. A
-//! *batch* is an atomic operation made of several single-key *accesses*. *Loaded* keys are those
-//! that the scenario stores directly, without a client.
+//! The trace has one event for each invocation and one for each response, and this module joins
+//! them into operations. Three things need more than that:
 //!
-//! A history interns keys and values as `Symbol`s; `ABSENT` is the value of a missing key. An
-//! operation's `call_ref` and `return_ref` are the `seq`s of its two events.
+//! - The checker assumes an empty store, so a key that the scenario *loaded* before the run gets a
+//!   synthetic write ahead of its first access.
+//! - A *batch* is an atomic operation of several single-key *accesses*. Each access is traced on
+//!   its own, so the invocations that come from one step of a client are merged again.
+//! - A scan becomes one read for each key in its range. For example, a scan that returns a and c
+//!   after b was written becomes three reads, of which the second found nothing. This needs the set
+//!   of all keys, which is costly, so a first pass over the trace checks whether there is any scan.
+//!
+//! A history interns keys and values as `Symbol`s, and `ABSENT` is the value of a missing key. An
+//! operation's `call_ref` and `return_ref` are the sequence numbers (`seq`) of its two events.
 
 use crate::client::{self, OpKind, Outcome, ScanRows};
 use crate::lab::{Process, ScriptEvent, TraceEvent};
@@ -21,19 +28,62 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 /// Name of the synthetic client that writes preloaded keys.
 pub(super) const PRELOAD_CLIENT_NAME: &str = "loaded";
 
+/// Identifies an access or a scan. Each client numbers its own requests consecutively.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RequestId {
+    client: NodeId,
+    op: u32,
+}
+
+/// One step of a client's state machine, identified by the event that caused it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct ClientStep {
+    client: NodeId,
+    cause_seq: u32,
+}
+
+/// Where the response to an access belongs in the history.
+#[derive(Clone, Copy, Debug)]
+struct PendingAccess {
+    /// Index into `History::operations`.
+    op_index: u32,
+    /// The position of the access within its batch; zero outside a batch.
+    batch_index: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct PendingScan {
+    /// The most rows that the scan may return.
+    limit: u16,
+    invoked_seq: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LoadedValue {
+    value: Symbol,
+    load_seq: u32,
+}
+
+/// The finished history of the cluster with index `cluster`.
+pub(super) struct ExtractedHistory {
+    pub(super) cluster: usize,
+    pub(super) history: History,
+    /// The number of reads at past timestamps, which the history leaves out.
+    pub(super) historical_reads: u64,
+}
+
+/// The history of one cluster, as far as the trace has been read.
 #[derive(Clone, Debug, Default)]
 struct HistoryBuilder {
     history: History,
-    /// Maps `(client, request ID)` to `(operation index, index within the batch)`.
-    pending: BTreeMap<(NodeId, u32), (u32, u32)>,
-    /// The client of the last invocation and the `seq` of the event that caused it. Invocations
-    /// that share both come from one step of the client, and form one batch.
-    last_step: Option<(NodeId, u32)>,
-    /// Initial value and load event of each key not yet accessed.
-    unaccessed_loaded_keys: BTreeMap<Symbol, (Symbol, u32)>,
+    pending: BTreeMap<RequestId, PendingAccess>,
+    /// The step of the last invocation. Invocations from the same step form one batch.
+    last_step: Option<ClientStep>,
+    /// The loaded keys that have no synthetic write yet.
+    unaccessed_loaded_keys: BTreeMap<Symbol, LoadedValue>,
+    /// Each client's index into `History::clients`.
     client_indexes: BTreeMap<NodeId, u32>,
-    /// Row limit and invocation event of each pending scan.
-    pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
+    pending_scans: BTreeMap<RequestId, PendingScan>,
     /// All loaded or written keys, tracked only if the run has scans. A loaded key maps to its
     /// initial value. A written key maps to a tombstone, which never equals a scanned value, so
     /// that `record_scan` never omits the key as unchanged.
@@ -42,6 +92,7 @@ struct HistoryBuilder {
     historical_reads: u64,
 }
 
+/// Reads the trace in steps, and builds the histories of all clusters at once.
 #[derive(Clone, Debug)]
 pub(super) struct HistoryExtractor {
     builders: Vec<HistoryBuilder>,
@@ -52,7 +103,9 @@ pub(super) struct HistoryExtractor {
 }
 
 fn is_scan(event: &Event<Process>) -> bool {
-    matches!(&event.kind, SimEventKind::Traced(TraceEvent::Client(client::ClientEvent::Invoked(invocation))) if matches!(invocation.kind, OpKind::Scan(_)))
+    let SimEventKind::Traced(TraceEvent::Client(traced)) = &event.kind else { return false };
+    let client::ClientEvent::Invoked(invocation) = traced else { return false };
+    matches!(invocation.kind, OpKind::Scan(_))
 }
 
 impl HistoryExtractor {
@@ -72,7 +125,9 @@ impl HistoryExtractor {
         let Some(has_scans) = self.has_scans else {
             let found = events.any(is_scan);
             if found || at_end {
-                (self.has_scans, self.next) = (Some(found), 0);
+                // The first pass has its answer, so rewind for the second.
+                self.has_scans = Some(found);
+                self.next = 0;
             }
             return at_end && self.read(trace, run, max_events);
         };
@@ -84,12 +139,12 @@ impl HistoryExtractor {
         self.has_scans == Some(true)
     }
 
-    /// Removes the last cluster's history, as `(cluster index, history, excluded historical
-    /// reads)`.
-    pub(super) fn pop(&mut self) -> Option<(usize, History, u64)> {
+    /// Removes the last cluster's history.
+    pub(super) fn pop(&mut self) -> Option<ExtractedHistory> {
         let builder = self.builders.pop()?;
         let historical_reads = builder.historical_reads;
-        Some((self.builders.len(), builder.finish(), historical_reads))
+        let cluster = self.builders.len();
+        Some(ExtractedHistory { cluster, history: builder.finish(), historical_reads })
     }
 
     fn record_event(&mut self, event: &Event<Process>, run: &Run, has_scans: bool) {
@@ -100,7 +155,8 @@ impl HistoryExtractor {
             for item in &batch.items {
                 let key = builder.history.symbols.intern(item.key.text());
                 let value = builder.intern_value(&item.value);
-                builder.unaccessed_loaded_keys.entry(key).or_insert((value, event.seq));
+                let loaded = LoadedValue { value, load_seq: event.seq };
+                builder.unaccessed_loaded_keys.entry(key).or_insert(loaded);
                 if has_scans {
                     builder.keys.put(item.clone());
                 }
@@ -113,45 +169,19 @@ impl HistoryExtractor {
                 builder.historical_reads += 1;
             }
             client::ClientEvent::Invoked(invocation) if node_info.role == Role::Client => {
-                let client::Invocation { op, kind, key, value, expected, .. } = &**invocation;
-                if has_scans && !kind.is_read() {
-                    builder.mark_written(key);
+                if has_scans && !invocation.kind.is_read() {
+                    builder.mark_written(&invocation.key);
                 }
-                let key = builder.history.symbols.intern(key.text());
-                let mut intern = |value: Option<&Value>| {
-                    value.map_or(ABSENT, |value| builder.intern_value(value))
-                };
-                let (written, expected) = (intern(value.as_ref()), intern(expected.as_ref()));
-                let input =
-                    match kind {
-                        OpKind::Get => Input::Get,
-                        OpKind::Scan(count) => {
-                            builder.pending_scans.insert((event.node, *op), (*count, event.seq));
-                            return;
-                        }
-                        OpKind::Put => Input::Put(written),
-                        OpKind::Delete => Input::Delete,
-                        OpKind::Cas => Input::Cas { expected, new: written },
-                        // A scenario's `null` parses as a tombstone, but appending it appends the
-                        // text "null". `intern_value` would turn it into `ABSENT` instead.
-                        OpKind::Append => Input::Append(value.as_ref().map_or(ABSENT, |value| {
-                            builder.history.symbols.intern(&value.format())
-                        })),
-                    };
-                builder.record_invocation(
-                    (event.node, event.cause),
-                    *op,
-                    &node_info.name,
-                    key,
-                    input,
-                    event.seq,
-                );
-            }
-            client::ClientEvent::Completed { op, outcome: Outcome::Rows(rows) } => {
-                builder.record_scan((event.node, *op), &node_info.name, rows, event.seq);
+                builder.record_invocation(event, invocation, &node_info.name);
             }
             client::ClientEvent::Completed { op, outcome } => {
-                builder.record_response(event.node, *op, outcome, event.seq);
+                let request = RequestId { client: event.node, op: *op };
+                match outcome {
+                    Outcome::Rows(rows) => {
+                        builder.record_scan(request, &node_info.name, rows, event.seq);
+                    }
+                    _ => builder.record_response(request, outcome, event.seq),
+                }
             }
             client::ClientEvent::Invoked(_)
             | client::ClientEvent::Redirected { .. }
@@ -164,7 +194,7 @@ impl HistoryExtractor {
 impl HistoryBuilder {
     /// Sorts by invocation time, which moves the initial writes to the front.
     fn finish(mut self) -> History {
-        self.history.operations.sort_by_key(|it| (it.call_time, it.key));
+        self.history.operations.sort_by_key(|operation| (operation.call_time, operation.key));
         self.history
     }
 
@@ -176,36 +206,59 @@ impl HistoryBuilder {
         }
     }
 
+    /// Opens an operation, or extends the batch that the client is invoking. A scan is only noted,
+    /// because its keys are unknown until it returns.
     fn record_invocation(
         &mut self,
-        step: (NodeId, u32),
-        op: u32,
+        event: &Event<Process>,
+        invocation: &client::Invocation,
         client_name: &str,
-        key: Symbol,
-        input: Input,
-        seq: u32,
     ) {
-        let (node, _) = step;
-        let operation_to_extend =
-            (self.last_step == Some(step)).then(|| self.history.operations.pop()).flatten();
+        let client::Invocation { op, kind, key, value, expected, .. } = invocation;
+        let request = RequestId { client: event.node, op: *op };
+        let key = self.history.symbols.intern(key.text());
+        let mut intern =
+            |value: Option<&Value>| value.map_or(ABSENT, |value| self.intern_value(value));
+        let (written, expected) = (intern(value.as_ref()), intern(expected.as_ref()));
+        let input = match kind {
+            OpKind::Get => Input::Get,
+            OpKind::Scan(limit) => {
+                let scan = PendingScan { limit: *limit, invoked_seq: event.seq };
+                self.pending_scans.insert(request, scan);
+                return;
+            }
+            OpKind::Put => Input::Put(written),
+            OpKind::Delete => Input::Delete,
+            OpKind::Cas => Input::Cas { expected, new: written },
+            // A scenario's `null` parses as a tombstone, but appending it appends the text "null".
+            // `intern_value` would turn it into `ABSENT` instead.
+            OpKind::Append => Input::Append(
+                value.as_ref().map_or(ABSENT, |value| self.history.symbols.intern(&value.format())),
+            ),
+        };
+
+        // The batch is taken off the history meanwhile, so that an initial write goes ahead of it.
+        let step = ClientStep { client: event.node, cause_seq: event.cause };
+        let continues_batch = self.last_step == Some(step);
+        let batch = if continues_batch { self.history.operations.pop() } else { None };
         self.record_initial_write(key);
         let op_index = self.history.operations.len() as u32;
-        let batch_index = match operation_to_extend {
-            Some(operation) => self.extend_batch(node, op, operation, (key, input)),
+        let batch_index = match batch {
+            Some(operation) => self.extend_batch(request, operation, key, input),
             None => {
-                let client = self.client_index(node, client_name);
-                self.push_open_operation(client, key, input, seq);
+                let client = self.client_index(event.node, client_name);
+                self.push_open_operation(client, key, input, event.seq);
                 0
             }
         };
         self.last_step = Some(step);
-        self.pending.insert((node, op), (op_index, batch_index));
+        self.pending.insert(request, PendingAccess { op_index, batch_index });
     }
 
     /// On first access to a preloaded key, records its value as a write that completed at load
     /// time.
     fn record_initial_write(&mut self, key: Symbol) {
-        if let Some((value, load_seq)) = self.unaccessed_loaded_keys.remove(&key) {
+        if let Some(LoadedValue { value, load_seq }) = self.unaccessed_loaded_keys.remove(&key) {
             // The loader is not a real node, so it uses the simulator's own ID.
             let client = self.client_index(NodeId::WORLD, PRELOAD_CLIENT_NAME);
             self.push_open_operation(client, key, Input::Put(value), load_seq);
@@ -221,15 +274,8 @@ impl HistoryBuilder {
     /// Records a scan as one read per known key in the scanned range, whether returned or not.
     /// Unwritten keys found with their initial value fit any linearization and are omitted. The
     /// start key (`rows.from`) is always recorded, so every scan appears in the history.
-    fn record_scan(
-        &mut self,
-        scan_id: (NodeId, u32),
-        client_name: &str,
-        rows: &ScanRows,
-        seq: u32,
-    ) {
-        let (node, _) = scan_id;
-        let Some((limit, invoked_seq)) = self.pending_scans.remove(&scan_id) else { return };
+    fn record_scan(&mut self, request: RequestId, client_name: &str, rows: &ScanRows, seq: u32) {
+        let Some(scan) = self.pending_scans.remove(&request) else { return };
         // A returned key that nobody loaded or wrote must be checked too, so it counts as changed.
         for item in &rows.items {
             if self.keys.get(&item.key).is_none() {
@@ -239,19 +285,19 @@ impl HistoryBuilder {
         let covered = self
             .keys
             .iter_in_text_order(rows.from.text())
-            .take_while(|it| rows.covers(limit, &it.key));
+            .take_while(|item| rows.covers(scan.limit, &item.key));
         let relevant = covered.filter(|item| {
             item.key != rows.from
                 && rows.get(&item.key).is_none_or(|found| found.value != item.value)
         });
-        let mut keys: Vec<Key> = relevant.map(|it| it.key.clone()).collect();
+        let mut keys: Vec<Key> = relevant.map(|item| item.key.clone()).collect();
         keys.push(rows.from.clone());
         for key in keys {
             let found = rows.get(&key).map_or(ABSENT, |item| self.intern_value(&item.value));
             let key = self.history.symbols.intern(key.text());
             self.record_initial_write(key);
-            let client = self.client_index(node, client_name);
-            self.push_open_operation(client, key, Input::Get, invoked_seq);
+            let client = self.client_index(request.client, client_name);
+            self.push_open_operation(client, key, Input::Get, scan.invoked_seq);
             self.complete_last(Output::Found(found), seq);
         }
     }
@@ -260,15 +306,16 @@ impl HistoryBuilder {
     /// Returns the access's index in the batch.
     fn extend_batch(
         &mut self,
-        node: NodeId,
-        op: u32,
+        request: RequestId,
         mut operation: Operation,
-        (key, input): (Symbol, Input),
+        key: Symbol,
+        input: Input,
     ) -> u32 {
         let output = Output::Unknown;
         let accesses = &mut self.history.accesses;
         let (first, count) = match operation.input {
             Input::Batch { offset: first, len: count } => (first, count),
+            // The second access turns a single operation into a batch.
             single => {
                 accesses.push(Access { key: operation.key, input: single, output });
                 (accesses.len() as u32 - 1, 1)
@@ -277,11 +324,11 @@ impl HistoryBuilder {
         accesses.push(Access { key, input, output });
         operation.input = Input::Batch { offset: first, len: count + 1 };
         // An initial write may have been inserted ahead of the batch, shifting its index.
-        // The batch's earlier accesses have the request IDs just before `op`.
+        // The batch's earlier accesses have the request IDs just before this one.
         let op_index = self.history.operations.len() as u32;
-        for earlier_op in op.saturating_sub(count)..op {
-            if let Some((pending_index, _)) = self.pending.get_mut(&(node, earlier_op)) {
-                *pending_index = op_index;
+        for op in request.op.saturating_sub(count)..request.op {
+            if let Some(earlier) = self.pending.get_mut(&RequestId { op, ..request }) {
+                earlier.op_index = op_index;
             }
         }
         self.history.operations.push(operation);
@@ -310,23 +357,22 @@ impl HistoryBuilder {
         }
     }
 
-    fn record_response(&mut self, node: NodeId, op: u32, outcome: &Outcome, seq: u32) {
-        let Some((op_index, batch_index)) = self.pending.remove(&(node, op)) else { return };
-        let input = self.history.operations[op_index as usize].input;
-        let (request, access) = match input {
-            Input::Batch { offset: first, .. } => {
-                let access = (first + batch_index) as usize;
-                (self.history.accesses[access].input, Some(access))
-            }
-            single => (single, None),
+    /// Completes an access. An operation with an unknown outcome stays open, because it may still
+    /// take effect at any later time.
+    fn record_response(&mut self, request: RequestId, outcome: &Outcome, seq: u32) {
+        let Some(PendingAccess { op_index, batch_index }) = self.pending.remove(&request) else {
+            return;
         };
-        let output = self.output(request, outcome);
-        let output = match (input, access) {
-            (Input::Batch { offset: first, len: count }, Some(access)) => {
-                self.history.accesses[access].output = output;
-                batch_output(&self.history.accesses[first as usize..(first + count) as usize])
+        let input = self.history.operations[op_index as usize].input;
+        let output = match input {
+            Input::Batch { offset, len } => {
+                let access = (offset + batch_index) as usize;
+                let access_input = self.history.accesses[access].input;
+                let access_output = self.output(access_input, outcome);
+                self.history.accesses[access].output = access_output;
+                batch_output(&self.history.accesses[offset as usize..(offset + len) as usize])
             }
-            _ => output,
+            single => self.output(single, outcome),
         };
         let operation = &mut self.history.operations[op_index as usize];
         operation.output = output;
@@ -341,7 +387,8 @@ impl HistoryBuilder {
     }
 
     /// A refused batch has no effect, but claims that one of its conditions was false. If it has
-    /// only one, that compare-and-set becomes an operation of its own, so that the claim is checked.
+    /// only one, that compare-and-set becomes an operation of its own, so that the claim is
+    /// checked.
     fn split_off_false_comparison(&mut self, op_index: usize) {
         let batch = &mut self.history.operations[op_index];
         let Input::Batch { offset, len } = batch.input else { return };
@@ -349,11 +396,13 @@ impl HistoryBuilder {
         let Some(position) = sole_condition(accesses) else { return };
         let Access { key, input, .. } = accesses[position];
         let comparison = Operation { key, input, output: Output::Mismatch, ..*batch };
+        // Move the comparison to the end of the batch, and shorten the batch to exclude it.
         accesses[position..].rotate_left(1);
         (batch.key, batch.input) = (accesses[0].key, Input::Batch { offset, len: len - 1 });
         self.history.operations.push(comparison);
     }
 
+    /// Translates a client's outcome into the checker's terms.
     fn output(&mut self, request: Input, outcome: &Outcome) -> Output {
         let output = match outcome {
             Outcome::Found(item) => Output::Found(self.intern_value(&item.value)),

@@ -1,6 +1,8 @@
-//! Checks an uploaded history file incrementally, so that the UI can show progress.
+//! Checks a history that was recorded elsewhere, such as a Jepsen log that the user uploads.
 //!
-//! The UI draws each operation as a bar from its invocation to its return.
+//! A history of single operations is checked for linearizability, in steps so that the UI can show
+//! progress. A history of transactions is checked for isolation anomalies instead, all at once.
+//! Either result becomes the same view as that of a simulated history.
 //!
 //! A violation's *culprit* is the operation whose response first makes the history
 //! non-linearizable. `call_ref` and `return_ref` are an operation's line numbers in the file.
@@ -14,6 +16,7 @@ use shardlab_check::isolation::{self, IsolationReport};
 use shardlab_check::reader::{self, Format, HistoryParseError};
 use shardlab_check::{Budget, LinearizabilityChecker};
 
+/// A parsed history file, with the state of its check.
 #[derive(Clone, Debug)]
 pub struct HistoryFileCheck {
     checker: LinearizabilityChecker,
@@ -32,6 +35,7 @@ struct IsolationResult {
 /// Two billion operation visits and 96 MiB of 32-bit words.
 const BUDGET: Budget = Budget { work: 2_000_000_000, max_memory_words: 24 << 20 };
 
+/// The names of the file formats that [`HistoryFileCheck::open`] accepts.
 pub fn format_names() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(name, _)| name)
 }
@@ -41,47 +45,61 @@ fn check_transactions(bytes: &[u8]) -> Result<IsolationResult, HistoryParseError
     Ok(IsolationResult { report: isolation::check(&history), has_reads: history.has_reads() })
 }
 
-/// Returns the verdict, whether the history passes (`None` if undecided) and an explanation.
-fn summarize(result: &IsolationResult) -> (String, Option<bool>, String) {
+/// A result that replaces the linearizability checker's. The fields are those of the view.
+struct Summary {
+    verdict: String,
+    holds: Option<bool>,
+    reason: String,
+}
+
+impl Summary {
+    fn unknown(reason: &str) -> Self {
+        Self { verdict: String::from("unknown"), holds: None, reason: String::from(reason) }
+    }
+}
+
+fn summarize(result: &IsolationResult) -> Summary {
     let report = &result.report;
-    let (verdict, holds, reason) = match report.anomalies.is_empty() {
-        true if report.hit_work_limit => {
-            ("unknown", None, "The cycle search exhausted its budget.")
+    if !report.anomalies.is_empty() {
+        let (weakest_violated, _) = report.violated_levels();
+        let anomalies = report.anomalies.iter();
+        let sentences =
+            anomalies.map(|anomaly| format!("{}: {}. ", anomaly.name, anomaly.description));
+        return Summary {
+            verdict: format!("not {}", weakest_violated.join(", not ")),
+            holds: Some(false),
+            reason: sentences.collect(),
+        };
+    }
+    // Finding no anomaly is a pass only if one could have been found.
+    if report.hit_work_limit {
+        Summary::unknown("The cycle search exhausted its budget.")
+    } else if report.committed_count == 0 {
+        Summary::unknown("No transaction was committed.")
+    } else if !result.has_reads {
+        Summary::unknown("No committed transaction read anything.")
+    } else if !report.undecided.is_empty() {
+        Summary::unknown("The order of some writes could not be determined.")
+    } else {
+        Summary {
+            verdict: String::from("strict-serializable"),
+            holds: Some(true),
+            reason: String::from("No isolation anomaly was found."),
         }
-        true if report.committed_count == 0 => ("unknown", None, "No transaction was committed."),
-        true if !result.has_reads => ("unknown", None, "No committed transaction read anything."),
-        true if !report.undecided.is_empty() => {
-            ("unknown", None, "The order of some writes could not be determined.")
-        }
-        true => ("strict-serializable", Some(true), "No isolation anomaly was found."),
-        false => {
-            let descriptions =
-                report.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
-            let (weakest_violated, _) = report.violated_levels();
-            return (
-                format!("not {}", weakest_violated.join(", not ")),
-                Some(false),
-                descriptions.collect(),
-            );
-        }
-    };
-    (String::from(verdict), holds, String::from(reason))
+    }
 }
 
 impl HistoryFileCheck {
-    /// Parses a history, detecting the format if `format_name` is not a known one. Errors are
-    /// `(line, message)`.
-    pub fn open(format_name: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
+    /// Parses a history, detecting the format if `format_name` is not a known one.
+    pub fn open(format_name: &str, bytes: &[u8]) -> Result<Self, HistoryParseError> {
         if bytes.is_empty() {
-            return Err((1, String::from("the file is empty")));
+            return Err(HistoryParseError { line: 1, message: String::from("the file is empty") });
         }
-        let to_tuple = |HistoryParseError { line, message }| (line, message);
         let format = match Format::ALL.into_iter().find(|(name, _)| *name == format_name) {
             Some((_, format)) => format,
-            None => Format::detect(bytes).map_err(to_tuple)?,
+            None => Format::detect(bytes)?,
         };
-        let history = format.read(bytes).map_err(to_tuple)?;
-        let history = Rc::new(history);
+        let history = Rc::new(format.read(bytes)?);
         let is_transaction =
             |operation: &Operation| matches!(operation.input, Input::Transaction(_));
         let has_transactions = history.operations.iter().any(is_transaction);
@@ -91,12 +109,13 @@ impl HistoryFileCheck {
                 |unsupported| {
                     // The error holds the operation's index; `call_ref` is its invocation's line.
                     let line = history.operations[unsupported.0 as usize].call_ref;
-                    (line, String::from("operation is not supported by this format's data model"))
+                    let message = "operation is not supported by this format's data model".into();
+                    HistoryParseError { line, message }
                 },
             )?,
         };
         let isolation = has_transactions.then(|| check_transactions(bytes));
-        Ok(Self { checker, isolation: isolation.transpose().map_err(to_tuple)? })
+        Ok(Self { checker, isolation: isolation.transpose()? })
     }
 
     /// Visits about `work` operations. Returns true when done.
@@ -104,7 +123,7 @@ impl HistoryFileCheck {
         self.checker.advance(work)
     }
 
-    /// Returns `(decided, total)` operations.
+    /// The number of operations that have been decided, and the number of all operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
         self.checker.progress()
@@ -117,16 +136,19 @@ impl HistoryFileCheck {
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();
         let is_vacuous = || !history.operations.iter().any(Operation::was_executed);
-        let summary = self.isolation.as_ref().map(summarize).or_else(|| {
-            is_vacuous().then(|| ("unknown".into(), None, "No operation succeeded.".into()))
-        });
-        if let Some((verdict, holds, reason)) = summary {
+        let summary = self
+            .isolation
+            .as_ref()
+            .map(summarize)
+            .or_else(|| is_vacuous().then(|| Summary::unknown("No operation succeeded.")));
+        let display_time = |_line: u32, logical_time: u32| u64::from(logical_time);
+        if let Some(Summary { verdict, holds, reason }) = summary {
             let view = view_model::history_view(
                 &self.checker,
                 /* key */ None,
                 /* counterexample_only */ false,
                 reason,
-                /* display time */ &|_line, logical_time| u64::from(logical_time),
+                &display_time,
             );
             return OperationHistoryView { verdict, holds, ..view };
         }
@@ -153,13 +175,7 @@ impl HistoryFileCheck {
                 }
             },
         };
-        view_model::history_view(
-            &self.checker,
-            key,
-            counterexample_only,
-            reason,
-            /* display time */ &|_line, logical_time| u64::from(logical_time),
-        )
+        view_model::history_view(&self.checker, key, counterexample_only, reason, &display_time)
     }
 }
 
@@ -216,18 +232,20 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
     #[test]
     fn parse_errors_report_line() {
         assert_eq!(
-            HistoryFileCheck::open(DETECT_FORMAT, b"").map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open(DETECT_FORMAT, b"").map(|_| ()).map_err(|error| error.line),
             Err(1)
         );
         assert_eq!(
-            HistoryFileCheck::open(DETECT_FORMAT, b"apples").map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open(DETECT_FORMAT, b"apples")
+                .map(|_| ())
+                .map_err(|error| error.line),
             Err(1)
         );
         let truncated = STALE_READ_LOG.replace("3 :ok :read 2", "3 :o");
         assert_eq!(
             HistoryFileCheck::open(DETECT_FORMAT, truncated.as_bytes())
                 .map(|_| ())
-                .map_err(|(line, _)| line),
+                .map_err(|error| error.line),
             Err(7)
         );
     }

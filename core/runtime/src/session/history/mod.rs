@@ -1,15 +1,20 @@
-//! Linearizability checking of each cluster's client history.
+//! Checks whether each cluster's clients saw a linearizable store, and turns that into a verdict.
 //!
-//! The check runs at most once, after the run ends, and only if an expectation (a scenario's
-//! `expect` line) or the UI requests it. Work is bounded; an exhausted budget gives an unknown
-//! result, which does not count as a pass.
+//! A *history* lists the clients' operations with the times of their calls and returns. It is
+//! *linearizable* if every operation can be taken to happen at one instant between the two. For
+//! example, a read that begins after `put x 2` has returned must not find the earlier value 1. The
+//! search for such an order is in `shardlab_check`. Around it, `extract` builds the histories from
+//! the trace, `violation` explains a failure, and [`view_model`] prepares the drawing.
+//!
+//! The search can take exponential time. It therefore runs at most once, after the run ends, and
+//! only if an expectation or the UI requests it. Its *work*, the number of operations that it
+//! visits, is bounded. An exhausted budget gives an unknown result, which does not count as a pass.
 //!
 //! Every prefix of a linearizable history is linearizable, and no later operation can repair a
 //! violation. `always` and `eventually` therefore have the verdict of the whole history. Only
 //! `sometimes` differs: after a violation it depends on the prefixes, which are not checked.
 //!
-//! Work is counted in operations that the checker visits. `OPEN` is the return time of an operation
-//! that never returned. A *truncated* run was ended early by a resource limit.
+//! The [`session`](crate::session) module defines *expectation*, *verdict* and *truncated*.
 
 mod extract;
 pub mod file_check;
@@ -24,6 +29,7 @@ use crate::scenario::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use extract::ExtractedHistory;
 use shardlab_check::{
     Budget, History, Input, LinearizabilityChecker, ModelKind, Operation, Output, Violation,
 };
@@ -80,7 +86,10 @@ impl HistoryChecker {
         if !self.extractor.read(trace, run, max_events) {
             return None;
         }
-        while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
+        // Create a checker for each history. They come last cluster first, hence the `insert`.
+        while let Some(ExtractedHistory { cluster, history, historical_reads }) =
+            self.extractor.pop()
+        {
             work = work.saturating_sub(history.operations.len() as u64 * SETUP_COST_PER_ITEM);
             if scenario.clusters[cluster].lab_spec.lab().has_clients()
                 && let Ok(checker) =
@@ -94,6 +103,7 @@ impl HistoryChecker {
                 return None;
             }
         }
+        // Run the checkers one after another, each from where the previous call left it.
         for history in &mut self.checked {
             while !history.checker.is_done() {
                 let (work_before, _) = history.checker.search_cost();
@@ -140,6 +150,7 @@ impl CheckedHistory {
         holds.map(|holds| holds && self.has_responses())
     }
 
+    /// The drawing of the operations on `key`, in simulated time. See [`view_model::history_view`].
     #[must_use]
     pub fn to_view(
         &self,
@@ -147,10 +158,11 @@ impl CheckedHistory {
         counterexample_only: bool,
         trace: &Trace<Process>,
     ) -> OperationHistoryView {
-        let time = |event: u32, _logical_time| trace.get(event).map_or(0, |event| event.at.0);
+        let time = |seq: u32, _logical_time| trace.get(seq).map_or(0, |event| event.at.0);
         view_model::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
     }
 
+    /// Explains the result, and names the operations that the check did not cover.
     fn reason(&self, trace: &Trace<Process>) -> String {
         let reason = self.base_reason(trace);
         let reason = match self.unchecked_refusals() {
@@ -192,7 +204,8 @@ impl CheckedHistory {
 
     /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
     fn operation_count(&self) -> u64 {
-        let client_ops = self.history().operations.iter().filter(|it| !is_initial_write(it));
+        let client_ops =
+            self.history().operations.iter().filter(|operation| !is_initial_write(operation));
         let keys = client_ops.map(|operation| match operation.input {
             Input::Batch { len: keys, .. } => u64::from(keys),
             _ => 1,
@@ -211,6 +224,7 @@ impl CheckedHistory {
         failed.filter(|operation| operation.is_batch()).filter(has_condition).count() as u64
     }
 
+    /// The short form of the result that a verdict shows as its measurement.
     fn summary(&self) -> String {
         let count = shardlab_base::number::pluralize(self.operation_count(), "operation");
         match self.holds() {
@@ -229,8 +243,6 @@ pub fn expects_linearizability(expectation: &Expectation) -> bool {
     matches!(&expectation.assertion, Assertion::Invariant(invariant, _) if invariant == LINEARIZABLE)
 }
 
-/// In the result, `measured` is a short summary of what was found, and `basis` tells a real result
-/// from one that is due to an empty history, an exhausted budget or a truncated run.
 /// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
 #[must_use]
 pub fn verdict(
@@ -260,25 +272,8 @@ pub fn verdict(
         verdict.reason = format!("No cluster of that name defines the invariant `{LINEARIZABLE}`.");
         return verdict;
     }
-    let cluster_name =
-        |index: usize| scenario.clusters.get(index).map(|cluster| cluster.name.as_str());
-    let candidates: Vec<&CheckedHistory> = checked
-        .iter()
-        .filter(|checked| {
-            target_cluster
-                .as_deref()
-                .is_none_or(|target_cluster| cluster_name(checked.cluster) == Some(target_cluster))
-        })
-        .filter(|checked| target_cluster.is_some() || !checked.history().operations.is_empty())
-        .collect();
     verdict.at = run.ended_at;
-    // Report the first violation, else an unknown result, else a history without responses.
-    let reported = candidates.iter().find(|it| it.checker.violation().is_some());
-    let reported = reported.or_else(|| candidates.iter().find(|it| it.holds().is_none()));
-    let reported = reported
-        .or_else(|| candidates.iter().find(|it| !it.has_responses()))
-        .or(candidates.first());
-    let Some(reported) = reported else {
+    let Some(reported) = worst_history(checked, scenario, target_cluster.as_deref()) else {
         verdict.basis = VerdictBasis::Vacuous;
         if let Some(truncated) = run.truncation {
             verdict.basis = VerdictBasis::Truncated;
@@ -312,7 +307,7 @@ pub fn verdict(
     }
     if let Some(violation) = reported.checker.violation() {
         verdict.evidence = evidence(reported.history(), violation);
-        verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|it| it.at);
+        verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|event| event.at);
         if expectation.quantifier == TemporalQuantifier::Sometimes {
             verdict.holds = Some(false);
             verdict.basis = VerdictBasis::Vacuous;
@@ -323,6 +318,27 @@ pub fn verdict(
         }
     }
     verdict
+}
+
+/// The history that decides a verdict: the first with a violation, else one with an unknown result,
+/// else one without responses, else any. Without a `target_cluster`, idle clusters are ignored.
+fn worst_history<'c>(
+    checked: &'c [CheckedHistory],
+    scenario: &Scenario,
+    target_cluster: Option<&str>,
+) -> Option<&'c CheckedHistory> {
+    let is_candidate = |history: &&CheckedHistory| match target_cluster {
+        Some(name) => scenario.cluster(history.cluster).is_some_and(|spec| spec.name == name),
+        None => !history.history().operations.is_empty(),
+    };
+    let candidates: Vec<&CheckedHistory> = checked.iter().filter(is_candidate).collect();
+    let find = |has_problem: fn(&CheckedHistory) -> bool| {
+        candidates.iter().copied().find(|history| has_problem(history))
+    };
+    find(|history| history.checker.violation().is_some())
+        .or_else(|| find(|history| history.holds().is_none()))
+        .or_else(|| find(|history| !history.has_responses()))
+        .or(candidates.first().copied())
 }
 
 /// Sequence numbers of the counterexample's trace events, which `call_ref` and `return_ref` hold:

@@ -1,12 +1,18 @@
-//! View model of a checked history: one bar per operation, with the linearization or
-//! counterexample.
+//! Prepares a checked history for drawing, with one bar per operation from its call to its return.
+//!
+//! A *linearization* is an order of the operations that explains all responses. If the checker
+//! found one, each bar shows its position in that order and the state after it. Otherwise the view
+//! marks the *culprit*, the operation whose response first made such an order impossible, and a
+//! small *counterexample* that contains it.
 //!
 //! The checker splits a history into independent *partitions*: single keys, or groups of keys
-//! linked by multi-key operations (batches).
+//! linked by multi-key operations (batches). A view shows one partition, and lists others to choose
+//! from.
 
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_check::model::{self, KeyStates, KvEntry};
 use shardlab_check::{
@@ -42,6 +48,7 @@ pub struct OperationHistoryView {
     pub bars: Vec<HistoryBarView>,
 }
 
+/// One operation of a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HistoryBarView {
     pub client: String,
@@ -78,7 +85,9 @@ pub(super) fn linearizable_reason(history: &History) -> &'static str {
     }
 }
 
+/// The most operations that a view shows.
 pub const MAX_HISTORY_BARS: usize = 240;
+/// The most partitions that a view offers to choose from.
 pub const MAX_LISTED_KEYS: usize = 24;
 
 /// Builds the view for `key`, defaulting to the violated or else the busiest key.
@@ -97,17 +106,12 @@ pub fn history_view(
     let mut partitions: Vec<usize> = (0..checker.partitions().len()).collect();
     let operation_count = |index: usize| checker.partitions()[index].operations.len();
     let is_violated = |index: usize| {
-        let in_partition = |it: &Violation| checker.partitions()[index].keys.contains(&it.keys[0]);
+        let in_partition =
+            |violation: &Violation| checker.partitions()[index].keys.contains(&violation.keys[0]);
         violation.is_some_and(in_partition)
     };
     // The violated partition comes first, then the others by descending operation count.
-    partitions.sort_by(|a, b| {
-        (!is_violated(*a), operation_count(*b), *a).cmp(&(
-            !is_violated(*b),
-            operation_count(*a),
-            *b,
-        ))
-    });
+    partitions.sort_by_key(|index| (!is_violated(*index), Reverse(operation_count(*index))));
     let key_label = |index: usize| history.format_keys(&checker.partitions()[index].keys);
     let mut view = OperationHistoryView {
         verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
@@ -120,9 +124,10 @@ pub fn history_view(
             .take(MAX_LISTED_KEYS)
             .map(|index| (key_label(*index), operation_count(*index) as u32))
             .collect(),
-        counterexample_len: violation.map_or(0, |it| it.counterexample.len() as u32),
+        counterexample_len: violation.map_or(0, |violation| violation.counterexample.len() as u32),
         ..OperationHistoryView::default()
     };
+    // The rest of the view describes the chosen partition.
     let chosen = key.and_then(|key| partitions.iter().find(|index| key_label(**index) == key));
     let Some(chosen) = chosen.or(partitions.first()).copied() else { return view };
     let partition = &checker.partitions()[chosen];
@@ -131,16 +136,17 @@ pub fn history_view(
     view.selection_operation_count = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
     // With a violation, only the history before the culprit's return has a linearization.
-    let linearization = violation
-        .map_or(partition.linearization.as_slice(), |it| it.prefix_linearization.as_slice());
+    let linearization = violation.map_or(partition.linearization.as_slice(), |violation| {
+        violation.prefix_linearization.as_slice()
+    });
     let states = states_after_operations(history, &partition.keys, linearization);
     let is_multi_key = partition.keys.len() > 1;
-    let position_in_order = |index: u32| linearization.iter().position(|it| *it == index);
+    let position_in_order = |index: u32| linearization.iter().position(|other| *other == index);
     let shown = match violation.filter(|_| counterexample_only) {
         Some(violation) => violation.counterexample.as_slice(),
         None => partition.operations.as_slice(),
     };
-    for index in visible_window(shown, violation.map(|it| it.culprit)) {
+    for index in visible_window(shown, violation.map(|violation| violation.culprit)) {
         let operation = &history.operations[*index as usize];
         let position = position_in_order(*index);
         view.bars.push(HistoryBarView {
@@ -159,9 +165,10 @@ pub fn history_view(
             linearization_position: position.map(|position| position as u32 + 1),
             state_after: position
                 .map_or_else(String::new, |position| isolate_rtl(states[position].clone())),
-            is_culprit: violation.is_some_and(|it| it.culprit == *index),
+            is_culprit: violation.is_some_and(|violation| violation.culprit == *index),
             is_read_only: history.accesses_of(operation).all(|access| access.input == Input::Get),
-            in_counterexample: violation.is_some_and(|it| it.counterexample.contains(index)),
+            in_counterexample: violation
+                .is_some_and(|violation| violation.counterexample.contains(index)),
         });
     }
     view
@@ -210,16 +217,17 @@ fn states_after_operations(history: &History, keys: &[Symbol], order: &[u32]) ->
                     keys.len() <= MAX_STATE_KEYS
                         || history.accesses_of(&operation).any(|access| access.key == **key)
                 };
-                let label = keys.iter().filter(is_shown);
-                let label = label
+                let shown_keys = keys.iter().filter(is_shown);
+                let assignments = shown_keys
                     .map(|key| format!("{} = {}", history.format_value(*key), format_value(*key)));
-                label.collect::<Vec<_>>().join(", ")
+                assignments.collect::<Vec<_>>().join(", ")
             }
         });
     }
     states
 }
 
+/// Keeps the end of a long value, where successive appends differ.
 fn truncate_start(text: &str) -> String {
     const MAX_CHARS: usize = 40;
     let char_count = text.chars().count();

@@ -1,9 +1,14 @@
 //! Explains a linearizability violation in one sentence.
 //!
-//! The culprit is the operation whose response first makes the history non-linearizable, and the
-//! counterexample is a small non-linearizable set of operations that includes it. Both are indexes
-//! into `History::operations`. An operation's `return_ref` is the trace event of its response.
-//! A *batch* is an atomic operation on several keys, and `ABSENT` is the value of a missing key.
+//! The checker reports a *culprit*, the operation whose response first makes the history
+//! non-linearizable, and a *counterexample*, a small non-linearizable set of operations that
+//! includes it. The sentence says what the culprit saw, and then names the latest operation of the
+//! counterexample that had already completed with another value. For example: "c2 read x = 1 at 3s,
+//! after c1's write of 2 had been acknowledged at 2s."
+//!
+//! Operations are identified by their index into `History::operations`, and `return_ref` is the
+//! trace event of a response. A *batch* is an atomic operation on several keys, and `ABSENT` is the
+//! value of a missing key.
 
 use super::extract::PRELOAD_CLIENT_NAME;
 use crate::lab::Process;
@@ -11,7 +16,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::Time;
-use shardlab_check::{Access, History, Input, Output, Symbol, Violation};
+use shardlab_check::{ABSENT, History, Input, Operation, Output, Symbol, Violation};
 use shardlab_sim::Trace;
 
 pub(super) fn describe_violation(
@@ -43,52 +48,38 @@ pub(super) fn describe_violation(
     };
     let observed_value = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => Some(found),
-        (Input::Cas { expected: from, .. }, Output::Done) => Some(from),
+        (Input::Cas { expected, .. }, Output::Done) => Some(expected),
         _ => None,
     };
-    let written_value = |index: &u32| match history.operations[*index as usize].input {
-        Input::Put(value) | Input::Cas { new: value, .. } => Some(value),
-        Input::Delete => Some(shardlab_check::ABSENT),
-        Input::Batch { .. } => {
-            // A batch's last write to the key wins.
-            let accesses = history.accesses_of(&history.operations[*index as usize]);
-            let accesses = accesses.filter(|access| access.key == culprit.key);
-            let write = |access: Access| match access.input {
-                Input::Put(value) | Input::Cas { new: value, .. } => Some(value),
-                Input::Delete => Some(shardlab_check::ABSENT),
-                _ => None,
-            };
-            accesses.filter_map(write).last()
-        }
-        _ => None,
-    };
+    let operation_at = |index: u32| &history.operations[index as usize];
+    let written_by = |index: u32| written_value(history, operation_at(index), culprit.key);
     // A counterexample of one operation fails on its own: no write accounts for the value it saw.
-    if observed_value.is_some_and(|observed| observed != shardlab_check::ABSENT)
+    if observed_value.is_some_and(|observed| observed != ABSENT)
         && violation.counterexample.len() == 1
-        && !violation.counterexample.iter().any(|index| written_value(index) == observed_value)
+        && written_by(violation.counterexample[0]) != observed_value
     {
         return format!("{culprit_clause}, but that value was never written.");
     }
     // Find the last operation that completed before the culprit began and implies a different
     // value.
-    let before = violation.counterexample.iter().filter(|index| {
-        let operation = &history.operations[**index as usize];
+    let contradicts_culprit = |index: &&u32| {
+        let operation = operation_at(**index);
         let implied_value = match operation.output {
             Output::Found(found) => Some(found),
-            _ => written_value(index),
+            _ => written_by(**index),
         };
         **index != violation.culprit
             && operation.return_time < culprit.call_time
             && implied_value != observed_value
-    });
-    let last = before.max_by_key(|index| history.operations[**index as usize].return_time);
-    let Some(last) = last else {
+    };
+    let contradicting = violation.counterexample.iter().filter(contradicts_culprit);
+    let Some(last) = contradicting.max_by_key(|index| operation_at(**index).return_time) else {
         let count = violation.counterexample.len();
         return format!(
             "{culprit_clause}, and these {count} operations have no valid linearization."
         );
     };
-    let operation = &history.operations[*last as usize];
+    let operation = operation_at(*last);
     let time = time_of(operation.return_ref);
     // A synthetic client writes the values that keys held before the run began.
     if client_name(*last) == PRELOAD_CLIENT_NAME {
@@ -115,6 +106,21 @@ pub(super) fn describe_violation(
             history.format_call(*last)
         ),
     }
+}
+
+/// The value that `operation` stores, if it is a write whose request determines that value. Of a
+/// batch, only the last write to `key` counts.
+fn written_value(history: &History, operation: &Operation, key: Symbol) -> Option<Symbol> {
+    let value_of = |input: Input| match input {
+        Input::Put(value) | Input::Cas { new: value, .. } => Some(value),
+        Input::Delete => Some(ABSENT),
+        _ => None,
+    };
+    if !matches!(operation.input, Input::Batch { .. }) {
+        return value_of(operation.input);
+    }
+    let accesses = history.accesses_of(operation).filter(|access| access.key == key);
+    accesses.filter_map(|access| value_of(access.input)).last()
 }
 
 /// Describes a violation across keys, naming the batch that was observed partially applied.
@@ -144,6 +150,7 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
         true => String::from(", and must be atomic"),
         false => format!(", and {} must be atomic", describe(batch)),
     });
+    // The violated keys that the counterexample touches, in order of appearance.
     let mut keys: Vec<Symbol> = Vec::new();
     for access in
         violation.counterexample.iter().flat_map(|index| history.accesses_of(operation(*index)))

@@ -1,8 +1,8 @@
 //! Recognizes metrics that cannot be combined across clusters.
 //!
-//! A scripted statement runs in every cluster, so `result(ann)` has one value in each. Neither their
-//! sum nor their maximum is meaningful: if cluster `a` returns 2 and cluster `b` returns 1, then
-//! `result(ann) = 2` is false. Such a metric is therefore compared in each cluster separately.
+//! A scripted statement runs in every cluster, so `result(ann)` has one value in each. Neither
+//! their sum nor their maximum is meaningful: if cluster `a` returns 2 and cluster `b` returns 1,
+//! then `result(ann) = 2` is false. Such a metric is therefore compared in each cluster separately.
 
 use super::MetricSource;
 use crate::scenario::MetricName;

@@ -1,5 +1,8 @@
 //! Estimates how far the requests that are stalled at the end of a run could still move a metric.
 //!
+//! A request is *stalled* if it has waited far longer than any answered one (see [`Backlog`]). A
+//! verdict counts only if it would survive the worst outcome of those requests.
+//!
 //! For example, a database answers one request and crashes, and six more are waiting when the run
 //! ends. Any of the six may fail, so `failed` may reach 6, and nothing limits `p99`. Among a
 //! thousand answered requests, the same six would not affect `p99`.
@@ -89,10 +92,12 @@ impl MetricSource<'_> {
         }
     }
 
+    /// The number of requests that the metric has sampled.
     pub(super) fn answered_count(&self, name: &MetricName) -> u64 {
         self.backlogs(name).iter().map(|backlog| backlog.answered).sum()
     }
 
+    /// The number of stalled requests that the metric would sample once they end.
     pub(in crate::session) fn stalled_count(&self, name: &MetricName) -> u64 {
         self.backlogs(name).iter().map(|backlog| backlog.stalled).sum()
     }
@@ -137,6 +142,8 @@ impl MetricSource<'_> {
         clusters.into_iter().filter_map(backlog_of).collect()
     }
 
+    /// A subject that is not the name of a cluster names an object, optionally with a cluster
+    /// prefix.
     fn scope<'n>(&self, name: &'n MetricName) -> Scope<'n> {
         let Some(subject) = name.subject.as_deref() else {
             return Scope { clusters: (0..self.scenario.clusters.len()).collect(), object: None };

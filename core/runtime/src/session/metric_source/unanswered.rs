@@ -34,6 +34,7 @@ impl MetricSource<'_> {
             && ["commits", "rollbacks", "refused-transfers"].into_iter().all(is_absent)
     }
 
+    /// Whether a key-value client in one of the metric's clusters has waited past its timeout.
     fn has_overdue_ops(&self, name: &MetricName) -> bool {
         self.scenario.cluster_names().enumerate().any(|(index, cluster)| {
             name.subject.as_deref().is_none_or(|subject| subject == cluster)

@@ -1,7 +1,8 @@
 //! Recognizes metrics that have a value although nothing measured it.
 //!
-//! For example, `bytes(n1)` is read from the ledger of keys, in which a SQL cluster records nothing.
-//! The value is then zero however full the node is, and must not confirm `bytes(n1) < 1MB`.
+//! For example, `bytes(n1)` is read from the ledger of keys, in which a SQL cluster records
+//! nothing. The value is then zero however full the node is, and must not confirm `bytes(n1) <
+//! 1MB`.
 
 use super::MetricSource;
 use crate::lab::LabInfo;
@@ -19,6 +20,7 @@ impl MetricSource<'_> {
         }
     }
 
+    /// The reason why the clusters or nodes that the metric names do not count their keys.
     fn uncounted_keys_reason(&self, name: &MetricName) -> Option<&'static str> {
         // An undefined metric is reported as such.
         self.evaluate(name)?;
@@ -36,6 +38,7 @@ impl MetricSource<'_> {
             let is_counted = clusters.filter_map(lab_of).any(counts_keys);
             return (!is_counted).then_some("this kind of cluster does not count keys");
         }
+        // The subject is not a cluster, so it names nodes.
         let nodes = self.nodes.resolve(subject?);
         let mut labs = nodes.iter().filter_map(|node| lab_of(self.nodes.get(*node)?.cluster));
         labs.any(|lab| !lab.key_value().counts_keys_per_node && !lab.is_analysis())

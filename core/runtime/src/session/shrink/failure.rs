@@ -1,8 +1,12 @@
-//! The properties that a shrunk scenario must preserve to count as the same failure.
+//! Decides whether a smaller scenario still shows the same failure.
 //!
-//! An expectation is an `expect` line of the scenario, and a verdict is its result. Results come
-//! from the timeline's frontier, the furthest state simulated. A candidate is a smaller scenario
-//! that the shrinker tries in place of the original.
+//! The shrinker removes statements from a failing scenario, and calls each result a *candidate*. It
+//! is not enough that the same expectation fails, because removing statements causes failures of
+//! its own. For example, if a bug makes `throughput > 100` fail, then so does removing all clients,
+//! or the restart of a crashed majority. A [`FailureSignature`] therefore records how the original
+//! failed, and a candidate is accepted only if it preserves that signature.
+//!
+//! The [`session`](crate::session) module defines *expectation*, *verdict* and *frontier*.
 
 use crate::scenario::Assertion;
 use crate::session::run::Run;
@@ -12,12 +16,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sim::{Fault, PowerState, SimEventKind};
 
+/// A long counterexample may shrink to a pair of events, but no further.
+const MAX_REQUIRED_EVIDENCE: usize = 2;
+
+/// The features of a failed run that distinguish its failure from others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FailureSignature {
     /// Whether the verdict comes from a measurement or from an error, such as an unknown metric.
     basis: VerdictBasis,
-    /// Number of trace events that support the verdict, capped at two. A candidate must not lower
-    /// it, so a long counterexample may shrink to a pair of events but no further.
+    /// The number of trace events that support the verdict, up to `MAX_REQUIRED_EVIDENCE`. A
+    /// candidate must not lower it.
     evidence_count: usize,
     /// Whether the expectation concerns client operations and some completed. If so, a candidate
     /// must complete some too, or it might fail merely for lack of traffic.
@@ -95,8 +103,8 @@ impl FailureSignature {
         outage: OutageSeverity,
     ) -> Self {
         let verdict = &verdicts[expectation_index];
-        let assertion =
-            session.scenario().expectations.get(expectation_index).map(|it| &it.assertion);
+        let expectation = session.scenario().expectations.get(expectation_index);
+        let assertion = expectation.map(|expectation| &expectation.assertion);
         let frontier = session.timeline.frontier();
         let metric_source = session.metric_source(frontier);
         let is_zero = match assertion {
@@ -111,7 +119,7 @@ impl FailureSignature {
             time_buckets.map(|bucket| bucket.succeeded + bucket.failed).any(|count| count > 0);
         Self {
             basis: verdict.basis,
-            evidence_count: verdict.evidence.len().min(2),
+            evidence_count: verdict.evidence.len().min(MAX_REQUIRED_EVIDENCE),
             has_operations: has_operations
                 && assertion.is_some_and(|assertion| {
                     expectations::requires_operations(session.labs(), assertion)
@@ -137,24 +145,21 @@ impl FailureSignature {
         }
     }
 
+    /// Whether `candidate` is the same failure. The fields explain the rule for each of them.
     pub(super) fn is_preserved_by(&self, candidate: &Self) -> bool {
-        self.basis == candidate.basis
+        let has_same_symptoms = self.basis == candidate.basis
             && self.evidence_count <= candidate.evidence_count
-            && self.has_operations <= candidate.has_operations
+            && (!self.has_operations || candidate.has_operations)
             && self.is_zero == candidate.is_zero
-            && self.holds_at_end == candidate.holds_at_end
-            && self.violated_conjuncts.is_empty() == candidate.violated_conjuncts.is_empty()
-            && candidate
-                .violated_conjuncts
-                .iter()
-                .all(|conjunct| self.violated_conjuncts.contains(conjunct))
-            && candidate.outage <= self.outage
-            && self
-                .statuses
-                .iter()
-                .zip(&candidate.statuses)
-                .all(|(status, other)| status.may_become(*other))
-            && candidate.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic))
+            && self.holds_at_end == candidate.holds_at_end;
+        let (original, remaining) = (&self.violated_conjuncts, &candidate.violated_conjuncts);
+        let violates_same_invariants = original.is_empty() == remaining.is_empty()
+            && remaining.iter().all(|conjunct| original.contains(conjunct));
+        let mut statuses = self.statuses.iter().zip(&candidate.statuses);
+        let adds_no_problem = candidate.outage <= self.outage
+            && statuses.all(|(before, after)| before.may_become(*after))
+            && candidate.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic));
+        has_same_symptoms && violates_same_invariants && adds_no_problem
     }
 }
 
@@ -168,18 +173,17 @@ impl OutageSeverity {
         loop {
             let ended = session.compute_without_checkpoints(/* max_events */ 1);
             let trace = session.timeline.trace();
-            let new_events =
-                (next_seq..).map_while(|seq| trace.get(seq)).inspect(|_| next_seq += 1);
-            let can_cause_outage = |kind: &SimEventKind<_>| {
-                matches!(
-                    kind,
+            let mut may_have_worsened = false;
+            while let Some(event) = trace.get(next_seq) {
+                next_seq += 1;
+                may_have_worsened |= matches!(
+                    event.kind,
                     SimEventKind::Fault(
                         Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Partitioned { .. }
                     )
-                )
-            };
-            // Unlike `any`, `fold` consumes every event, which `next_seq` relies on.
-            if new_events.fold(false, |any, event| any | can_cause_outage(&event.kind)) {
+                );
+            }
+            if may_have_worsened {
                 worst = worst.max(Self::current(session.timeline.frontier()));
             }
             if ended {
@@ -212,10 +216,12 @@ impl OutageSeverity {
                 true => up.len(),
                 false => up.iter().map(|node| reachable_count(*node)).max().unwrap_or(0),
             };
-            match max_reachable {
-                _ if 2 * max_reachable > nodes.len() => Self::QuorumAvailable,
-                0 => Self::Total,
-                _ => Self::QuorumLost,
+            if 2 * max_reachable > nodes.len() {
+                Self::QuorumAvailable
+            } else if max_reachable == 0 {
+                Self::Total
+            } else {
+                Self::QuorumLost
             }
         };
         let severities = clusters.iter().filter(|nodes| !nodes.is_empty()).map(severity);

@@ -18,7 +18,9 @@ pub use shardlab_ui::player::stage_mode::is_design;
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{Outcome, Session, Time, Verdict, VerdictBasis};
+use shardlab_ui::player::session::{
+    Outcome, Session, Time, UntestedConjunct, Verdict, VerdictBasis,
+};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 
@@ -135,9 +137,9 @@ pub fn Verdicts(player: Player) -> impl IntoView {
 }
 
 /// Lists the unexercised parts of a compound invariant, given as `(name, reason)` pairs.
-fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
+fn untested_notice(parts: &[UntestedConjunct]) -> Option<String> {
     let parts: Vec<String> =
-        parts.iter().map(|(invariant, reason)| format!("{invariant} ({reason})")).collect();
+        parts.iter().map(|part| format!("{} ({})", part.name, part.reason)).collect();
     (!parts.is_empty()).then(|| format!("Untested: {}.", parts.join(", ")))
 }
 
