@@ -54,10 +54,7 @@ pub(crate) fn kernel() -> bool {
 }
 
 pub(crate) fn event_rate(nodes: u32) -> f64 {
-    rate(|| {
-        let event_count = black_box(ping(nodes, EVENTS)).event_count;
-        event_count
-    })
+    rate(|| black_box(ping(nodes, EVENTS)).event_count)
 }
 
 /// Pops `EVENTS` events and reschedules each after a random delay. Returns the event count.

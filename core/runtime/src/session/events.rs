@@ -1,8 +1,8 @@
 //! Queries over the trace, from which the page draws its event log, causal chains and timeline.
 //!
 //! The trace reaches up to the frontier, so a query that should show only the past stops at the
-//! playback position. The [`session`](crate::session) module defines *frontier*, *lane*, *marker*
-//! and `seq`.
+//! playback position. The [crate root](crate) and the [`session`](crate::session) module define
+//! *frontier*, *lane*, *marker* and `seq`.
 
 use super::{
     Arrival, EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe,

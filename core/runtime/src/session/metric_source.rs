@@ -11,7 +11,7 @@
 //! [`MetricSource::vacuous_reason`] says why. The submodules recognize further values on which a
 //! verdict must not rely.
 //!
-//! The [`session`](crate::session) module defines *placement analysis*.
+//! The [crate root](crate) defines *placement analysis*.
 
 mod per_cluster;
 mod stalled;

@@ -16,15 +16,14 @@
 //!
 //! # Terms
 //!
+//! The [crate root](crate) defines the terms that the whole runtime shares. Sessions add these:
+//!
 //! - A [`Script`] is a scenario compiled for execution, and a [`Run`] is one state of that
 //!   execution. `run.world` is the simulator, and a parameter named `out` collects its events.
-//!   `seq` is an event's position in the trace.
 //! - A statement is *timed* (`at`, `every`), a *trigger* that waits for an event (`when`), or
-//!   *untimed*, in which case it runs at the start. A *nemesis* statement stands for random faults.
+//!   *untimed*, in which case it runs at the start.
 //! - A node has a *short name* within its cluster (`n1`) and a *full name* within the run (`a.n1`).
 //!   A name in a statement may stand for several nodes, such as a rack, or `n1` in every cluster.
-//! - An *expectation* is an `expect` statement, and a *verdict* is its result.
-//! - A *placement analysis* is a cluster that assigns keys to nodes without simulating machines.
 //! - *Work units* estimate the computation that an event count misses, such as placing keys.
 //! - An *incremental* session divides long work into steps, between which the page can render.
 //! - The *execution budget* limits the wall-clock time of one event. The run *halts* before an

@@ -11,7 +11,8 @@
 //!
 //! A placement analysis can need longer than a browser frame to handle one join or leave. Its node
 //! therefore *prepares* such a request over several steps, while simulated time stands still. The
-//! [`session`](crate::session) module defines *placement analysis*, *trigger* and *work units*.
+//! [crate root](crate) and the [`session`](crate::session) module define *placement analysis*,
+//! *trigger* and *work units*.
 //!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 

@@ -1,7 +1,8 @@
 //! The data that a session hands to the page and the CLI, for the parts that all labs share.
 //!
 //! These are owned values that describe state, never presentation: no colors, positions or pixel
-//! sizes. The [`session`](crate::session) module defines *frontier*, *lane*, *verdict* and `seq`.
+//! sizes. The [crate root](crate) and the [`session`](crate::session) module define *frontier*,
+//! *lane*, *verdict* and `seq`.
 
 pub use crate::lab::{MemberStatus, StreamView};
 use alloc::string::String;

@@ -9,8 +9,8 @@
 //! - A cluster rejected an administrative command, or had not completed it by the end.
 //! - An expectation compares a metric with a bound in the wrong unit.
 //!
-//! The random faults of a *nemesis* statement all share its source line. The
-//! [`session`](crate::session) module defines the other terms.
+//! The random faults of a *nemesis* statement all share its source line. The [crate root](crate)
+//! and the [`session`](crate::session) module define the other terms.
 
 use super::execute::select_clusters;
 use super::metric_source::{DisplayUnit, MetricSource};

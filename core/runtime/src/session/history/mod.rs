@@ -14,7 +14,8 @@
 //! violation. `always` and `eventually` therefore have the verdict of the whole history. Only
 //! `sometimes` differs: after a violation it depends on the prefixes, which are not checked.
 //!
-//! The [`session`](crate::session) module defines *expectation*, *verdict* and *truncated*.
+//! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
+//! *verdict* and *truncated*.
 
 mod extract;
 pub mod file_check;
@@ -240,7 +241,7 @@ impl CheckedHistory {
 
 #[must_use]
 pub fn expects_linearizability(expectation: &Expectation) -> bool {
-    matches!(&expectation.assertion, Assertion::Invariant(invariant, _) if invariant == LINEARIZABLE)
+    matches!(&expectation.assertion, Assertion::Invariant(keyword, _) if keyword == LINEARIZABLE)
 }
 
 /// The verdict on a linearizability expectation. `checked` is `None` until the check completes.

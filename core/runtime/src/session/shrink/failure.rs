@@ -6,7 +6,8 @@
 //! or the restart of a crashed majority. A [`FailureSignature`] therefore records how the original
 //! failed, and a candidate is accepted only if it preserves that signature.
 //!
-//! The [`session`](crate::session) module defines *expectation*, *verdict* and *frontier*.
+//! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
+//! *verdict* and *frontier*.
 
 use crate::scenario::Assertion;
 use crate::session::run::Run;
