@@ -7,7 +7,7 @@ use shardlab::base::Rng;
 use shardlab::base::hash::mix;
 use shardlab::base::sketch::{CountMin, HyperLogLog, SpaceSaving};
 use shardlab::client::OpKind;
-use shardlab::client::workload::{KeyDistribution, KeyGenerator};
+use shardlab::client::workload::{ClientSlot, KeyDistribution, KeyGenerator};
 
 const STREAM_LEN: u64 = 1_000_000;
 const KEY_SPACE: u32 = 100_000;
@@ -18,9 +18,9 @@ fn stream() -> Vec<u64> {
     let keys = KeyGenerator::new("k{n}", KEY_SPACE, KeyDistribution::Zipf(exponent_permille));
     let (seed, rng_stream) = (15, 3);
     let mut rng = Rng::derive(seed, rng_stream);
-    let (write_count, client_index, client_count) = (0, 0, 1);
+    let write_count = 0;
     (0..STREAM_LEN)
-        .map(|_| keys.sample(OpKind::Get, &mut rng, write_count, (client_index, client_count)))
+        .map(|_| keys.sample(OpKind::Get, &mut rng, write_count, ClientSlot::SOLE))
         .collect()
 }
 

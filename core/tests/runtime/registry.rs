@@ -46,7 +46,7 @@ fn a_shared_command_goes_to_the_lab_of_its_cluster() {
         ("pause-move s0", both, 1),
     ] {
         let (_, diagnostics) = parse(LABS, &format!("at 1s {command}\n{clusters}"));
-        assert!(diagnostics.iter().all(|it| it.is_warning), "{diagnostics:?}");
+        assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning), "{diagnostics:?}");
         assert_eq!(diagnostics.len(), warnings, "{command}: {diagnostics:?}");
     }
 }

@@ -168,7 +168,8 @@ impl Setup for Spec {
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
         // The generic timeout limits a protocol wait here, and the generic deadline one attempt.
-        let (protocol_timeout, attempt_timeout) = builder.cluster().common.timeout_and_deadline;
+        let timeouts = builder.cluster().common.timeouts;
+        let (protocol_timeout, attempt_timeout) = (timeouts.attempt, timeouts.deadline);
         let bugs = builder.bugs().collect::<Vec<Bug>>();
         let shards: Vec<NodeId> = (1..=self.shards)
             .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))

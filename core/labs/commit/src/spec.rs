@@ -185,7 +185,7 @@ impl Spec {
             matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
-        let (attempt_timeout, _overall_deadline) = common.timeout_and_deadline;
+        let attempt_timeout = common.timeouts.attempt;
         Some(match self.timestamp_source {
             TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
                 "`hybrid` requires `two-phase`, `percolator` or `parallel`"
@@ -299,7 +299,7 @@ impl Spec {
             return Ok(());
         }
         if common.parse_timeout(reader)? {
-            let (attempt_timeout, _overall_deadline) = common.timeout_and_deadline;
+            let attempt_timeout = common.timeouts.attempt;
             if attempt_timeout < MIN_TIMEOUT {
                 return reader.fail(String::from("the timeout must be at least 1ms"));
             }

@@ -45,8 +45,7 @@ impl KeyValueHooks<Process> for Hooks {
             read_quorum: spec.read_quorum(),
             write_quorum: spec.write_quorum(),
         };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
+        let config = ClientConfig::new(builder.cluster().common.timeouts, router_config);
         Config::Client(Rc::new(config))
     }
 

@@ -28,8 +28,8 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{
-    self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
-    ScanCursor,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
+    Router, ScanCursor,
 };
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
@@ -215,11 +215,12 @@ impl Router for QuorumRouter {
 
     /// Returns the router and its first operation ID. IDs start at random, so that replies to an
     /// earlier incarnation do not match.
-    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
         let nonce = ctx.rng.next_u64();
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
         let (config, observed, last_version) = (config.clone(), CowMap::default(), Version(0));
-        (Self { config, observed, last_version, actor, write_count: 0 }, nonce as u32)
+        let router = Self { config, observed, last_version, actor, write_count: 0 };
+        Booted { router, last_op_id: nonce as u32 }
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {

@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
-use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig};
+use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig, ReferencedNodes};
 use shardlab_runtime::scenario::MessageTarget;
 use shardlab_runtime::scenario::parse_command::parse_message_target;
 
@@ -147,16 +147,17 @@ pub(super) fn resolve(
 
 /// The names in the command's arguments, and whether each must denote a single node. A transfer
 /// has one target, whereas a member list may name a whole group of nodes.
-pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
+pub(super) fn referenced_nodes(command: &RaftCommand) -> ReferencedNodes<'_> {
     match command {
         RaftCommand::ChangeMembers { voters, learners } => {
-            (voters.iter().chain(learners).map(String::as_str).collect(), false)
+            let names = voters.iter().chain(learners).map(String::as_str).collect();
+            ReferencedNodes { names, requires_single_node: false }
         }
-        RaftCommand::Transfer(name) => (Vec::from([name.as_str()]), true),
+        RaftCommand::Transfer(name) => ReferencedNodes::single(name),
         RaftCommand::Campaign
         | RaftCommand::Compact
         | RaftCommand::AddLearners
-        | RaftCommand::EditMessage { .. } => (Vec::new(), false),
+        | RaftCommand::EditMessage { .. } => ReferencedNodes::default(),
     }
 }
 

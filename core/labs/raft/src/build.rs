@@ -23,7 +23,8 @@ use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::ScenarioActivity;
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
+    ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
+    ReferencedNodes,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, TraceView};
@@ -162,11 +163,11 @@ impl ClusterSyntax for Spec {
 
     fn clock_drift_warning(
         &self,
-        drift_range_ppm: (i32, i32),
+        drift: DriftRange,
         modes: &mut dyn Iterator<Item = ReadMode>,
     ) -> Option<String> {
         let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
-        self.lease_drift_warning(drift_range_ppm).filter(|_| uses_leases)
+        self.lease_drift_warning(drift).filter(|_| uses_leases)
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
@@ -228,9 +229,7 @@ impl CommandHooks for Spec {
         admin::command_request(command, cluster, node)
     }
 
-    /// The names in the command's arguments, and true if each must be a single node rather than a
-    /// named set of nodes, such as a rack.
-    fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
+    fn referenced_nodes(command: &admin::RaftCommand) -> ReferencedNodes<'_> {
         admin::referenced_nodes(command)
     }
 

@@ -38,8 +38,7 @@ impl KeyValueHooks<Process> for Hooks {
     ) -> Config {
         let replicas = builder.nodes_with_role(Role::Replica).into();
         let router_config = RouterConfig { replicas, read_mode: spec.read_mode };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
+        let config = ClientConfig::new(builder.cluster().common.timeouts, router_config);
         Config::Client(Rc::new(config))
     }
 

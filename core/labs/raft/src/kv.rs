@@ -148,7 +148,7 @@ impl KvStore {
         // The store is not sharded: it owns every key, and no scan continues elsewhere.
         let (end_key, next_key, partitions) = (None, None, Vec::new());
         let is_owned = |_: &Key| true;
-        let items = scan::scan_local(&mut self.items, (from, count), end_key, &is_owned);
+        let items = scan::scan_local(&mut self.items, from, count, end_key, &is_owned);
         Outcome::Rows(ScanRows::new(from, items, next_key, partitions))
     }
 

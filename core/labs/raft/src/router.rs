@@ -16,7 +16,7 @@ use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_raft::Index;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
-    self, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache,
 };
 use shardlab_storage::{Key, Value};
 
@@ -92,22 +92,19 @@ impl Router for LeaderRouter {
     // pin the hash of each run's event trace.
     const TRACE_BEFORE_REPLY: bool = true;
 
-    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
         let session = session_id(ctx.id, ctx.rng.next_u64());
         let (target, value_cache) = (None, ValueCache::default());
         let (last_write_index, last_seen_index) = (Index(0), Index(0));
-        let initial_op_number = 0;
-        (
-            Self {
-                config: config.clone(),
-                session,
-                target,
-                last_write_index,
-                last_seen_index,
-                value_cache,
-            },
-            initial_op_number,
-        )
+        let router = Self {
+            config: config.clone(),
+            session,
+            target,
+            last_write_index,
+            last_seen_index,
+            value_cache,
+        };
+        Booted { router, last_op_id: 0 }
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
@@ -137,12 +134,13 @@ impl Router for LeaderRouter {
 
     fn generate_op(
         &mut self,
-        (kind, key): (OpKind, Key),
+        kind: OpKind,
+        key: Key,
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.value_cache.generate_op((kind, key), workload, write_count, rng)
+        self.value_cache.generate_op(kind, key, workload, write_count, rng)
     }
 
     fn begin(

@@ -17,6 +17,7 @@ use shardlab_raft::bug::Bugs;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::timing::parse_election_timeout;
 use shardlab_raft::{self as raft, Membership};
+use shardlab_runtime::lab::DriftRange;
 use shardlab_storage::Item;
 
 pub const MAX_REPLICAS: u64 = 25;
@@ -197,9 +198,9 @@ impl Spec {
     }
 
     /// Warns if a lease on the slowest clock can outlast the minimum election timeout on the
-    /// fastest, which allows stale reads. Drift rates are in parts per million.
+    /// fastest, which allows stale reads.
     #[must_use]
-    pub fn lease_drift_warning(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
+    pub fn lease_drift_warning(&self, drift: DriftRange) -> Option<String> {
         let lease = self.effective_lease()?;
         let (min_timeout, _) = self.election_timeout;
         let real_duration = |duration: Duration, drift_ppm: i32| {
@@ -208,8 +209,10 @@ impl Spec {
                     / (1_000_000 + i64::from(drift_ppm)).max(1) as u64,
             )
         };
-        let (longest_lease, earliest_election) =
-            (real_duration(lease, slowest), real_duration(min_timeout, fastest));
+        let (longest_lease, earliest_election) = (
+            real_duration(lease, drift.slowest_ppm),
+            real_duration(min_timeout, drift.fastest_ppm),
+        );
         (longest_lease >= earliest_election).then(|| {
             let (longest_lease, earliest_election) =
                 (longest_lease.0 / 1_000, earliest_election.0 / 1_000);

@@ -126,7 +126,7 @@ impl Setup for Spec {
             // The lowest timestamp that a write under this map may have.
             version_floor: 0,
         });
-        let (_, client_deadline) = common.timeout_and_deadline;
+        let client_deadline = common.timeouts.deadline;
         let state = RingCluster {
             controller,
             cluster_map,

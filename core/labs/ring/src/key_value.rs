@@ -37,8 +37,7 @@ impl KeyValueHooks<Process> for Hooks {
             controller: state.controller,
             cluster_map: state.cluster_map.clone(),
         };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
+        let config = ClientConfig::new(builder.cluster().common.timeouts, router_config);
         Config::Client(Rc::new(config))
     }
 

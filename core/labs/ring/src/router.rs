@@ -17,7 +17,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{
-    self, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
 };
 use shardlab_storage::{Item, Value};
 
@@ -121,10 +121,10 @@ impl Router for RingRouter {
     const MAX_QUEUED: usize = 0;
 
     /// Operation IDs start at random, so that replies to an earlier incarnation do not match.
-    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
         let last_op_id = ctx.rng.next_u64() as u32;
         let cluster_map = config.router.cluster_map.clone();
-        (Self { config: config.clone(), cluster_map }, last_op_id)
+        Booted { router: Self { config: config.clone(), cluster_map }, last_op_id }
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {

@@ -45,7 +45,7 @@ pub(super) fn scan_local(
         map.owners(key).as_slice().iter().find(|owner| **owner == me || map.serves(**owner))
             == Some(&me)
     };
-    let items = scan::scan_local(store, (from, count), next_range_start.as_ref(), &is_responsible);
+    let items = scan::scan_local(store, from, count, next_range_start.as_ref(), &is_responsible);
     // The node's ID identifies its part of a scatter-gather scan.
     ScanRows::new(from, items, next_range_start, [me.0].into())
 }

@@ -24,7 +24,9 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_raft::host::{self, GroupId};
-use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, ReferencedNodes,
+};
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
@@ -184,12 +186,10 @@ impl CommandHooks for Spec {
         Some(Request::Controller { id, command })
     }
 
-    /// The node names in the command's arguments. A name may match several nodes, as that of a rack
-    /// does; the flag is true if the command forbids that.
-    fn referenced_nodes(command: &ShardAdminCommand) -> (Vec<&str>, bool) {
+    fn referenced_nodes(command: &ShardAdminCommand) -> ReferencedNodes<'_> {
         match command {
-            ShardAdminCommand::Drain { node: name, .. } => (Vec::from([&**name]), true),
-            _ => (Vec::new(), false),
+            ShardAdminCommand::Drain { node: name, .. } => ReferencedNodes::single(name),
+            _ => ReferencedNodes::default(),
         }
     }
 

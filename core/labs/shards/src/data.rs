@@ -203,7 +203,7 @@ impl ShardData {
 
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
         let (end_key, is_owned) = (None, |_: &Key| true);
-        scan::scan_local(&mut self.items, (from, count), end_key, &is_owned)
+        scan::scan_local(&mut self.items, from, count, end_key, &is_owned)
     }
 
     /// Executes a request at most once.

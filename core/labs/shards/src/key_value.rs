@@ -38,8 +38,7 @@ impl KeyValueHooks<Process> for Hooks {
             breaker_threshold: spec.breaker_threshold,
             read_staleness: spec.read_staleness,
         };
-        let config =
-            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
+        let config = ClientConfig::new(builder.cluster().common.timeouts, router_config);
         Config::Client(Rc::new(config))
     }
 

@@ -24,8 +24,8 @@ use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
-    self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
-    ScanCursor, ValueCache,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
+    Router, ScanCursor, ValueCache,
 };
 use shardlab_storage::Key;
 
@@ -267,7 +267,7 @@ impl Router for ShardRouter {
     const MAX_QUEUED: usize = 256;
     const RESEND_TIMER: Option<Timer> = Some(Timer::Retry);
 
-    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
         let router = Self {
             settings: config.router.clone(),
             client: ctx.rng.next_u64(),
@@ -280,8 +280,7 @@ impl Router for ShardRouter {
             breaker: CircuitBreaker::new(config.router.breaker_threshold),
             timeout: config.timeout,
         };
-        let last_op = 0;
-        (router, last_op)
+        Booted { router, last_op_id: 0 }
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
@@ -303,12 +302,13 @@ impl Router for ShardRouter {
 
     fn generate_op(
         &mut self,
-        (kind, key): (OpKind, Key),
+        kind: OpKind,
+        key: Key,
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.value_cache.generate_op((kind, key), workload, write_count, rng)
+        self.value_cache.generate_op(kind, key, workload, write_count, rng)
     }
 
     fn begin(

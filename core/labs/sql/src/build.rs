@@ -16,7 +16,7 @@ use shardlab_base::text::ReferenceSection;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ScenarioActivity};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
@@ -374,10 +374,10 @@ impl CommandHooks for Spec {
         }
     }
 
-    fn referenced_nodes(command: &Command) -> (Vec<&str>, bool) {
+    fn referenced_nodes(command: &Command) -> ReferencedNodes<'_> {
         match command {
-            Command::Admin(ShardAdminCommand::Drain { node, .. }) => (vec![node], true),
-            _ => (Vec::new(), false),
+            Command::Admin(ShardAdminCommand::Drain { node, .. }) => ReferencedNodes::single(node),
+            _ => ReferencedNodes::default(),
         }
     }
 

@@ -6,7 +6,7 @@ use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Rng, Time};
 use shardlab_runtime::client::OpKind;
-use shardlab_runtime::client::workload::{KeyDistribution, KeyGenerator};
+use shardlab_runtime::client::workload::{ClientSlot, KeyDistribution, KeyGenerator};
 use shardlab_storage::disk::{Key, StorageOp};
 
 const MAX_WORKERS: u64 = 256;
@@ -245,8 +245,7 @@ impl EngineWorkload {
                 // The generator gives each client its own series of inserted keys. The workers
                 // share one series, so they act as a single client. Sampling for a `Get` yields an
                 // existing key; `next_op` chooses the keys of inserts.
-                let (client_index, client_count) = (0, 1);
-                keys.sample(OpKind::Get, rng, inserted.into(), (client_index, client_count))
+                keys.sample(OpKind::Get, rng, inserted.into(), ClientSlot::SOLE)
             }
         };
         let key = key_index as Key;

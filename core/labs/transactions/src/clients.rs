@@ -17,7 +17,7 @@ use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::Assignment;
 use shardlab_runtime::client::OpKind;
-use shardlab_runtime::client::workload::KeyGenerator;
+use shardlab_runtime::client::workload::{ClientSlot, KeyGenerator};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -133,10 +133,8 @@ impl WorkloadClients {
             .map_or(txn_kind, |(kind, _)| kind);
         // The sampler can also pick inserted rows, and assumes that each client numbers its own
         // inserts. Here all clients share one counter, `inserted`, so they act as client 0 of 1.
-        let client_index_and_count = (0, 1);
         let mut sample_row = || {
-            self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, client_index_and_count)
-                as usize
+            self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, ClientSlot::SOLE) as usize
         };
         let from = sample_row();
         let mut to = sample_row();

@@ -1,6 +1,7 @@
-//! Formats client events and outcomes.
+//! Describes client events and outcomes in words, for the event log and the timeline.
 
 use super::{ClientEvent, Invocation, OpKind, Outcome, Reply, ScanRows};
+use crate::lab::Trigger;
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::NodeId;
@@ -34,6 +35,7 @@ pub fn format_outcome(outcome: &Outcome) -> String {
     }
 }
 
+/// Summarizes the result of a scan by its size and its first and last keys.
 #[must_use]
 pub fn format_rows(rows: &ScanRows) -> String {
     match &*rows.items {
@@ -47,51 +49,55 @@ pub fn format_rows(rows: &ScanRows) -> String {
 
 #[must_use]
 pub fn describe_event(event: &ClientEvent) -> EventDescription {
-    let (lane, kind, text) = match event {
+    use TimelineLane::{Network, Operation};
+    match event {
         ClientEvent::Invoked(invocation) => {
-            let Invocation { kind: op_kind, key, value, expected, .. } = &**invocation;
-            let mut text = format!("{} {}", op_kind.keyword(), key.text());
-            if let OpKind::Scan(count) = op_kind {
-                text += &format!(" {count}");
-            }
-            for value in expected.iter().chain(value) {
-                // A tombstone is shown only in a compare-and-swap; in a delete it is implied.
-                match value {
-                    Value::Tombstone if *op_kind == OpKind::Cas => text.push_str(" null"),
-                    Value::Tombstone => {}
-                    value => {
-                        text.push(' ');
-                        text.push_str(&value.format());
-                    }
-                }
-            }
-            (TimelineLane::Operation, "invoked", text)
+            EventDescription::new(Operation, "invoked", format_invocation(invocation))
         }
         ClientEvent::Completed { outcome: outcome @ Outcome::Unknown, .. } => {
-            (TimelineLane::Operation, "failed", format_outcome(outcome))
+            EventDescription::new(Operation, "failed", format_outcome(outcome))
         }
         ClientEvent::Completed { outcome, .. } => {
-            (TimelineLane::Operation, "completed", format_outcome(outcome))
+            EventDescription::new(Operation, "completed", format_outcome(outcome))
         }
         ClientEvent::Redirected { .. } => {
-            (TimelineLane::Network, "redirected", String::from("redirected to another node"))
+            EventDescription::new(Network, "redirected", String::from("redirected to another node"))
         }
-        ClientEvent::Retried { .. } => (TimelineLane::Network, "retried", String::from("retrying")),
-        ClientEvent::Rejected { kind: op_kind, key } => {
-            let text = format!(
-                "{} {} rejected by the client without being sent",
-                op_kind.keyword(),
-                key.text()
-            );
-            (TimelineLane::Operation, "shed", text)
+        ClientEvent::Retried { .. } => {
+            EventDescription::new(Network, "retried", String::from("retrying"))
         }
-    };
-    EventDescription::new(lane, kind, text)
+        ClientEvent::Rejected { kind, key } => {
+            let (keyword, key) = (kind.keyword(), key.text());
+            let text = format!("{keyword} {key} rejected by the client without being sent");
+            EventDescription::new(Operation, "shed", text)
+        }
+    }
+}
+
+/// Writes an operation as a scenario would, such as `cas x 1 2`.
+fn format_invocation(invocation: &Invocation) -> String {
+    let Invocation { kind, key, value, expected, .. } = invocation;
+    let mut text = format!("{} {}", kind.keyword(), key.text());
+    if let OpKind::Scan(count) = kind {
+        text += &format!(" {count}");
+    }
+    for value in expected.iter().chain(value) {
+        // A tombstone is shown only in a compare-and-swap; in a delete it is implied.
+        match value {
+            Value::Tombstone if *kind == OpKind::Cas => text.push_str(" null"),
+            Value::Tombstone => {}
+            value => {
+                text.push(' ');
+                text.push_str(&value.format());
+            }
+        }
+    }
+    text
 }
 
 /// The keyword by which a scenario's `when` statement waits for this event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<Trigger> {
     match event {
         ClientEvent::Completed { outcome: Outcome::Unknown, .. } => Some(("failed", node)),
         ClientEvent::Completed { .. }

@@ -20,6 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::pluralize;
 
+/// A property that a scenario can expect of any key-value store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientInvariant {
     /// Every key has enough running replicas to be served, and every operation has an answer.
@@ -48,6 +49,22 @@ impl ClientObservations<'_> {
     fn can_serve_every_key(&self) -> bool {
         self.common.ledger.unavailable() == 0 && self.input.outage().is_none()
     }
+
+    /// The reason why the absence of failures does not show that the cluster was available.
+    fn untested_availability_reason(&self) -> Option<&'static str> {
+        let Self { common, client, input } = *self;
+        if client.has_abandoned_op() {
+            Some("a client crashed while it was waiting for an answer")
+        } else if client.answered_count() == 0 {
+            Some("no operation was answered")
+        } else if client.has_stalled_op(input.now, input.attempt_timeout) {
+            Some("the run ended while an operation had long been waiting for its answer")
+        } else if common.ledger.live_key_count() == 0 && input.monitor.outage(input).is_some() {
+            Some("the cluster could not serve at the end, but held no key")
+        } else {
+            None
+        }
+    }
 }
 
 impl ClientInvariant {
@@ -75,6 +92,7 @@ impl ClientInvariant {
         matches!(self, Self::Available | Self::Fresh | Self::Linearizable)
     }
 
+    /// Whether the invariant has held so far.
     #[must_use]
     pub fn holds(self, cluster: &ClientObservations<'_>) -> bool {
         match self {
@@ -111,7 +129,7 @@ impl ClientInvariant {
     /// than `deadline` and no client has tried since.
     #[must_use]
     pub fn may_have_recovered(self, cluster: &ClientObservations<'_>, deadline: Time) -> bool {
-        let is_outdated = |violation: Option<Time>| violation.is_none_or(|at| at <= deadline);
+        let is_outdated = |violation: Option<Time>| violation.is_none_or(|time| time <= deadline);
         match self {
             Self::Available => {
                 is_outdated(cluster.client.last_failure_at) && cluster.can_serve_every_key()
@@ -125,49 +143,31 @@ impl ClientInvariant {
     #[must_use]
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
         let (ledger, client) = (&cluster.common.ledger, cluster.client);
-        let (reason_if_unexercised, exercised) = match self {
-            Self::Available if client.has_abandoned_op() => {
-                ("a client crashed while it was waiting for an answer", false)
-            }
-            Self::Available
-                if client.answered_count() > 0
-                    && client.has_stalled_op(cluster.input.now, cluster.input.attempt_timeout) =>
-            {
-                ("the run ended while an operation had long been waiting for its answer", false)
-            }
-            Self::Available
-                if client.answered_count() > 0
-                    && ledger.live_key_count() == 0
-                    && cluster.input.monitor.outage(cluster.input).is_some() =>
-            {
-                ("the cluster could not serve at the end, but held no key", false)
-            }
-            Self::Available => ("no operation was answered", client.answered_count() > 0),
+        match self {
+            Self::Available => cluster.untested_availability_reason(),
             Self::Durable | Self::Fresh if client.writes > 0 && !ledger.has_acked_values() => {
-                ("no write of a value was acknowledged", false)
+                Some("no write of a value was acknowledged")
             }
-            Self::Durable => ("no key was loaded or written", ledger.has_acked_values()),
+            Self::Durable if !ledger.has_acked_values() => Some("no key was loaded or written"),
             Self::Replicated if cluster.input.ended_while_replicating() => {
-                ("the run ended while a write was still being replicated", false)
+                Some("the run ended while a write was still being replicated")
             }
-            Self::Replicated => ("there are no keys", ledger.live_key_count() > 0),
+            Self::Replicated if ledger.live_key_count() == 0 => Some("there are no keys"),
             // A read is checked only if its key had an acknowledged write when the read began.
-            Self::Fresh => (NO_CHECKED_READS, client.staleness_checked_reads > 0),
-            Self::Linearizable => return None,
-        };
-        (!exercised).then_some(reason_if_unexercised)
+            Self::Fresh if client.staleness_checked_reads == 0 => Some(NO_CHECKED_READS),
+            Self::Durable | Self::Replicated | Self::Fresh | Self::Linearizable => None,
+        }
     }
 
     /// Describes the observations behind the verdict.
     #[must_use]
     pub fn describe(self, clusters: &[ClientObservations<'_>]) -> String {
-        let sum = |f: fn(&ClientObservations<'_>) -> u64| -> u64 { clusters.iter().map(f).sum() };
+        let sum =
+            |count: fn(&ClientObservations<'_>) -> u64| -> u64 { clusters.iter().map(count).sum() };
         match self {
             Self::Available => {
-                let (peak, failed) = (
-                    sum(|cluster| cluster.common.ledger.peak_unavailable()),
-                    sum(|cluster| cluster.client.failed),
-                );
+                let peak = sum(|cluster| cluster.common.ledger.peak_unavailable());
+                let failed = sum(|cluster| cluster.client.failed);
                 let keys = match clusters.iter().find_map(|cluster| cluster.input.outage()) {
                     Some(outage) if peak == 0 => String::from(outage),
                     _ => format!("{} unavailable at peak", pluralize(peak, "key")),
@@ -183,16 +183,15 @@ impl ClientInvariant {
                 // A lost key may have been rewritten since.
                 let lost_earlier =
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
-                match (lost_now, lost_earlier) {
-                    (0, true) => String::from("0 keys lost, after an earlier loss"),
-                    (lost_now, _) => format!("{} lost", pluralize(lost_now, "key")),
+                if lost_now == 0 && lost_earlier {
+                    String::from("0 keys lost, after an earlier loss")
+                } else {
+                    format!("{} lost", pluralize(lost_now, "key"))
                 }
             }
             Self::Replicated => {
-                format!(
-                    "{} under-replicated",
-                    pluralize(sum(|cluster| cluster.input.under_replicated()), "key")
-                )
+                let under_replicated = sum(|cluster| cluster.input.under_replicated());
+                format!("{} under-replicated", pluralize(under_replicated, "key"))
             }
             Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "stale read"),
             // Reported by the history checker.

@@ -1,9 +1,16 @@
-//! Scenario keywords for client events, metrics and invariants.
+//! The scenario keywords for the shared client's events, metrics and invariants, with their help
+//! texts.
+//!
+//! The parser, the editor's completion and the language reference read these tables. The values are
+//! computed in [`super::metrics`] and [`super::invariants`].
 
 use shardlab_base::text::{InvariantDoc, KeywordDoc, Listing, MetricDoc};
 
+/// The client events that a `when` clause can wait for.
 pub const EVENTS: &[KeywordDoc] = &[("failed", "an operation timed out or was rolled back")];
 
+/// The metrics that `expect` can compare. Each has a keyword, a help text, and a template for the
+/// sentence that reports its verdict; see [`MetricDoc`] for the placeholders.
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::count(
         "operations",
@@ -138,6 +145,7 @@ pub const METRICS: &[MetricDoc] = &[
     ),
 ];
 
+/// The invariants that `expect` can assert, each with the sentences that report its two verdicts.
 pub const INVARIANTS: &[InvariantDoc] = &[
     InvariantDoc {
         keyword: "available",

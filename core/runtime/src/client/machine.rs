@@ -1,18 +1,22 @@
 //! The client state machine: queueing, timeouts, redirects and retries.
 //!
-//! An operation is queued until an in-flight slot is free, then sent until it is answered or
-//! reaches its deadline. Its ID stays the same across retries. At the deadline its outcome is
-//! indeterminate: it may have taken effect, or may still do so.
+//! A client cannot tell a lost request from a lost response or a slow server. It therefore sends an
+//! operation again whenever an attempt times out, under the same ID so that the store can recognize
+//! a duplicate. When no further attempt fits before the deadline, it gives up and reports the
+//! outcome as unknown, because the operation may have taken effect or may still do so.
+//!
+//! For example, with a timeout of 100 ms and a deadline of 250 ms, an unanswered operation is sent
+//! at 0 and at 100 ms. The client gives up at 200 ms, since a third attempt would end too late.
 //!
 //! The `Router` supplies the protocol-specific part: where to send an operation and how to
-//! interpret the response. Some routers send several operations as one batch, which takes one slot
-//! and is identified by the ID of its first operation.
+//! interpret the response. It also limits the operations in flight, and further ones wait in a
+//! queue. A batch counts as one operation and is identified by the ID of its first member.
 //!
 //! Operations come from external requests, such as a scenario's `put`, or from a generated
-//! workload. A closed-loop workload schedules its next operation only when the previous one ends.
+//! workload. The terms are defined in [`super`].
 
 use super::router::{
-    ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
+    Booted, ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
 };
 use super::workload::{Workload, WritePattern};
 use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -26,6 +30,7 @@ use shardlab_base::{Duration, NodeId, Time};
 #[derive(Clone, Debug)]
 pub struct InFlightOp<R: Router> {
     pub ops: R::Ops,
+    /// The router's own state for this operation, such as the node that it tried last.
     pub route_state: R::RouteState,
     started_at: Time,
     /// The external request to reply to; `None` for an operation that the workload generated.
@@ -45,6 +50,8 @@ impl<R: Router> InFlightOp<R> {
     }
 }
 
+/// An operation or batch that has been submitted and not started. Its fields are as in
+/// `InFlightOp`.
 #[derive(Clone, Debug)]
 struct QueuedOp<R: Router> {
     ops: R::Ops,
@@ -55,10 +62,19 @@ struct QueuedOp<R: Router> {
     follow_up: Option<Box<Op>>,
 }
 
+impl<R: Router> QueuedOp<R> {
+    /// An operation of the workload, for which no caller awaits a reply.
+    fn generated(op: Op, follow_up: Option<Box<Op>>, queued_at: Time) -> Self {
+        Self { ops: [op].into(), mode: None, request_id: None, queued_at, follow_up }
+    }
+}
+
+/// One simulated client of a key-value store, which speaks the protocol of `R`.
 #[derive(Clone, Debug)]
 pub struct Client<R: Router> {
     config: Rc<Config<R::Config>>,
     router: R,
+    /// By operation ID.
     in_flight: BTreeMap<u32, InFlightOp<R>>,
     queue: VecDeque<QueuedOp<R>>,
     workload: Option<Rc<Workload>>,
@@ -69,7 +85,7 @@ pub struct Client<R: Router> {
 
 impl<R: Router> Client<R> {
     pub fn boot(config: &Rc<Config<R::Config>>, ctx: &mut RouterContext<'_, R>) -> Self {
-        let (router, last_op_id) = R::boot(config, ctx);
+        let Booted { router, last_op_id } = R::boot(config, ctx);
         Self {
             config: config.clone(),
             router,
@@ -122,16 +138,9 @@ impl<R: Router> Client<R> {
             Input::WriteFailed(_) => {}
             Input::Request { id, request } => match R::client_command(request) {
                 ClientCommand::Execute(ops, mode) => {
-                    self.submit(
-                        QueuedOp {
-                            ops,
-                            mode,
-                            request_id: Some(id),
-                            queued_at: ctx.now,
-                            follow_up: None,
-                        },
-                        ctx,
-                    );
+                    let (request_id, queued_at) = (Some(id), ctx.now);
+                    let queued = QueuedOp { ops, mode, request_id, queued_at, follow_up: None };
+                    self.submit(queued, ctx);
                 }
                 ClientCommand::SetWorkload(workload) => {
                     ctx.reply(id, Reply::Accepted);
@@ -145,6 +154,7 @@ impl<R: Router> Client<R> {
         }
     }
 
+    /// Sets the timer for the workload's next operation.
     fn schedule_next(&self, ctx: &mut RouterContext<'_, R>) {
         if let Some(workload) = &self.workload {
             let wait = workload.sample_interval(ctx.rng);
@@ -158,7 +168,6 @@ impl<R: Router> Client<R> {
         let kind = R::supported_kind(workload.sample_kind(ctx.rng));
         let write_pattern =
             if kind == OpKind::Put { workload.write_pattern } else { WritePattern::Blind };
-        // `client_slot` is this client's index and the number of clients that share the workload.
         let key_number = match write_pattern {
             WritePattern::Inserts => {
                 workload.keys.new_key_number(self.write_count, workload.client_slot)
@@ -167,19 +176,16 @@ impl<R: Router> Client<R> {
                 workload.keys.sample(kind, ctx.rng, self.write_count, workload.client_slot)
             }
         };
-        let kind_and_key = (kind, workload.keys.key(key_number));
-        let op = self.router.generate_op(kind_and_key, workload, &mut self.write_count, ctx.rng);
+        let key = workload.keys.key(key_number);
+        let op = self.router.generate_op(kind, key, workload, &mut self.write_count, ctx.rng);
         let (op, follow_up) = match write_pattern {
             WritePattern::ReadModifyWrite => (Op::get(op.key.clone()), Some(Box::new(op))),
             WritePattern::Blind | WritePattern::Inserts => (op, None),
         };
-        let ops = [op].into();
-        self.submit(
-            QueuedOp { ops, mode: None, request_id: None, queued_at: ctx.now, follow_up },
-            ctx,
-        );
+        self.submit(QueuedOp::generated(op, follow_up, ctx.now), ctx);
     }
 
+    /// Starts the operation, queues it if too many are in flight, or else rejects it.
     fn submit(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         if self.router.should_fail_fast(&queued.ops, ctx.now) {
             self.fail_fast(&queued, ctx);
@@ -207,16 +213,16 @@ impl<R: Router> Client<R> {
     /// least 1 ms, so that simulated time advances even if every operation is rejected.
     fn fail_fast(&self, queued: &QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         self.reject(queued, ctx);
-        if let Some(workload) = self
-            .workload
-            .as_ref()
-            .filter(|workload| workload.closed_loop && queued.request_id.is_none())
+        if let Some(workload) = &self.workload
+            && workload.closed_loop
+            && queued.request_id.is_none()
         {
             let wait = workload.sample_interval(ctx.rng).max(Duration::millis(1));
             ctx.set_timer(ClientTimer::NextOp.into(), wait);
         }
     }
 
+    /// Gives each operation of the batch the next ID, traces its invocation and sends the batch.
     fn start_op(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         let QueuedOp { ops, mode, request_id, queued_at, follow_up } = queued;
         let queue_time = ctx.now.since(queued_at);
@@ -226,7 +232,6 @@ impl<R: Router> Client<R> {
         let mut next_id = op_id;
         for batch_op in ops.as_ref() {
             let Op { kind, key, value, expected } = batch_op.clone();
-            // A historical read targets a past timestamp.
             let is_historical = kind.is_read() && self.router.is_historical(mode.as_ref());
             let invocation =
                 Invocation { op: next_id, kind, key, value, expected, queue_time, is_historical };
@@ -316,7 +321,8 @@ impl<R: Router> Client<R> {
         self.complete(op_id, None, ctx);
     }
 
-    /// `outcomes` is `None` if the client gave up, which makes every outcome unknown.
+    /// Ends an operation, reports its outcomes and starts the next one. `outcomes` is `None` if the
+    /// client gave up, which makes every outcome unknown.
     fn complete(
         &mut self,
         op_id: u32,
@@ -333,14 +339,16 @@ impl<R: Router> Client<R> {
         }
         let outcomes = outcomes.map(R::Outcomes::as_ref).unwrap_or_default();
         let outcome = |index: usize| outcomes.get(index).cloned().unwrap_or(Outcome::Unknown);
+        let gave_up = outcomes.is_empty();
         // A read-modify-write skips its write if the client gave up on the read.
-        let follow_up = follow_up.filter(|_| !outcomes.is_empty());
-        if request_id.is_none()
-            && follow_up.is_none()
-            && self.workload.as_ref().is_some_and(|workload| workload.closed_loop)
-        {
+        let follow_up = follow_up.filter(|_| !gave_up);
+
+        let is_closed_loop = self.workload.as_ref().is_some_and(|workload| workload.closed_loop);
+        let ends_workload_op = request_id.is_none() && follow_up.is_none();
+        if is_closed_loop && ends_workload_op {
             self.schedule_next(ctx);
         }
+
         // The reply to a batch carries only its first outcome; the trace records them all.
         let reply = request_id.map(|id| (id, Reply::Completed(outcome(0))));
         // The router chooses whether to reply before or after tracing the completion. The order
@@ -360,23 +368,25 @@ impl<R: Router> Client<R> {
         if let Some((id, reply)) = late_reply {
             ctx.reply(id, reply);
         }
-        if let Some(write) = follow_up {
-            let (ops, queued_at) = ([*write].into(), ctx.now);
-            return self.start_op(
-                QueuedOp { ops, mode: None, request_id: None, queued_at, follow_up: None },
-                ctx,
-            );
+
+        match follow_up {
+            Some(write) => {
+                self.start_op(QueuedOp::generated(*write, /* follow_up */ None, ctx.now), ctx);
+            }
+            None => self.start_next_queued(gave_up, ctx),
         }
-        // Start the next queued operation. If the client gave up on this one, first reject those
-        // that have been queued for longer than the deadline.
-        let gave_up = outcomes.is_empty();
+    }
+
+    /// Fills the slot that an operation has just freed. If the client `gave_up` on that operation,
+    /// the store is probably down, so those that have been queued past the deadline are rejected.
+    fn start_next_queued(&mut self, gave_up: bool, ctx: &mut RouterContext<'_, R>) {
         while let Some(queued) = self.queue.pop_front() {
             if self.router.should_fail_fast(&queued.ops, ctx.now) {
                 self.fail_fast(&queued, ctx);
-            } else if !gave_up || ctx.now.since(queued.queued_at) < self.config.deadline {
-                return self.start_op(queued, ctx);
-            } else {
+            } else if gave_up && ctx.now.since(queued.queued_at) >= self.config.deadline {
                 self.reject(&queued, ctx);
+            } else {
+                return self.start_op(queued, ctx);
             }
         }
     }

@@ -1,10 +1,27 @@
-//! Client metrics: operation counts, latency and staleness.
+//! Client metrics: operation counts, latency and staleness. The terms are defined in [`super`].
 //!
-//! Reads are checked against `common.ledger`, which records each key's newest acknowledged write.
-//! A `seq` is the sequence number of a trace event.
+//! Counts and latencies follow directly from the clients' events. Staleness is harder, because the
+//! right answer to a read depends on the writes around it. When a read starts, this module notes
+//! the key's newest acknowledged write, which the ledger records. When the read ends, it is stale
+//! if it returned something older. Its *staleness* is the time from the acknowledgement of the
+//! first write that it missed to its own start.
+//!
+//! For example, `put x 1` is acknowledged at 10 ms and `put x 2` at 20 ms. A read that starts at 50
+//! ms and returns 1 is 30 ms stale. One that starts at 15 ms may return either value.
+//!
+//! Comparing versions is not always enough, and most of the code deals with three exceptions:
+//!
+//! - A read that finds nothing has no version. It is correct if some delete may have come last.
+//! - A store that executes a duplicate of the request `put x 1` writes the old value under a new
+//!   version. Such a *repeated write* is recognized by its value.
+//! - A message may be altered in flight, so that the version is right and the value wrong.
+//!
+//! In each case, a write that is pending or indeterminate may explain the result. Its version is
+//! unknown, so such writes are remembered by value, as a `WriteFingerprint`.
 
 use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
+use crate::lab::EventMeta;
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
@@ -12,6 +29,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
+use core::ops::RangeInclusive;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
@@ -20,9 +38,31 @@ use shardlab_storage::{Item, Key, Value};
 /// The number of answers from which a throughput is meaningful, however short the run has been.
 pub const MIN_THROUGHPUT_ANSWERS: u64 = 30;
 
+/// Quantiles in thousandths, as `Histogram::quantile` takes them.
+const P50: u64 = 500;
+const P99: u64 = 990;
+const P999: u64 = 999;
+const MAXIMUM: u64 = 1_000;
+
+/// Identifies an operation within a cluster. The operations of one client sort together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct OpId {
+    client: NodeId,
+    /// The client's own number for the operation.
+    op: u32,
+}
+
+impl OpId {
+    /// The range that contains every operation of `client`.
+    fn all_of(client: NodeId) -> RangeInclusive<Self> {
+        Self { client, op: 0 }..=Self { client, op: u32::MAX }
+    }
+}
+
 /// The value that a write would store, by which a read of it can be recognized without its version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WriteFingerprint {
+    /// The hash of the key.
     key_position: u64,
     /// `None` for an append, of whose result only the end is known.
     value_digest: Option<u64>,
@@ -39,8 +79,22 @@ impl WriteFingerprint {
     fn of_item(item: &Item) -> Self {
         Self::new(&item.key, Some(&item.value))
     }
+
+    /// The fingerprint of a write other than a delete.
+    fn of_invocation(invocation: &Invocation) -> Self {
+        let Invocation { kind, key, value, .. } = invocation;
+        if *kind != OpKind::Append {
+            return Self::new(key, value.as_ref());
+        }
+        let suffix = match value {
+            Some(Value::Text(text)) => Some(text.clone()),
+            _ => None,
+        };
+        Self { suffix, ..Self::new(key, /* value */ None) }
+    }
 }
 
+/// An operation that has been invoked and has not completed.
 #[derive(Clone, Debug)]
 struct PendingOp {
     started_at: Time,
@@ -59,6 +113,11 @@ struct PendingOp {
 }
 
 impl PendingOp {
+    /// The time since the operation was submitted, including its time in the client's queue.
+    fn latency(&self, now: Time) -> Duration {
+        now.since(self.started_at) + self.queue_time
+    }
+
     /// The hash of the value that this write sent, for comparison with the `stored` one. An append
     /// may store anything that ends in its suffix, and then yields `None`.
     fn requested_digest(&self, stored: &Value) -> Option<u64> {
@@ -72,6 +131,7 @@ impl PendingOp {
     }
 }
 
+/// An operation that has ended, as it is reported to a lab's own metrics.
 #[derive(Clone, Debug)]
 pub struct CompletedOp {
     pub key: Key,
@@ -83,6 +143,9 @@ pub struct CompletedOp {
 }
 
 /// Metrics of all clients of one cluster.
+///
+/// The large collections are behind an `Rc`, so that the checkpoints of a run can share them. Each
+/// `first_*_seq` is the trace event that a verdict cites as evidence.
 #[derive(Clone, Debug, Default)]
 pub struct ClientMetrics {
     /// Latency of answered operations, including queue time.
@@ -139,8 +202,7 @@ pub struct ClientMetrics {
     repeated_writes: Rc<BTreeMap<u64, Item>>,
     /// The client and the time of the latest refusal of a write.
     last_refused_write: Option<(NodeId, Time)>,
-    /// Keyed by client and operation ID.
-    pending: BTreeMap<(NodeId, u32), PendingOp>,
+    pending: BTreeMap<OpId, PendingOp>,
     /// For each operation that was pending when its client crashed, how long it had waited.
     abandoned_waits: Vec<Duration>,
 }
@@ -149,65 +211,23 @@ impl ClientMetrics {
     /// Returns the operation that the event completes, if any.
     pub fn record_event(
         &mut self,
-        node: NodeId,
-        at: Time,
-        seq: u32,
+        meta: EventMeta,
         event: &ClientEvent,
         common: &mut CommonMetrics,
     ) -> Option<CompletedOp> {
         match event {
             ClientEvent::Invoked(invocation) => {
-                let Invocation { op: op_id, kind, key, value, queue_time, is_historical, .. } =
-                    &**invocation;
-                let (kind, latest_ack) = (*kind, common.ledger.latest_ack(key));
-                self.started_at.get_or_insert(at);
-                self.writes += u64::from(!kind.is_read());
-                self.has_conditional_writes |= matches!(kind, OpKind::Cas | OpKind::Append);
-                let is_delete = kind == OpKind::Delete || *value == Some(Value::Tombstone);
-                if is_delete {
-                    self.pending_deletes.begin(key);
-                }
-                let stored_value = value.as_ref().filter(|_| kind != OpKind::Append);
-                let is_value_write = !kind.is_read() && !is_delete;
-                let suffix = match value {
-                    Some(Value::Text(text)) if kind == OpKind::Append => Some(text.clone()),
-                    _ => None,
-                };
-                let fingerprint = is_value_write.then(|| WriteFingerprint {
-                    suffix,
-                    ..WriteFingerprint::new(key, stored_value)
-                });
-                if let Some(fingerprint) = &fingerprint {
-                    *Rc::make_mut(&mut self.unacknowledged_writes)
-                        .entry(fingerprint.clone())
-                        .or_default() += 1;
-                }
-                let (key, is_historical) = (key.clone(), *is_historical);
-                let pending = PendingOp {
-                    started_at: at,
-                    queue_time: *queue_time,
-                    kind,
-                    is_delete,
-                    fingerprint,
-                    is_historical,
-                    key,
-                    latest_ack,
-                    prior_ack_count: self.write_history.ack_count(),
-                };
-                self.pending.insert((node, *op_id), pending);
+                self.record_invocation(meta, invocation, &common.ledger);
             }
-            ClientEvent::Completed { op: op_id, outcome } => {
-                return self.record_completion((node, at, seq), *op_id, outcome, common);
+            ClientEvent::Completed { op, outcome } => {
+                return self.record_completion(meta, *op, outcome, common);
             }
             ClientEvent::Redirected { .. } => self.redirects += 1,
             ClientEvent::Retried { .. } => self.retries += 1,
             ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
-                self.last_failure_at = Some(at);
-                self.answers_at_last_failure = Some(self.answered_count());
-                self.unanswered_reads += u64::from(kind.is_read());
-                self.first_rejected_seq.get_or_insert(seq);
-                common.series.bucket_mut(at).failed += 1;
+                self.first_rejected_seq.get_or_insert(meta.seq);
+                self.record_unanswered(*kind, meta.at, common);
                 return Some(CompletedOp {
                     key: key.clone(),
                     kind: *kind,
@@ -219,105 +239,157 @@ impl ClientMetrics {
         None
     }
 
+    /// Remembers an operation, with the acknowledged state against which its result is checked.
+    fn record_invocation(
+        &mut self,
+        meta: EventMeta,
+        invocation: &Invocation,
+        ledger: &ReplicaLedger,
+    ) {
+        let (kind, key) = (invocation.kind, &invocation.key);
+        self.started_at.get_or_insert(meta.at);
+        self.writes += u64::from(!kind.is_read());
+        self.has_conditional_writes |= matches!(kind, OpKind::Cas | OpKind::Append);
+
+        // From now on, a read may see this write although it is not acknowledged.
+        let is_delete = kind == OpKind::Delete || invocation.value == Some(Value::Tombstone);
+        if is_delete {
+            self.pending_deletes.begin(key);
+        }
+        let writes_value = !kind.is_read() && !is_delete;
+        let fingerprint = writes_value.then(|| WriteFingerprint::of_invocation(invocation));
+        if let Some(fingerprint) = &fingerprint {
+            let writes = Rc::make_mut(&mut self.unacknowledged_writes);
+            *writes.entry(fingerprint.clone()).or_default() += 1;
+        }
+
+        let pending = PendingOp {
+            started_at: meta.at,
+            queue_time: invocation.queue_time,
+            kind,
+            is_delete,
+            fingerprint,
+            is_historical: invocation.is_historical,
+            key: key.clone(),
+            latest_ack: ledger.latest_ack(key),
+            prior_ack_count: self.write_history.ack_count(),
+        };
+        self.pending.insert(OpId { client: meta.node, op: invocation.op }, pending);
+    }
+
     /// Abandons the operations of a client that crashed at `now`. Its writes become indeterminate.
     pub fn remove_client(&mut self, client: NodeId, now: Time) {
-        for (_, pending) in self.pending.extract_if((client, 0)..=(client, u32::MAX), |_, _| true) {
-            self.abandoned_waits.push(now.since(pending.started_at) + pending.queue_time);
+        for (_, pending) in self.pending.extract_if(OpId::all_of(client), |_, _| true) {
+            self.abandoned_waits.push(pending.latency(now));
             if pending.is_delete {
                 self.pending_deletes.end(&pending.key, /* indeterminate */ true);
             }
         }
     }
 
+    /// Counts a completed operation as failed or answered. Returns `None` if it was not pending.
     fn record_completion(
         &mut self,
-        (node, now, seq): (NodeId, Time, u32),
-        op_id: u32,
+        meta: EventMeta,
+        op: u32,
         outcome: &Outcome,
         common: &mut CommonMetrics,
     ) -> Option<CompletedOp> {
-        let pending = self.pending.remove(&(node, op_id))?;
-        let latency = now.since(pending.started_at) + pending.queue_time;
+        let (client, now) = (meta.node, meta.at);
+        let pending = self.pending.remove(&OpId { client, op })?;
+
         // A timeout reports no version, so the ledger cannot order the write, and later reads may
-        // legitimately see its effect.
+        // legitimately see its effect. Such a write stays unacknowledged for ever.
         let is_indeterminate = *outcome == Outcome::Unknown;
-        if let Some(fingerprint) = pending.fingerprint.as_ref().filter(|_| !is_indeterminate) {
+        if !is_indeterminate && let Some(fingerprint) = &pending.fingerprint {
             self.settle_write(fingerprint);
         }
         if pending.is_delete {
             self.pending_deletes.end(&pending.key, is_indeterminate);
         }
-        let mut missed_write_at = None;
-        let is_read_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
-        let is_checked =
-            pending.kind == OpKind::Get && pending.latest_ack.is_some() && !pending.is_historical;
-        // While a delete is unresolved, absence is accepted whatever was written, and proves nothing.
-        let is_excused =
-            *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
-        self.staleness_checked_reads += u64::from(is_checked && is_read_result && !is_excused);
-        self.has_read_written_key |=
-            pending.kind == OpKind::Get && is_read_result && pending.latest_ack.is_some();
+        self.count_checked_read(&pending, outcome);
+
         let is_refused = *outcome == Outcome::Refused;
         if is_refused && !pending.kind.is_read() {
-            self.last_refused_write = Some((node, now));
+            self.last_refused_write = Some((client, now));
         }
-        let is_batch_refusal = is_refused && self.is_in_conditional_batch(node, &pending, now);
-        if outcome.is_failure(pending.kind) && !is_batch_refusal {
+        let is_batch_refusal = is_refused && self.is_in_conditional_batch(client, &pending, now);
+        let is_answered = !outcome.is_failure(pending.kind) || is_batch_refusal;
+        if is_answered {
+            self.record_answer(meta, &pending, outcome, common);
+        } else {
             self.failed += 1;
-            self.last_failure_at = Some(now);
-            self.answers_at_last_failure = Some(self.answered_count());
-            self.unanswered_reads += u64::from(pending.kind.is_read());
-            self.first_failed_seq.get_or_insert(seq);
-            common.series.bucket_mut(now).failed += 1;
-            return Some(CompletedOp {
-                key: pending.key,
-                kind: pending.kind,
-                latency,
-                is_answered: false,
-            });
+            self.first_failed_seq.get_or_insert(meta.seq);
+            self.record_unanswered(pending.kind, now, common);
         }
-        match outcome {
+        let latency = pending.latency(now);
+        Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered })
+    }
+
+    /// Counts a completed `get` if it could have turned out stale. Without any such read, the
+    /// `fresh` invariant is untested.
+    fn count_checked_read(&mut self, pending: &PendingOp, outcome: &Outcome) {
+        let has_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
+        if pending.kind != OpKind::Get || !has_result || pending.latest_ack.is_none() {
+            return;
+        }
+        self.has_read_written_key = true;
+        // While a delete is unresolved, absence is accepted whatever was written, and proves
+        // nothing.
+        let is_excused =
+            *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
+        self.staleness_checked_reads += u64::from(!pending.is_historical && !is_excused);
+    }
+
+    /// Updates the metrics that failed and rejected operations have in common.
+    fn record_unanswered(&mut self, kind: OpKind, now: Time, common: &mut CommonMetrics) {
+        self.last_failure_at = Some(now);
+        self.answers_at_last_failure = Some(self.answered_count());
+        self.unanswered_reads += u64::from(kind.is_read());
+        common.series.bucket_mut(now).failed += 1;
+    }
+
+    /// Records the latency of an answered operation, and the staleness of a read.
+    fn record_answer(
+        &mut self,
+        meta: EventMeta,
+        pending: &PendingOp,
+        outcome: &Outcome,
+        common: &mut CommonMetrics,
+    ) {
+        let now = meta.at;
+        let get_stale_since = |found| {
+            let PendingOp { key, latest_ack, started_at, .. } = pending;
+            self.stale_since(key, found, *latest_ack, *started_at, &common.ledger)
+        };
+        let missed_write_at = match outcome {
+            Outcome::Found(item) => get_stale_since(Some(&**item)),
+            Outcome::Absent if pending.kind == OpKind::Get => get_stale_since(None),
+            Outcome::Rows(rows) => self.scan_stale_since(pending, rows, common),
             Outcome::Written(item) => {
-                self.record_acked_write(item, (pending.started_at, now), common);
-                if !self.unacknowledged_values.is_empty() {
-                    Rc::make_mut(&mut self.unacknowledged_values)
-                        .remove(&WriteFingerprint::of_item(item));
-                }
-                // A later write of the batch may store another value under the same version.
-                let mut rest = self.pending.range((node, 0)..=(node, u32::MAX));
-                if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
-                    common.ledger.record_acked_value(item, pending.requested_digest(&item.value));
-                }
-                self.check_repeated_write(&item.key, now, &mut common.ledger);
+                self.record_acked_write(meta, pending, item, &mut common.ledger);
+                None
             }
-            Outcome::Found(item) => {
-                let (key, at) = (&pending.key, pending.started_at);
-                missed_write_at =
-                    self.stale_since(key, Some(item), pending.latest_ack, at, &common.ledger);
-            }
-            Outcome::Absent if pending.kind == OpKind::Get => {
-                let (key, at) = (&pending.key, pending.started_at);
-                missed_write_at =
-                    self.stale_since(key, None, pending.latest_ack, at, &common.ledger);
-            }
-            Outcome::Rows(rows) => missed_write_at = self.scan_stale_since(&pending, rows, common),
-            Outcome::Absent | Outcome::CasMismatch(_) | Outcome::Refused | Outcome::Unknown => {}
-        }
+            Outcome::Absent | Outcome::CasMismatch(_) | Outcome::Refused | Outcome::Unknown => None,
+        };
+
         // A historical read contributes to staleness, but is no violation.
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
         if is_stale {
             self.stale_reads += 1;
             self.last_stale_read_at = Some(now);
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
-            self.first_stale_read_seq.get_or_insert(seq);
+            self.first_stale_read_seq.get_or_insert(meta.seq);
         }
-        if pending.kind.is_read() && !is_refused {
+        if pending.kind.is_read() && *outcome != Outcome::Refused {
             let staleness =
                 missed_write_at.map_or(Duration::ZERO, |since| pending.started_at.since(since));
             // Unlike `latency`, this measures only the store, so the client's queue is excluded.
             self.read_latency.add(now.since(pending.started_at));
             self.staleness.add(staleness);
         }
+
+        let latency = pending.latency(now);
         self.latency.add(latency);
         let bucket = common.series.bucket_mut(now);
         bucket.succeeded += u32::from(!is_stale);
@@ -325,14 +397,13 @@ impl ClientMetrics {
         bucket.wrong_results += u32::from(is_stale);
         bucket.latency_sum += latency.0;
         bucket.latency_max = bucket.latency_max.max(latency.0);
-        Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered: true })
     }
 
     /// Whether `refused` shares a batch with a conditional write. A failed condition refuses the
     /// whole batch, which is a valid answer even to its reads. A batch completes in one instant, so
     /// the write is either still pending or has just been refused.
     fn is_in_conditional_batch(&self, client: NodeId, refused: &PendingOp, now: Time) -> bool {
-        let mut rest = self.pending.range((client, 0)..=(client, u32::MAX));
+        let mut rest = self.pending.range(OpId::all_of(client));
         self.last_refused_write == Some((client, now))
             || rest.any(|(_, other)| {
                 other.started_at == refused.started_at
@@ -340,13 +411,15 @@ impl ClientMetrics {
             })
     }
 
-    /// If a read that started at `at` missed a write, returns when that write was acknowledged.
+    /// If a read missed a write, returns when that write was acknowledged. The read began at
+    /// `started_at`, when `latest_ack` was the key's newest acknowledged write, and returned
+    /// `found`.
     fn stale_since(
         &self,
         key: &Key,
         found: Option<&Item>,
         latest_ack: Option<LatestAck>,
-        at: Time,
+        started_at: Time,
         ledger: &ReplicaLedger,
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
@@ -354,11 +427,13 @@ impl ClientMetrics {
             Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
-            Some(item) if item.version > latest_ack.version => self.replay_stale_since(item, at),
-            Some(item) => write_history.stale_since(item, latest_ack, at),
+            Some(item) if item.version > latest_ack.version => {
+                self.replay_stale_since(item, started_at)
+            }
+            Some(item) => write_history.stale_since(item, latest_ack, started_at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
-                || write_history.explains_absence(key, latest_ack.last_write_start, at) =>
+                || write_history.explains_absence(key, latest_ack.last_write_start, started_at) =>
             {
                 None
             }
@@ -366,7 +441,7 @@ impl ClientMetrics {
             None if latest_ack.is_tombstone => {
                 let tombstone =
                     Item { key: key.clone(), version: latest_ack.version, value: Value::Tombstone };
-                write_history.stale_since(&tombstone, latest_ack, at)
+                write_history.stale_since(&tombstone, latest_ack, started_at)
             }
             // No delete explains the absence, so the read missed a write.
             None => {
@@ -383,6 +458,7 @@ impl ClientMetrics {
         latest_ack: LatestAck,
         ledger: &ReplicaLedger,
     ) -> bool {
+        // Only in a replicated log does a version identify a single value.
         if !ledger.is_replicated_log() {
             return false;
         }
@@ -394,24 +470,25 @@ impl ClientMetrics {
             Ordering::Equal => latest_ack.value_digest.is_some_and(|acked| acked != digest),
             Ordering::Greater => !was_stored && !self.write_history.may_contain_value(item),
         };
-        // A write that overlaps the read explains its own value. After a fork, it may even have the
-        // same version as the earlier write.
+        // A write that overlaps the read explains its own value. If the log has diverged, it
+        // may even have the same version as the earlier write.
         let is_overlapping_write = self.unacknowledged_writes.contains_key(&fingerprint)
-            || was_stored && self.may_be_unacknowledged(item);
-        is_unexpected
-            && !is_overlapping_write
-            && ledger.latest_ack(&item.key).is_none_or(|ack| ack.value_digest != Some(digest))
+            || (was_stored && self.may_be_unacknowledged(item));
+        // So does a write that has been acknowledged while the read was in flight.
+        let is_acknowledged_now =
+            || ledger.latest_ack(&item.key).is_some_and(|ack| ack.value_digest == Some(digest));
+        is_unexpected && !is_overlapping_write && !is_acknowledged_now()
     }
 
     /// Like `stale_since`, for an item whose version is above every acknowledged one.
     ///
     /// A duplicate request can store an old value under a new version, which would pass for a
     /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
-    fn replay_stale_since(&self, item: &Item, at: Time) -> Option<Time> {
+    fn replay_stale_since(&self, item: &Item, started_at: Time) -> Option<Time> {
         if self.may_be_unacknowledged(item) {
             return None;
         }
-        self.write_history.value_overwritten_at(item, at)
+        self.write_history.value_overwritten_at(item, started_at)
     }
 
     /// Stops counting a write as unacknowledged, because its client has learned its outcome.
@@ -495,6 +572,7 @@ impl ClientMetrics {
         let OpKind::Scan(limit) = pending.kind else { return None };
         let (mut is_checked, mut missed_at) = (false, Vec::new());
         for key in common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key)) {
+            // The scan could not note every key's state when it began, so look that state up now.
             let latest_ack = common.ledger.latest_ack(&key).and_then(|current| {
                 self.write_history.latest_ack_before(&key, pending.prior_ack_count, current)
             });
@@ -517,17 +595,23 @@ impl ClientMetrics {
     /// Records an acknowledged write, against which later reads are checked.
     fn record_acked_write(
         &mut self,
+        meta: EventMeta,
+        pending: &PendingOp,
         item: &Item,
-        (started_at, now): (Time, Time),
-        common: &mut CommonMetrics,
+        ledger: &mut ReplicaLedger,
     ) {
-        self.write_history.record_acked_write(
-            item,
-            common.ledger.latest_ack(&item.key),
-            started_at,
-            now,
-        );
-        common.ledger.record_acked_write(item, started_at, now);
+        let (started_at, now) = (pending.started_at, meta.at);
+        self.write_history.record_acked_write(item, ledger.latest_ack(&item.key), started_at, now);
+        ledger.record_acked_write(item, started_at, now);
+        if !self.unacknowledged_values.is_empty() {
+            Rc::make_mut(&mut self.unacknowledged_values).remove(&WriteFingerprint::of_item(item));
+        }
+        // A later write of the batch may store another value under the same version.
+        let mut rest = self.pending.range(OpId::all_of(meta.node));
+        if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
+            ledger.record_acked_value(item, pending.requested_digest(&item.value));
+        }
+        self.check_repeated_write(&item.key, now, ledger);
     }
 
     /// Sequence numbers of the events that best explain a metric.
@@ -549,7 +633,7 @@ impl ClientMetrics {
         self.pending.values().map(move |pending| CompletedOp {
             key: pending.key.clone(),
             kind: pending.kind,
-            latency: now.since(pending.started_at) + pending.queue_time,
+            latency: pending.latency(now),
             is_answered: false,
         })
     }
@@ -564,14 +648,15 @@ impl ClientMetrics {
         queued_count: &dyn Fn(NodeId) -> u64,
     ) -> u64 {
         let (mut count, mut previous_client) = (0, None);
-        for ((client, _), pending) in self.pending.iter() {
-            if now.since(pending.started_at) + pending.queue_time > timeout {
-                // A client's operations are adjacent in the map, and its queue counts only once.
-                count += 1 + if previous_client.replace(client) == Some(client) {
-                    0
-                } else {
-                    queued_count(*client)
-                };
+        for (id, pending) in &self.pending {
+            if pending.latency(now) <= timeout {
+                continue;
+            }
+            count += 1;
+            // A client's operations are adjacent in the map, and its queue counts only once.
+            if previous_client != Some(id.client) {
+                count += queued_count(id.client);
+                previous_client = Some(id.client);
             }
         }
         count + self.abandoned_waits.iter().filter(|wait| **wait > timeout).count() as u64
@@ -602,7 +687,7 @@ impl ClientMetrics {
     /// it cannot pass for ordinary traffic in flight, although it has not reached its deadline yet.
     #[must_use]
     pub fn has_stalled_op(&self, now: Time, timeout: Duration) -> bool {
-        let ordinary_wait = self.latency.quantile(1_000).min(timeout);
+        let ordinary_wait = self.latency.quantile(MAXIMUM).min(timeout);
         self.pending.values().any(|pending| now.since(pending.started_at) > ordinary_wait)
     }
 
@@ -639,31 +724,36 @@ pub fn vacuous_reason<'m>(
     name: &str,
     clusters: &(impl Iterator<Item = &'m ClientMetrics> + Clone),
 ) -> Option<&'static str> {
-    let sum = |f: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(f).sum() };
+    let sum = |count: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(count).sum() };
     let (count, reason) = match name {
         "latency" | "p50" | "p99" | "p999" => {
             (sum(ClientMetrics::answered_count), "no operation was answered")
         }
-        "available" | "failed" => {
-            (sum(|m| m.answered_count() + m.failed + m.rejected), "no operation completed")
-        }
-        "stale-reads" => (sum(|m| m.staleness_checked_reads), NO_CHECKED_READS),
-        _ if name.starts_with("staleness") && sum(|m| m.read_latency.sample_count()) > 0 => {
-            (sum(|m| u64::from(m.has_read_written_key)), NO_CHECKED_READS)
+        "available" | "failed" => (
+            sum(|metrics| metrics.answered_count() + metrics.failed + metrics.rejected),
+            "no operation completed",
+        ),
+        "stale-reads" => (sum(|metrics| metrics.staleness_checked_reads), NO_CHECKED_READS),
+        _ if name.starts_with("staleness")
+            && sum(|metrics| metrics.read_latency.sample_count()) > 0 =>
+        {
+            (sum(|metrics| u64::from(metrics.has_read_written_key)), NO_CHECKED_READS)
         }
         _ if is_read_metric(name) => {
-            (sum(|m| m.read_latency.sample_count()), "no read was answered")
+            (sum(|metrics| metrics.read_latency.sample_count()), "no read was answered")
         }
         _ => return None,
     };
     (count == 0).then_some(reason)
 }
 
+/// Whether the named metric is sampled only from reads.
 #[must_use]
 pub fn is_read_metric(name: &str) -> bool {
     name.starts_with("read-p") || name.starts_with("staleness") || name == "messages-per-read"
 }
 
+/// The reason why a verdict on staleness is untested.
 pub const NO_CHECKED_READS: &str = "no key was read after an acknowledged write to it";
 
 /// Aggregates a metric over clusters. Latency and staleness are those of the worst cluster.
@@ -675,53 +765,58 @@ pub fn aggregate<'m>(
     now: Time,
     overdue: impl Fn() -> u64,
 ) -> Option<Number> {
-    let sum = |f: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(f).sum() };
-    let max_mean = |f: fn(&ClientMetrics) -> &Histogram| {
-        Number::time(clusters.clone().map(|m| f(m).mean().0).max().unwrap_or(0))
+    let sum = |count: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(count).sum() };
+    let max_mean = |histogram: fn(&ClientMetrics) -> &Histogram| {
+        let means = clusters.clone().map(|metrics| histogram(metrics).mean().0);
+        Number::time(means.max().unwrap_or(0))
     };
-    let max_quantile = |f: fn(&ClientMetrics) -> &Histogram, per_mille| {
-        Number::time(clusters.clone().map(|m| f(m).quantile(per_mille).0).max().unwrap_or(0))
+    let max_quantile = |histogram: fn(&ClientMetrics) -> &Histogram, per_mille| {
+        let quantiles = clusters.clone().map(|metrics| histogram(metrics).quantile(per_mille).0);
+        Number::time(quantiles.max().unwrap_or(0))
     };
     let answered = || sum(ClientMetrics::answered_count);
     // Latency is undefined without answers, and availability without requests.
     let is_latency = matches!(name, "latency" | "p50" | "p99" | "p999");
     let none_answered = answered() == 0;
-    let unanswered = || sum(|m| m.failed) + sum(|m| m.rejected) + overdue();
-    if none_answered && (is_latency || name == "available" && unanswered() == 0) {
+    let unanswered = || sum(|metrics| metrics.failed) + sum(|metrics| metrics.rejected) + overdue();
+    if none_answered && (is_latency || (name == "available" && unanswered() == 0)) {
         return None;
     }
     Some(match name {
-        "operations" => Number::count(answered() + sum(|m| m.failed)),
-        "failed" => Number::count(sum(|m| m.failed)),
+        "operations" => Number::count(answered() + sum(|metrics| metrics.failed)),
+        "failed" => Number::count(sum(|metrics| metrics.failed)),
         "available" => {
             let total = answered() + unanswered();
             Number::fraction(fraction_millionths(answered(), total))
         }
-        "shed-operations" => Number::count(sum(|m| m.rejected)),
-        "stale-reads" => Number::count(sum(|m| m.stale_reads)),
-        "latency" => max_mean(|m| &m.latency),
-        "p50" => max_quantile(|m| &m.latency, 500),
-        "p99" => max_quantile(|m| &m.latency, 990),
-        "p999" => max_quantile(|m| &m.latency, 999),
-        "read-p50" => max_quantile(|m| &m.read_latency, 500),
-        "read-p99" => max_quantile(|m| &m.read_latency, 990),
-        "read-p999" => max_quantile(|m| &m.read_latency, 999),
-        "staleness" => max_mean(|m| &m.staleness),
-        "staleness-p50" => max_quantile(|m| &m.staleness, 500),
-        "staleness-p99" => max_quantile(|m| &m.staleness, 990),
-        "staleness-p999" => max_quantile(|m| &m.staleness, 999),
-        "staleness-max" => max_quantile(|m| &m.staleness, 1_000),
+        "shed-operations" => Number::count(sum(|metrics| metrics.rejected)),
+        "stale-reads" => Number::count(sum(|metrics| metrics.stale_reads)),
+        "latency" => max_mean(|metrics| &metrics.latency),
+        "p50" => max_quantile(|metrics| &metrics.latency, P50),
+        "p99" => max_quantile(|metrics| &metrics.latency, P99),
+        "p999" => max_quantile(|metrics| &metrics.latency, P999),
+        "read-p50" => max_quantile(|metrics| &metrics.read_latency, P50),
+        "read-p99" => max_quantile(|metrics| &metrics.read_latency, P99),
+        "read-p999" => max_quantile(|metrics| &metrics.read_latency, P999),
+        "staleness" => max_mean(|metrics| &metrics.staleness),
+        "staleness-p50" => max_quantile(|metrics| &metrics.staleness, P50),
+        "staleness-p99" => max_quantile(|metrics| &metrics.staleness, P99),
+        "staleness-p999" => max_quantile(|metrics| &metrics.staleness, P999),
+        "staleness-max" => max_quantile(|metrics| &metrics.staleness, MAXIMUM),
         "throughput" => {
-            let started_at =
-                clusters.clone().filter_map(|m| m.started_at).min().unwrap_or(Time::ZERO);
+            let started_at = clusters
+                .clone()
+                .filter_map(|metrics| metrics.started_at)
+                .min()
+                .unwrap_or(Time::ZERO);
             // Converts operations per microsecond to millionths of an operation per second.
             Number::rate(
                 u128::from(answered()) * 1_000_000_000_000
                     / u128::from(now.since(started_at).0.max(1)),
             )
         }
-        "redirects" => Number::count(sum(|m| m.redirects)),
-        "retries" => Number::count(sum(|m| m.retries)),
+        "redirects" => Number::count(sum(|metrics| metrics.redirects)),
+        "retries" => Number::count(sum(|metrics| metrics.retries)),
         _ => return None,
     })
 }

@@ -1,8 +1,23 @@
 //! The client shared by all key-value stores.
 //!
-//! `Client` generates or accepts operations and handles timeouts and retries. Each store supplies
-//! its wire protocol as a `Router`. All clients emit the same events, so histories and metrics are
-//! comparable across stores.
+//! [`Client`] generates or accepts operations and handles timeouts and retries. Each store supplies
+//! its wire protocol as a [`Router`]. All clients emit the same events, which this file defines, so
+//! histories and metrics are comparable across stores.
+//!
+//! # Terms
+//!
+//! The crate root defines the general terms, such as *lab* and *ledger*. This module adds these:
+//!
+//! - A *batch* is the operations of one request, which execute atomically. Most batches have a
+//!   single operation.
+//! - An operation is *rejected*, or *shed*, if its client drops it without ever sending it.
+//! - An operation is *indeterminate* if its client gave up waiting or crashed. Such a write may
+//!   have taken effect, or may still do so.
+//! - A read is *stale* if it misses a write that was acknowledged before the read began.
+//! - A *historical* read asks for a past timestamp, so it is allowed to miss newer writes.
+//! - An *open-loop* workload issues operations at a given rate, however slowly they are answered. A
+//!   *closed-loop* one waits for each answer, and then for a *think time*.
+//! - `Value::Tombstone` stands for a deleted or absent key.
 
 mod backoff;
 pub mod display;
@@ -21,7 +36,7 @@ pub mod workload;
 pub use backoff::Backoff;
 pub use machine::{Client, InFlightOp};
 pub use op::{MAX_APPEND_BYTES, Op};
-pub use router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
+pub use router::{Booted, ClientCommand, ClientTimer, Config, ResponseAction, Router, Timeouts};
 pub use scan::{ScanCursor, ScanRows};
 pub use value_cache::ValueCache;
 
@@ -42,9 +57,11 @@ pub enum ClientEvent {
         op: u32,
         outcome: Outcome,
     },
+    /// A node sent the client to another node.
     Redirected {
         op: u32,
     },
+    /// An attempt timed out, and the client sent the operation again.
     Retried {
         op: u32,
     },
@@ -65,15 +82,18 @@ tagged!(ClientEvent {
     4 Rejected { kind, key },
 });
 
+/// The start of an operation, as the trace records it.
 #[derive(Clone, Debug)]
 pub struct Invocation {
     /// Client-local operation ID.
     pub op: u32,
     pub kind: OpKind,
     pub key: Key,
+    /// The value to write; `None` for a read.
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
+    /// How long the operation waited in the client's queue before it started.
     pub queue_time: Duration,
     /// Whether this is a read at a past timestamp, which may miss newer writes. It is left out of
     /// the trace hash, which already includes the request message and its timestamp.
@@ -91,7 +111,7 @@ impl Hash for Invocation {
     }
 }
 
-/// A trace event of either the shared client or a lab (the simulated system under test).
+/// A trace event of either the shared client or a lab, whose event type is `N`.
 #[derive(Clone, Debug)]
 pub enum NodeEvent<N> {
     Client(ClientEvent),
@@ -159,21 +179,23 @@ impl Outcome {
     /// precondition may fail, but leaves a read without its data.
     #[must_use]
     pub fn is_failure(&self, kind: OpKind) -> bool {
-        *self == Self::Unknown || *self == Self::Refused && kind.is_read()
+        *self == Self::Unknown || (*self == Self::Refused && kind.is_read())
     }
 
-    /// Simulated size on the wire. An outcome that returns no data is charged a flat 8 bytes.
+    /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        const STATUS_ONLY_BYTES: u64 = 8;
         match self {
             Self::Found(item) => item.bytes(),
             Self::Rows(rows) => rows.bytes(),
             Self::CasMismatch(value) => value.bytes(),
-            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown => 8,
+            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown => STATUS_ONLY_BYTES,
         }
     }
 }
 
+/// The kind of a key-value operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OpKind {
     Get,

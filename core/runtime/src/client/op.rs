@@ -1,4 +1,5 @@
-//! Key-value operations and their semantics.
+//! Key-value operations and their semantics. The stores share these methods, so that they agree on
+//! what a compare-and-swap or an append does.
 
 use super::{OpKind, Outcome};
 use alloc::string::String;
@@ -8,10 +9,12 @@ use shardlab_storage::{Key, Value};
 /// Maximum size of a value after an append.
 pub const MAX_APPEND_BYTES: usize = 100_000;
 
+/// One read or write of a key, or a scan that starts at it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
     pub kind: OpKind,
     pub key: Key,
+    /// The value to write or append; `None` for a read.
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
@@ -35,7 +38,8 @@ impl Op {
         Self { kind, key, value: Some(value), expected: None }
     }
 
-    /// The outcome to return if the operation cannot be applied to `current`.
+    /// The outcome to return if the operation cannot be applied to `current`, the key's present
+    /// value. An absent key has the value `None`.
     #[must_use]
     pub fn precondition_failure(&self, current: Option<&Value>) -> Option<Outcome> {
         match self.kind {
@@ -73,8 +77,8 @@ impl Op {
     /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let values = self.value.iter().chain(&self.expected);
         const HEADER_BYTES: u64 = 8;
+        let values = self.value.iter().chain(&self.expected);
         HEADER_BYTES + self.key.text().len() as u64 + values.map(Value::bytes).sum::<u64>()
     }
 }

@@ -1,14 +1,24 @@
-//! Key patterns: literal text with placeholders derived from the key's number.
+//! Key patterns, which turn the numbers 0, 1, 2, ... into realistic keys.
 //!
-//! `{n}` is the number, `{n6}` the number padded to six digits, `{r}` four pseudo-random hex
-//! digits, `{time}` an increasing timestamp, `{tenant}` a tenant from a skewed distribution,
-//! `{email}` an address and `{id}` a 16-digit hash. Without a placeholder, the number is appended.
+//! How well a placement strategy balances depends on the shape of the keys, so `load` and `traffic`
+//! generate them from a pattern. A pattern is literal text with placeholders, each a pure function
+//! of the key's number. A key can therefore be generated again without being stored. For example,
+//! `user:{n6}` turns 42 into `user:000042`.
+//!
+//! - `{n}` is the number, and `{n6}` the number padded to six digits.
+//! - `{r}` is four hex digits of the number's hash, and `{id}` all sixteen.
+//! - `{time}` is a timestamp that increases with the number.
+//! - `{tenant}` is a tenant such as `t7`, from a skewed distribution.
+//! - `{email}` is an address.
+//!
+//! A pattern without a placeholder gets the number appended.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::fixed::{ONE, exp2};
 use shardlab_base::hash::mix;
 
+/// Literal text or one placeholder.
 #[derive(Clone, Debug)]
 enum Segment {
     Literal(String),
@@ -21,6 +31,7 @@ enum Segment {
     Email,
 }
 
+/// A parsed pattern, ready to generate many keys.
 #[derive(Clone, Debug)]
 pub struct KeyPattern {
     segments: Vec<Segment>,
@@ -36,69 +47,42 @@ const LOG2_TENANT_COUNT: u64 = 10;
 /// `LOG2_TENANT_COUNT`. `tenant_table` has this many buckets per unit of `x`.
 const BUCKETS_PER_DOUBLING: u64 = 1_024;
 const MIN_KEYS_FOR_TABLE: u32 = 100_000;
+/// SplitMix64's increment. A key's hash is that generator's first output for the key's number.
+const HASH_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
+/// The number of decimal digits in the largest `u64`.
+const MAX_DIGITS: usize = 20;
+const MINUTES_PER_DAY: u64 = 24 * 60;
 
 impl KeyPattern {
     /// Parses a pattern. The expected `key_count` decides whether to build `tenant_table`.
     #[must_use]
     pub fn new(text: &str, key_count: u32) -> Self {
-        let mut segments = Vec::new();
-        let mut literal = String::new();
-        let mut rest = text;
-        let mut has_placeholder = false;
-        while let Some((before, tail)) = rest.split_once('{') {
-            let Some((name, after)) = tail.split_once('}') else { break };
-            literal.push_str(before);
-            let Some(segment) = parse_placeholder(name) else {
-                literal.push('{');
-                rest = tail;
-                continue;
-            };
-            if !literal.is_empty() {
-                segments.push(Segment::Literal(core::mem::take(&mut literal)));
-            }
-            segments.push(segment);
-            has_placeholder = true;
-            rest = after;
-        }
-        literal.push_str(rest);
-        if !literal.is_empty() {
-            segments.push(Segment::Literal(literal));
-        }
-        if !has_placeholder {
-            segments.push(Segment::Number(0));
-        }
+        let segments = parse_segments(text);
         let use_table = key_count >= MIN_KEYS_FOR_TABLE
             && segments.iter().any(|segment| matches!(segment, Segment::Tenant));
-        // `exp2` and `ONE` are Q32.32 fixed point, so `>> 32` takes the integer part.
-        let first_tenant_of =
-            |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
-        let buckets =
-            if use_table { 0..LOG2_TENANT_COUNT * BUCKETS_PER_DOUBLING + 1 } else { 0..0 };
-        let first_tenants: Vec<u16> = buckets.map(first_tenant_of).collect();
-        let sole_tenant = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
-        Self { segments, tenant_table: first_tenants.windows(2).map(sole_tenant).collect() }
+        let tenant_table = if use_table { build_tenant_table() } else { Vec::new() };
+        Self { segments, tenant_table }
     }
 
     /// Appends the key to `text` as UTF-8.
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
-        // The constant is SplitMix64's increment.
-        let hash = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
+        let hash = mix(number.wrapping_add(HASH_INCREMENT));
         // Four bits of the hash, starting at bit `shift`, select one of the 16 names.
         let name = |shift: u32| NAMES[(hash >> shift & 15) as usize];
         for segment in &self.segments {
             match segment {
                 Segment::Literal(literal) => text.extend_from_slice(literal.as_bytes()),
                 Segment::Number(width) => write_number(text, number, *width),
-                Segment::ShortHash => write_hex(text, hash >> 48, 4),
-                Segment::FullHash => write_hex(text, hash, 16),
+                Segment::ShortHash => write_hex(text, hash >> 48, /* width */ 4),
+                Segment::FullHash => write_hex(text, hash, /* width */ 16),
                 Segment::Time => write_time(text, number),
                 Segment::Tenant => {
                     text.push(b't');
-                    write_number(text, self.tenant(hash), 0);
+                    write_number(text, self.tenant(hash), /* width */ 0);
                 }
                 Segment::Email => {
                     text.extend_from_slice(name(0).as_bytes());
-                    write_number(text, number, 0);
+                    write_number(text, number, /* width */ 0);
                     text.push(b'.');
                     text.extend_from_slice(name(8).as_bytes());
                     text.push(b'@');
@@ -126,9 +110,53 @@ impl KeyPattern {
     }
 }
 
+/// Generates a single key. To generate many, keep a [`KeyPattern`].
 #[must_use]
 pub fn key_text(pattern: &str, number: u64) -> String {
     KeyPattern::new(pattern, /* key_count */ 1).text(number)
+}
+
+/// Splits a pattern into literals and placeholders. Braces around any other text are literal.
+fn parse_segments(text: &str) -> Vec<Segment> {
+    let mut segments = Vec::new();
+    let mut literal = String::new();
+    let mut rest = text;
+    let mut has_placeholder = false;
+    while let Some((before, tail)) = rest.split_once('{') {
+        let Some((name, after)) = tail.split_once('}') else { break };
+        literal.push_str(before);
+        let Some(segment) = parse_placeholder(name) else {
+            literal.push('{');
+            rest = tail;
+            continue;
+        };
+        if !literal.is_empty() {
+            segments.push(Segment::Literal(core::mem::take(&mut literal)));
+        }
+        segments.push(segment);
+        has_placeholder = true;
+        rest = after;
+    }
+    literal.push_str(rest);
+    if !literal.is_empty() {
+        segments.push(Segment::Literal(literal));
+    }
+    if !has_placeholder {
+        segments.push(Segment::Number(0));
+    }
+    segments
+}
+
+/// See `KeyPattern::tenant_table`.
+fn build_tenant_table() -> Vec<u16> {
+    // `exp2` and `ONE` are Q32.32 fixed point, so `>> 32` takes the integer part.
+    let first_tenant_of =
+        |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
+    let bucket_count = LOG2_TENANT_COUNT * BUCKETS_PER_DOUBLING;
+    let first_tenants: Vec<u16> = (0..=bucket_count).map(first_tenant_of).collect();
+    // A bucket has a single tenant if the next bucket starts with the same one.
+    let sole_tenant = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
+    first_tenants.windows(2).map(sole_tenant).collect()
 }
 
 fn parse_placeholder(name: &str) -> Option<Segment> {
@@ -139,14 +167,20 @@ fn parse_placeholder(name: &str) -> Option<Segment> {
         "time" => Segment::Time,
         "tenant" => Segment::Tenant,
         "email" => Segment::Email,
-        // A `u64` has at most 20 digits.
-        _ => Segment::Number(name.strip_prefix('n')?.parse().ok().filter(|width| *width <= 20)?),
+        _ => {
+            let width: usize = name.strip_prefix('n')?.parse().ok()?;
+            if width > MAX_DIGITS {
+                return None;
+            }
+            Segment::Number(width)
+        }
     })
 }
 
-/// Avoids `core::fmt`, which is too slow for a million keys.
+/// Appends `number`, zero-padded to `width`. Avoids `core::fmt`, which is too slow for a million
+/// keys.
 fn write_number(text: &mut Vec<u8>, mut number: u64, width: usize) {
-    let mut digits = [b'0'; 20];
+    let mut digits = [b'0'; MAX_DIGITS];
     let mut from = digits.len();
     while number > 0 || from == digits.len() {
         from -= 1;
@@ -156,6 +190,7 @@ fn write_number(text: &mut Vec<u8>, mut number: u64, width: usize) {
     text.extend_from_slice(&digits[from.min(digits.len() - width)..]);
 }
 
+/// Appends the lowest `width` hex digits of `number`.
 fn write_hex(text: &mut Vec<u8>, number: u64, width: u32) {
     for digit in (0..width).rev() {
         text.push(b"0123456789abcdef"[(number >> (4 * digit) & 15) as usize]);
@@ -184,7 +219,7 @@ const HOSTS: [&str; 4] = ["example.com", "example.org", "mail.example.net", "exa
 
 /// One key a minute from the first of January 2026 on, as `2026-01-01T00:00`.
 fn write_time(text: &mut Vec<u8>, number: u64) {
-    let (mut day, minute) = (number / 1_440, number % 1_440);
+    let (mut day, minute) = (number / MINUTES_PER_DAY, number % MINUTES_PER_DAY);
     let mut year = 2026;
     let is_leap = |year| year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
     loop {

@@ -6,6 +6,7 @@
 
 use shardlab_storage::{CowMap, Key, Keyed};
 
+/// The unresolved deletes of one key.
 #[derive(Clone, Debug)]
 struct KeyDeletes {
     key: Key,
@@ -20,6 +21,7 @@ impl Keyed for KeyDeletes {
     }
 }
 
+/// The deletes whose effect the clients of a cluster do not know, by key.
 #[derive(Clone, Debug, Default)]
 pub struct PendingDeletes(CowMap<KeyDeletes>);
 
@@ -29,6 +31,8 @@ impl PendingDeletes {
         self.0.get_or_insert_with(key, new).in_flight += 1;
     }
 
+    /// Records that a delete is no longer in flight. It is `indeterminate` if its client never
+    /// learned the outcome.
     pub fn end(&mut self, key: &Key, indeterminate: bool) {
         if let Some(deletes) = self.0.get_mut(key) {
             deletes.in_flight = deletes.in_flight.saturating_sub(1);
@@ -36,10 +40,11 @@ impl PendingDeletes {
         }
     }
 
+    /// Whether an unresolved delete may have removed the key.
     #[must_use]
     pub fn may_be_absent(&self, key: &Key) -> bool {
         let deletes = self.0.get(key);
-        deletes.is_some_and(|it| it.in_flight > 0 || it.indeterminate)
+        deletes.is_some_and(|deletes| deletes.in_flight > 0 || deletes.indeterminate)
     }
 }
 

@@ -1,4 +1,8 @@
-//! The part of a simulated client that differs between labs, that is, between simulated stores.
+//! The part of a simulated client that differs between key-value stores.
+//!
+//! Each store implements [`Router`], and [`super::Client`] calls it. For example, the Raft router
+//! sends to the node that it believes to lead and follows redirects, while the ring's router looks
+//! the key up in its copy of the placement map.
 
 use super::workload::Workload;
 use super::{InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -10,9 +14,13 @@ use shardlab_base::machine::{Context, Machine};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_storage::{Key, Value};
 
+/// The context through which a router sends messages and sets timers.
 pub type RouterContext<'t, R> = Context<'t, <R as Router>::Process>;
+/// The message type of the router's lab.
 pub type MessageOf<R> = <<R as Router>::Process as Machine>::Message;
+/// The timer type of the router's lab.
 pub type TimerOf<R> = <<R as Router>::Process as Machine>::Timer;
+/// The type of a scenario's requests to the nodes of the router's lab.
 pub type RequestOf<R> = <<R as Router>::Process as Machine>::Request;
 
 /// Client timers, which each lab embeds in its own timer type.
@@ -38,12 +46,23 @@ pub enum ClientCommand<R: Router> {
 /// The next step for an operation after a response.
 #[derive(Clone, Debug)]
 pub enum ResponseAction<A> {
+    /// Ends the operation with these outcomes.
     Complete(A),
     /// Resends to another node, optionally after a delay.
     Redirect(Option<Duration>),
+    /// Resends after this delay, because the node cannot serve the operation yet.
     RetryAfter(Duration),
     /// Sends the next phase of the operation.
     Continue,
+}
+
+/// The router of a client that has just started.
+#[derive(Debug)]
+pub struct Booted<R> {
+    pub router: R,
+    /// The first operation gets the ID after this one. A router may choose it at random, so that a
+    /// late response from before a restart matches no new operation.
+    pub last_op_id: u32,
 }
 
 /// A store's client protocol: picks the target node, encodes requests and interprets responses.
@@ -66,6 +85,7 @@ pub trait Router: Clone + Debug + Sized {
     /// State kept for each operation in flight.
     type RouteState: Clone + Debug;
 
+    /// Operations beyond this number wait in the queue.
     const MAX_IN_FLIGHT: usize;
     /// Operations beyond this queue length are rejected.
     const MAX_QUEUED: usize;
@@ -77,12 +97,13 @@ pub trait Router: Clone + Debug + Sized {
     /// only orders two trace events, but tests pin the hash of each trace.
     const TRACE_BEFORE_REPLY: bool = false;
 
-    /// Returns the router and the last used operation ID. The first operation gets the one after it.
-    fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
+    /// Creates the router when its client starts or restarts.
+    fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> Booted<Self>;
 
     /// Extracts the client's timer from the lab's timer type; `None` for any other timer.
     fn client_timer(timer: TimerOf<Self>) -> Option<ClientTimer>;
 
+    /// Interprets a request of the scenario.
     fn client_command(request: RequestOf<Self>) -> ClientCommand<Self>;
 
     /// Substitutes a supported operation for one that the store lacks.
@@ -93,7 +114,8 @@ pub trait Router: Clone + Debug + Sized {
     /// Generates a workload operation, incrementing `write_count` for each new value.
     fn generate_op(
         &mut self,
-        (kind, key): (OpKind, Key),
+        kind: OpKind,
+        key: Key,
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
@@ -118,6 +140,7 @@ pub trait Router: Clone + Debug + Sized {
         ctx: &mut RouterContext<'_, Self>,
     ) -> Self::RouteState;
 
+    /// Sends one attempt of the operation, or its next phase.
     fn send(
         &mut self,
         op_id: u32,
@@ -159,6 +182,16 @@ pub trait Router: Clone + Debug + Sized {
     fn record_outcome(&mut self, _op: &Op, _outcome: &Outcome) {}
 }
 
+/// A client's time limits, as the options of a cluster set them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Time limit for one attempt: the `timeout` option.
+    pub attempt: Duration,
+    /// Time limit for all attempts together: the `deadline` option.
+    pub deadline: Duration,
+}
+
+/// The settings of a client. `S` holds those of its router.
 #[derive(Clone, Debug)]
 pub struct Config<S> {
     /// Time limit for one attempt.
@@ -169,8 +202,10 @@ pub struct Config<S> {
 }
 
 impl<S> Config<S> {
+    /// Raises the timeout to at least 1 ms, so that simulated time advances between attempts.
     #[must_use]
-    pub fn new((timeout, deadline): (Duration, Duration), router: S) -> Self {
-        Self { timeout: timeout.max(Duration::millis(1)), deadline, router }
+    pub fn new(timeouts: Timeouts, router: S) -> Self {
+        let timeout = timeouts.attempt.max(Duration::millis(1));
+        Self { timeout, deadline: timeouts.deadline, router }
     }
 }

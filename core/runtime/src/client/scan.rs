@@ -1,8 +1,15 @@
 //! Distributed range scans with a row limit.
 //!
-//! A scan proceeds in rounds. With range partitioning, each round queries one range, whose response
-//! names the next. With hash partitioning, a round scatters to all partitions and merges the
-//! results. Each key is read at some point during the scan; the result is not a snapshot.
+//! A scan asks for the first keys from some start key on, but these may lie on several nodes. The
+//! client therefore collects them in rounds. With range partitioning, each round queries one range,
+//! whose response names the next. With hash partitioning, any partition may hold the next key, so a
+//! single round asks all of them for the full limit and merges their results.
+//!
+//! For example, a scan of 3 keys from `a` gets `a, d, g` from one hash partition and `b, c, k` from
+//! the other, and returns `a, b, c`. With ranges split at `c`, it gets `a, b` from the first range,
+//! and then asks the second for one more key.
+//!
+//! Each key is read at some point during the scan, so the result is not a snapshot.
 
 use super::{Op, OpKind, Outcome, ResponseAction};
 use alloc::boxed::Box;
@@ -14,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
+/// The largest row limit that a scenario can give a scan.
 pub const MAX_SCAN_ROWS: u16 = 1_000;
 
 /// The result of a scan, or one node's part of it.
@@ -23,11 +31,12 @@ pub struct ScanRows {
     pub from: Key,
     /// Sorted by key.
     pub items: Vec<Item>,
-    /// The key at which the scan must resume.
+    /// The key at which the scan must resume; `None` if no further range follows.
     pub next: Option<Key>,
     /// The partitions that this response covers in a scatter-gather round.
     pub partitions: Vec<u32>,
-    /// Precomputed hash of the other fields.
+    /// The hash of the other fields. It is computed once, because the trace hashes the rows at
+    /// every hop.
     digest: u64,
 }
 
@@ -53,20 +62,24 @@ impl ScanRows {
     /// Whether a scan with this limit got as far as `key`, which must not precede the start key.
     #[must_use]
     pub fn covers(&self, limit: u16, key: &Key) -> bool {
-        let last = self.items.last().filter(|_| self.items.len() >= usize::from(limit));
-        last.is_none_or(|last| key.text() <= last.key.text())
+        // A scan that stayed below its limit has reached the end of the key space.
+        self.items.len() < usize::from(limit)
+            || self.items.last().is_none_or(|last| key.text() <= last.key.text())
     }
 
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&Item> {
-        self.items.get(self.items.binary_search_by(|it| it.key.text().cmp(key.text())).ok()?)
+        let index = self.items.binary_search_by(|item| item.key.text().cmp(key.text())).ok()?;
+        self.items.get(index)
     }
 }
 
-/// Returns up to `count` live, owned items in `from..end`.
+/// Serves one node's part of a scan: up to `count` items in `from..end` that the node owns and that
+/// are not deleted.
 pub fn scan_local<T: Keyed + Borrow<Item>>(
     items: &mut CowMap<T>,
-    (from, count): (&Key, u16),
+    from: &Key,
+    count: u16,
     end: Option<&Key>,
     is_owned: &dyn Fn(&Key) -> bool,
 ) -> Vec<Item> {
@@ -86,7 +99,8 @@ pub fn scan_local<T: Keyed + Borrow<Item>>(
 pub fn merge(items: &mut Vec<Item>, new_items: &[Item], count: u16) {
     let count = usize::from(count);
     for item in new_items {
-        match items.binary_search_by(|it| it.key.text().cmp(item.key.text())) {
+        match items.binary_search_by(|known| known.key.text().cmp(item.key.text())) {
+            // A duplicate response repeats keys.
             Ok(_) => {}
             Err(index) if index < count => items.insert(index, item.clone()),
             Err(_) => break,
@@ -103,28 +117,28 @@ pub struct ScanCursor {
     found: Vec<Item>,
     /// Start key of the current round.
     pub from: Key,
+    /// The row limit of the current round.
     pub remaining_rows: u16,
+    /// The merged responses of the current round.
     round_items: Vec<Item>,
     /// Sorted partitions that have responded in this round.
     responded: Vec<u32>,
 }
 
 impl ScanCursor {
+    /// Starts a scan; `None` if the operation is of another kind.
     #[must_use]
     pub fn for_op(op: &Op) -> Option<Box<Self>> {
         let OpKind::Scan(count) = op.kind else { return None };
         let (start_key, from) = (op.key.clone(), op.key.clone());
-        Some(
-            Self {
-                start_key,
-                found: Vec::new(),
-                from,
-                remaining_rows: count,
-                round_items: Vec::new(),
-                responded: Vec::new(),
-            }
-            .into(),
-        )
+        Some(Box::new(Self {
+            start_key,
+            found: Vec::new(),
+            from,
+            remaining_rows: count,
+            round_items: Vec::new(),
+            responded: Vec::new(),
+        }))
     }
 
     #[must_use]
@@ -138,13 +152,16 @@ impl ScanCursor {
         self.responded.clear();
     }
 
-    /// Returns `None` if the response belongs to an earlier round.
+    /// Merges a response into the current round. Returns `None`, and ignores the response, if it
+    /// belongs to an earlier round.
     pub fn add_response(&mut self, rows: &ScanRows) -> Option<()> {
-        (rows.from == self.from).then(|| {
-            merge(&mut self.round_items, &rows.items, self.remaining_rows);
-            self.responded.extend_from_slice(&rows.partitions);
-            self.responded.sort();
-        })
+        if rows.from != self.from {
+            return None;
+        }
+        merge(&mut self.round_items, &rows.items, self.remaining_rows);
+        self.responded.extend_from_slice(&rows.partitions);
+        self.responded.sort();
+        Some(())
     }
 
     /// Starts the next round, or completes the scan. `A` is the client's result type, a list
@@ -156,13 +173,14 @@ impl ScanCursor {
         self.remaining_rows -= self.round_items.len() as u16;
         self.found.append(&mut self.round_items);
         self.reset_round();
-        if let Some(next) = last_response.next.as_ref().filter(|_| self.remaining_rows > 0) {
+        if self.remaining_rows > 0
+            && let Some(next) = &last_response.next
+        {
             self.from = next.clone();
             return ResponseAction::Continue;
         }
         let found = core::mem::take(&mut self.found);
-        ResponseAction::Complete(
-            [Outcome::Rows(ScanRows::new(&self.start_key, found, None, Vec::new()))].into(),
-        )
+        let rows = ScanRows::new(&self.start_key, found, /* next */ None, Vec::new());
+        ResponseAction::Complete([Outcome::Rows(rows)].into())
     }
 }

@@ -9,7 +9,7 @@
 //!
 //! A *batch* is the operations of one request. Its messages and timers use the first one's ID.
 
-use super::router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
+use super::router::{Booted, ClientCommand, ClientTimer, Config, ResponseAction, Router, Timeouts};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -120,9 +120,8 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     const MAX_QUEUED: usize = if SERIAL { 1 } else { 0 };
     const RESEND_TIMER: Option<Timer> = if SERIAL { Some(Timer::Resend) } else { None };
 
-    fn boot(_: &Rc<Config<()>>, _: &mut Context<'_, Process<SERIAL>>) -> (Self, u32) {
-        let last_op_id = 0;
-        (Self, last_op_id)
+    fn boot(_: &Rc<Config<()>>, _: &mut Context<'_, Process<SERIAL>>) -> Booted<Self> {
+        Booted { router: Self, last_op_id: 0 }
     }
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
@@ -198,8 +197,8 @@ struct Harness<const SERIAL: bool> {
 
 impl<const SERIAL: bool> Harness<SERIAL> {
     fn new() -> Self {
-        let (timeout, deadline) = (Duration::millis(100), Duration::millis(250));
-        let config = Rc::new(Config::new((timeout, deadline), ()));
+        let timeouts = Timeouts { attempt: Duration::millis(100), deadline: Duration::millis(250) };
+        let config = Rc::new(Config::new(timeouts, ()));
         let mut rng = Rng::derive(1, 1);
         let mut effects = Vec::new();
         let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);

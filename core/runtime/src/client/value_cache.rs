@@ -1,9 +1,13 @@
-//! Generates workload operations, using the last observed value of a key as the expected value of a
-//! compare-and-swap. Generated text values are unique: `2.7` is the seventh write of client 2.
+//! Generates the operations of a workload for stores that support compare-and-swap.
 //!
-//! *Filler*, made by `Workload::random_value`, is a value that has a size but no stored contents.
-//! Text values are padded only if the scenario sets a value size (`has_explicit_value_size`).
-//! `Value::Tombstone` stands for an absent key.
+//! A compare-and-swap with a random expected value would almost never succeed. The client therefore
+//! remembers the last value that it observed for each key, and expects that one. For example, after
+//! reading `x = 1.3` it generates `cas x 1.3 2.7`, which succeeds unless another client has written
+//! `x` in between.
+//!
+//! Each text value is unique, so that a checker can tell which write a read has seen: `2.7` is the
+//! seventh write of client 2. It is padded only if the scenario sets a value size. A large value is
+//! *filler* instead, which has a size but no stored contents.
 
 use super::workload::Workload;
 use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};
@@ -23,7 +27,9 @@ pub struct ValueCache {
     pending: CowLog<(u64, Value)>,
 }
 
+/// Further keys are not remembered, so a compare-and-swap expects them to be absent.
 const MAX_CACHED_KEYS: usize = 1_000;
+/// The number of observations at which `pending` is applied even if nothing needs it.
 const MAX_PENDING: usize = 1_024;
 /// Larger values are opaque filler instead of text.
 const MAX_READABLE_BYTES: u32 = 100;
@@ -33,6 +39,7 @@ fn padded(unique_id: &str, bytes: usize) -> String {
     format!("{unique_id:.<bytes$}")
 }
 
+/// A value of exactly the workload's size: the padded ID if that is possible, and otherwise filler.
 fn sized_value(unique_id: &str, workload: &Workload, rng: &mut Rng) -> Value {
     if workload.value_bytes <= MAX_READABLE_BYTES
         && unique_id.len() <= workload.value_bytes as usize
@@ -44,9 +51,11 @@ fn sized_value(unique_id: &str, workload: &Workload, rng: &mut Rng) -> Value {
 }
 
 impl ValueCache {
+    /// Completes an operation of the given kind with its values. A write increments `write_count`.
     pub fn generate_op(
         &mut self,
-        (kind, key): (OpKind, Key),
+        kind: OpKind,
+        key: Key,
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
@@ -55,8 +64,7 @@ impl ValueCache {
             return Op { kind, key, value: None, expected: None };
         }
         *write_count += 1;
-        let (client_index, _client_count) = workload.client_slot;
-        let unique_id = format!("{}.{write_count}", client_index + 1);
+        let unique_id = format!("{}.{write_count}", workload.client_slot.index + 1);
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
             OpKind::Put if workload.has_explicit_value_size => {
@@ -69,9 +77,10 @@ impl ValueCache {
             OpKind::Cas => {
                 self.apply_pending();
                 let cached = self.values.get(&key.position()).cloned();
-                let value = match workload.has_explicit_value_size {
-                    true => sized_value(&unique_id, workload, rng),
-                    false => Value::Text(unique_id.into()),
+                let value = if workload.has_explicit_value_size {
+                    sized_value(&unique_id, workload, rng)
+                } else {
+                    Value::Text(unique_id.into())
                 };
                 (Some(value), Some(cached.unwrap_or(Value::Tombstone)))
             }
@@ -92,6 +101,7 @@ impl ValueCache {
         Op { kind, key, value, expected }
     }
 
+    /// Remembers the value that an outcome reveals about the operation's key.
     pub fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
         let value = match outcome {
             Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
@@ -119,7 +129,7 @@ impl ValueCache {
 mod tests {
     use super::*;
     use crate::client::workload::{
-        DEFAULT_VALUE_BYTES, KeyDistribution, KeyGenerator, WritePattern,
+        ClientSlot, DEFAULT_VALUE_BYTES, KeyDistribution, KeyGenerator, WritePattern,
     };
     use shardlab_base::Duration;
 
@@ -137,15 +147,14 @@ mod tests {
             value_bytes: explicit_size.unwrap_or(DEFAULT_VALUE_BYTES),
             has_explicit_value_size: explicit_size.is_some(),
             closed_loop: false,
-            client_slot: (0, 1),
+            client_slot: ClientSlot::SOLE,
         };
         let mut rng = Rng::derive(1, 1);
         let mut cache = ValueCache::default();
         // The IDs are then 1.9, 1.10 and 1.11, which differ in length.
         let mut write_count = 8;
         [(); 3].map(|()| {
-            let op =
-                cache.generate_op((kind, Key::new("k")), &workload, &mut write_count, &mut rng);
+            let op = cache.generate_op(kind, Key::new("k"), &workload, &mut write_count, &mut rng);
             op.value.expect("a write has a value")
         })
     }

@@ -1,5 +1,15 @@
-//! Workload generation in the style of YCSB (Cooper et al., 2010): arrivals, operation mix and key
-//! distribution.
+//! Workload generation in the style of YCSB (Cooper et al., 2010).
+//!
+//! A client makes three random choices for each operation. The pause before it is exponentially
+//! distributed, so that open-loop arrivals form a Poisson process. Its kind is drawn from a mix,
+//! such as 80 % gets and 20 % puts. Its key is drawn as a number from a [`KeyDistribution`], and a
+//! pattern turns that number into text.
+//!
+//! Real traffic favors a few keys, which the Zipf distribution models by giving the key of rank k
+//! the weight 1/k^s. It is sampled by drawing a number below the total weight, and searching for
+//! that number among the running sums. For example, with s = 1, three keys have the sums 1, 1.5 and
+//! 1.83, so a draw of 1.2 selects the second key. To keep the table small, the ranks above
+//! `EXACT_ZIPF_RANKS` are grouped into buckets, within which the choice is uniform.
 
 use super::OpKind;
 use super::pattern::KeyPattern;
@@ -11,7 +21,13 @@ use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_base::{Duration, Rng};
 use shardlab_storage::{Key, Value};
 
+/// The size of a written value unless the scenario sets one.
 pub const DEFAULT_VALUE_BYTES: u32 = 100;
+
+/// The whole, in parts per million.
+const ALL_PPM: u64 = 1_000_000;
+/// About 36 years. Longer intervals could overflow when they are added to a time.
+const MAX_INTERVAL_MICROS: u128 = 1 << 50;
 
 /// One client's workload. The operation mix is in parts per million; the remainder is deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,10 +46,24 @@ pub struct Workload {
     pub has_explicit_value_size: bool,
     /// If true, each interval starts only when the previous operation completes.
     pub closed_loop: bool,
-    /// This client's index, and the number of clients that share the workload.
-    pub client_slot: (u32, u32),
+    pub client_slot: ClientSlot,
 }
 
+/// A client's place among those that share a workload, which keeps their inserted keys apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ClientSlot {
+    /// Zero-based.
+    pub index: u32,
+    /// The number of clients.
+    pub count: u32,
+}
+
+impl ClientSlot {
+    /// The slot of a workload's only client.
+    pub const SOLE: Self = Self { index: 0, count: 1 };
+}
+
+/// How a workload carries out a put.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum WritePattern {
@@ -48,6 +78,7 @@ pub enum WritePattern {
 /// Scan lengths are uniform from 1 to this, as in YCSB.
 const MAX_SCAN_LENGTH: u64 = 100;
 
+/// Chooses the keys of a workload's operations.
 #[derive(Clone, Debug)]
 pub struct KeyGenerator {
     /// A template such as `user:{n}`, which turns a key number into a key.
@@ -60,12 +91,14 @@ pub struct KeyGenerator {
     parsed_pattern: Rc<KeyPattern>,
     /// Keys given as a list. Duplicates raise a key's frequency.
     explicit_keys: Rc<[Key]>,
+    /// Stands in for the list, which may be long, in `Hash` and `PartialEq`.
     explicit_keys_hash: u64,
     /// The pattern's first keys, sharing their allocations with the preloaded data. This cache only
     /// speeds up creating and comparing keys.
     interned: Rc<[Key]>,
 }
 
+/// How often each key is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyDistribution {
     Uniform,
@@ -102,31 +135,40 @@ fn bucket_len(start: u32, count: u32) -> u32 {
     (start / 100).min(count - start)
 }
 
+/// The running sums of the weights of `count` ranks. `exponent` is in thousandths.
+fn cumulative_zipf_weights(count: u32, exponent: u32) -> Vec<u64> {
+    let mut cumulative_weights = Vec::new();
+    let mut sum = 0_u64;
+    // 1/rank^s = 2^(-s · log2(rank)), in 32.32 fixed point.
+    let weight = |rank: u32| {
+        let log = i128::from(log2(u64::from(rank))) * i128::from(exponent) / 1_000;
+        let power = (-log).clamp(i64::MIN.into(), 0) as i64;
+        exp2(power).max(1)
+    };
+    for rank in 1..=count.min(EXACT_ZIPF_RANKS) {
+        sum += weight(rank);
+        cumulative_weights.push(sum);
+    }
+    let mut start = EXACT_ZIPF_RANKS;
+    while start < count {
+        let ranks = bucket_len(start, count);
+        sum = sum.saturating_add(weight(start + ranks.div_ceil(2)) * u64::from(ranks));
+        cumulative_weights.push(sum);
+        start += ranks;
+    }
+    cumulative_weights
+}
+
 impl KeyGenerator {
     /// Precomputes the weights, which clones share.
     #[must_use]
     pub fn new(pattern: &str, count: u32, distribution: KeyDistribution) -> Self {
-        let mut cumulative_weights = Vec::new();
-        if let KeyDistribution::Zipf(exponent) | KeyDistribution::Latest(exponent) = distribution {
-            let mut sum = 0_u64;
-            // 1/rank^s = 2^(-s · log2(rank)), in 32.32 fixed point.
-            let weight = |rank: u32| {
-                let log = i128::from(log2(u64::from(rank))) * i128::from(exponent) / 1_000;
-                let power = (-log).clamp(i64::MIN.into(), 0) as i64;
-                exp2(power).max(1)
-            };
-            for rank in 1..=count.min(EXACT_ZIPF_RANKS) {
-                sum += weight(rank);
-                cumulative_weights.push(sum);
+        let cumulative_weights = match distribution {
+            KeyDistribution::Zipf(exponent) | KeyDistribution::Latest(exponent) => {
+                cumulative_zipf_weights(count, exponent)
             }
-            let mut start = EXACT_ZIPF_RANKS;
-            while start < count {
-                let ranks = bucket_len(start, count);
-                sum = sum.saturating_add(weight(start + ranks.div_ceil(2)) * u64::from(ranks));
-                cumulative_weights.push(sum);
-                start += ranks;
-            }
-        }
+            _ => Vec::new(),
+        };
         Self {
             pattern: pattern.into(),
             count: count.max(1),
@@ -160,20 +202,22 @@ impl KeyGenerator {
         Self { interned: keys[..matching.count()].into(), ..self }
     }
 
+    /// The key with this number: from the list if there is one, and otherwise from the pattern.
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
         let index = usize::try_from(number).ok();
-        let known = index.and_then(|i| self.explicit_keys.get(i).or_else(|| self.interned.get(i)));
+        let known = index
+            .and_then(|index| self.explicit_keys.get(index).or_else(|| self.interned.get(index)));
         known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 
-    /// The number of a client's next new key. Clients use disjoint numbers.
+    /// The number of a client's next new key. The clients take turns, so their numbers are
+    /// disjoint: after 10 initial keys, the first of three clients inserts 10, 13, 16 and so on.
     #[must_use]
-    pub fn new_key_number(&self, write_count: u64, client_slot: (u32, u32)) -> u64 {
-        let (client_index, client_count) = client_slot;
+    pub fn new_key_number(&self, write_count: u64, client_slot: ClientSlot) -> u64 {
         u64::from(self.count)
-            + write_count * u64::from(client_count.max(1))
-            + u64::from(client_index)
+            + write_count * u64::from(client_slot.count.max(1))
+            + u64::from(client_slot.index)
     }
 
     /// Samples a key number for the client in `client_slot`, which has made `write_count` writes.
@@ -182,7 +226,7 @@ impl KeyGenerator {
         kind: OpKind,
         rng: &mut Rng,
         write_count: u64,
-        client_slot: (u32, u32),
+        client_slot: ClientSlot,
     ) -> u64 {
         let inserted = |write_count: u64| self.new_key_number(write_count, client_slot);
         match self.distribution {
@@ -200,7 +244,7 @@ impl KeyGenerator {
             KeyDistribution::Sequential => inserted(write_count),
             KeyDistribution::Hot { keys, share } => {
                 let count = u64::from(self.count);
-                let hot = (count * u64::from(keys) / 1_000_000).clamp(1, count);
+                let hot = (count * u64::from(keys) / ALL_PPM).clamp(1, count);
                 if rng.bernoulli(share) || hot == count {
                     rng.below(hot)
                 } else {
@@ -217,6 +261,7 @@ impl KeyGenerator {
         let index =
             self.cumulative_weights.partition_point(|&weight| weight <= target_weight) as u64;
         let Some(bucket) = index.checked_sub(u64::from(EXACT_ZIPF_RANKS)) else { return index };
+        // The entry stands for a bucket. Find the bucket's first rank, and choose within it.
         let mut start = EXACT_ZIPF_RANKS;
         for _ in 0..bucket {
             start += bucket_len(start, self.count);
@@ -277,9 +322,10 @@ impl Hash for Workload {
 }
 
 impl Workload {
+    /// Draws the kind of the next operation from the mix.
     #[must_use]
     pub fn sample_kind(&self, rng: &mut Rng) -> OpKind {
-        let roll = rng.below(1_000_000) as u32;
+        let roll = rng.below(ALL_PPM) as u32;
         let mut cumulative = 0;
         let shares = [
             (self.get_ppm, OpKind::Get),
@@ -307,19 +353,16 @@ impl Workload {
 
     /// Samples an exponentially distributed interval.
     pub fn sample_interval(&self, rng: &mut Rng) -> Duration {
-        // The factor is in 32.32 fixed point. The upper bound prevents overflow in later sums.
+        // The factor has mean 1 and is in 32.32 fixed point.
         let factor = exponential(rng.next_u64());
-        Duration(((u128::from(self.mean_interval.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50)
-            as u64)
+        let micros = (u128::from(self.mean_interval.0) * u128::from(factor)) >> 32;
+        Duration(micros.clamp(1, MAX_INTERVAL_MICROS) as u64)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// The `client_slot` of client 0 out of 1.
-    const SOLE_CLIENT: (u32, u32) = (0, 1);
 
     #[test]
     fn interning_does_not_change_keys() {
@@ -336,9 +379,9 @@ mod tests {
         let mut rng = Rng::derive(2, 2);
         let mut counts = alloc::vec![0; 100];
         for _ in 0..100_000 {
-            counts
-                [keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT) as usize] +=
-                1;
+            let number =
+                keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, ClientSlot::SOLE);
+            counts[number as usize] += 1;
         }
         counts
     }
@@ -355,7 +398,7 @@ mod tests {
         let (keys, mut rng) =
             (KeyGenerator::new("k{n}", 400_000, KeyDistribution::Zipf(500)), Rng::derive(2, 2));
         let samples: Vec<u64> = (0..100_000)
-            .map(|_| keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT))
+            .map(|_| keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, ClientSlot::SOLE))
             .collect();
         let count_from = |rank: u64| samples.iter().filter(|number| **number >= rank).count();
         assert!((49_000..51_000).contains(&count_from(100_000)), "{}", count_from(100_000));
@@ -369,7 +412,7 @@ mod tests {
     fn latest_favors_recent_existing_keys() {
         let keys = KeyGenerator::new("k{n}", 1_000, KeyDistribution::Latest(990));
         let mut rng = Rng::derive(2, 2);
-        let client_slot = (1, 4);
+        let client_slot = ClientSlot { index: 1, count: 4 };
         let written: Vec<u64> = (0..50)
             .map(|write_count| keys.sample(OpKind::Put, &mut rng, write_count, client_slot))
             .collect();
@@ -391,7 +434,12 @@ mod tests {
         let mut numbers: Vec<u64> = Vec::new();
         for client in 0..3 {
             for count in 0..5 {
-                numbers.push(keys.sample(OpKind::Put, &mut rng, count, (client, 3)));
+                numbers.push(keys.sample(
+                    OpKind::Put,
+                    &mut rng,
+                    count,
+                    ClientSlot { index: client, count: 3 },
+                ));
             }
         }
         numbers.sort_unstable();

@@ -1,10 +1,12 @@
-//! Scenario commands that several labs understand.
+//! Administrative commands that several labs understand, and the goals by which the runtime checks
+//! that they finished.
 
 use super::LabCommand;
 use crate::client::workload::Workload;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 
+/// A command to one node of a key-value store, which translates it into a request of its own type.
 #[derive(Clone, Debug)]
 pub enum AdminCommand {
     /// Decommissions the node.

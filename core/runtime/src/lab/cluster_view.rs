@@ -1,13 +1,18 @@
 //! Typed, read-only access to a cluster, for invariant monitors and view models.
 //!
-//! A *lab* is a kind of simulated system. `World` is the whole simulation, which stores the nodes
-//! of all labs with their types erased; `get::<L>()` downcasts them.
+//! The simulator's `World` stores the nodes of all labs with their types erased. A [`ClusterView`]
+//! narrows it to one cluster, and recovers the types of that cluster's lab. Unlike a node, its user
+//! sees everything: each node's memory, disk and clock, and the state of the network. The terms are
+//! defined in the crate root.
 
 use super::metrics::ClusterMetrics;
 use super::{ClusterSpec, Lab, Lookahead, Message, Process};
 use core::marker::PhantomData;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{DiskProfile, PowerState, World};
+
+/// The loss rate of a link that delivers nothing.
+const TOTAL_LOSS_PPM: u32 = 1_000_000;
 
 /// The current state of the nodes of one cluster of lab `L`.
 #[derive(Debug)]
@@ -18,6 +23,7 @@ pub struct ClusterView<'w, L> {
     lab: PhantomData<L>,
 }
 
+// Deriving `Clone` and `Copy` would require them of `L` too.
 impl<L> Clone for ClusterView<'_, L> {
     fn clone(&self) -> Self {
         *self
@@ -59,6 +65,7 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.nodes.cluster_name(self.cluster_index)
     }
 
+    /// The messages that are on their way from `from` to `to`.
     pub fn in_flight(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = &'w Message> {
         let flights = self.world.in_flight();
         let on_link = flights.filter(move |(flight, _)| (flight.from, flight.to) == (from, to));
@@ -77,6 +84,7 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.nodes
     }
 
+    /// The nodes of this cluster, including its clients.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<'w, L> {
         let cluster_index = self.cluster_index;
         let members =
@@ -107,6 +115,7 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.world.config(node)?.get::<L>()
     }
 
+    /// The contents of the node's disk that would survive a crash.
     #[must_use]
     pub fn durable(&self, node: NodeId) -> Option<&'w L::Durable> {
         self.world.durable(node)?.get::<L>()
@@ -145,22 +154,22 @@ impl<'w, L: Lab> ClusterView<'w, L> {
 
     /// Whether the link is partitioned in either direction.
     #[must_use]
-    pub fn are_partitioned(&self, a: NodeId, b: NodeId) -> bool {
+    pub fn are_partitioned(&self, first: NodeId, second: NodeId) -> bool {
         let network = self.world.network();
-        network.is_partitioned(a, b) || network.is_partitioned(b, a)
+        network.is_partitioned(first, second) || network.is_partitioned(second, first)
     }
 
     /// Whether two nodes cannot exchange messages, because of a partition or a link that loses all.
     #[must_use]
-    pub fn are_disconnected(&self, a: NodeId, b: NodeId) -> bool {
-        self.is_link_dead(a, b) || self.is_link_dead(b, a)
+    pub fn are_disconnected(&self, first: NodeId, second: NodeId) -> bool {
+        self.is_link_dead(first, second) || self.is_link_dead(second, first)
     }
 
     /// Like `are_disconnected`, but for the messages in one direction only.
     #[must_use]
     pub fn is_link_dead(&self, from: NodeId, to: NodeId) -> bool {
         let network = self.world.network();
-        network.is_partitioned(from, to) || network.profile(from, to).loss_ppm >= 1_000_000
+        network.is_partitioned(from, to) || network.profile(from, to).loss_ppm >= TOTAL_LOSS_PPM
     }
 
     /// A cheap test that rules out `are_disconnected` for all pairs of nodes.
@@ -180,14 +189,6 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     }
 }
 
-impl<L> Clone for LabView<'_, L> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-
-impl<L> Copy for LabView<'_, L> {}
-
 /// A cluster's nodes with its settings and metrics.
 #[derive(Debug)]
 pub struct LabView<'w, L> {
@@ -195,6 +196,14 @@ pub struct LabView<'w, L> {
     pub spec: &'w ClusterSpec,
     pub metrics: &'w ClusterMetrics,
 }
+
+impl<L> Clone for LabView<'_, L> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<L> Copy for LabView<'_, L> {}
 
 impl<'w, L: Lab> LabView<'w, L> {
     #[must_use]

@@ -1,9 +1,11 @@
-//! The traits that a lab crate implements.
+//! The traits that a lab crate implements, and the table in which it describes itself.
 //!
-//! Lowercase words such as `when`, `expect`, `load` and `traffic` are scenario keywords. A nemesis
-//! injects random faults, as in Jepsen.
+//! [`Lab`] ties together a lab's types: its nodes, its cluster statement, its metrics and its
+//! invariants. [`LabInfo`] lists its keywords and capabilities, from which the runtime checks
+//! scenarios and builds the language reference. `tests/toy` is a minimal example.
 //!
-//! A `KeywordDoc` pairs a keyword with a line of text.
+//! The terms are defined in the crate root and in [`super`]. Lowercase words such as `when`,
+//! `expect`, `load` and `traffic` are scenario keywords.
 
 use super::{
     AnalysisHooks, CheckInput, ClusterSyntax, ClusterView, CommandHooks, DeclarationInfo,
@@ -96,7 +98,8 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
     /// Learns of a request from the scenario, even if its node is down and never receives it.
     fn observe_request(&mut self, _request: &L::Request) {}
 
-    /// Processes a fault or repair of the network. `observe` omits these, as they belong to no node.
+    /// Processes a fault or repair of the network. `observe` omits these, as they belong to no
+    /// node.
     fn on_network_fault(&mut self, _at: Time, _fault: Fault) {}
 
     /// Checks the cluster's state at the end of the run. Lost keys are reported to `common.ledger`.

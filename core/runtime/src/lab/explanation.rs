@@ -1,16 +1,19 @@
-//! Causal explanations that a lab derives from a trace.
+//! Causal explanations that a lab derives from a trace. When the user selects a client's response,
+//! the lab lists the earlier events that led to it; see [`super::InspectionHooks::explain_event`].
 
 use super::Process;
 use alloc::string::String;
 use shardlab_base::NodeTable;
 use shardlab_sim::Trace;
 
+/// The events of a run so far, with the names of their nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct TraceView<'t> {
     pub trace: &'t Trace<Process>,
     pub nodes: &'t NodeTable,
 }
 
+/// One event in a causal chain, with a description of its part in the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExplanationStep {
     /// Sequence number of the event.

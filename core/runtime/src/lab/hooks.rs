@@ -1,10 +1,8 @@
-//! The traits that a lab's cluster specification implements in addition to [`Setup`], one per
-//! responsibility. Only [`ClusterSyntax::parse`] has no default.
+//! The traits that a lab's spec implements in addition to [`Setup`], one per responsibility. Only
+//! [`ClusterSyntax::parse`] has no default, so a lab implements just the hooks that it needs.
 //!
-//! A lab is one simulated system, such as Raft, and a cluster statement is the scenario line that
-//! declares an instance of it. An operation mode is a per-operation choice, such as `by lease`.
-//! `Setup::Process` is the state machine of one node. `Setup::Built` is the cluster's state outside
-//! its nodes. `CommonConfig` holds the options that all labs share, such as the node count.
+//! The terms are defined in [`super`]. In the signatures, `Self::Process` is the state machine of
+//! one node, and `Self::Built` is the cluster's state outside its nodes.
 
 use super::{
     Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, ExplanationStep, KeyLocation,
@@ -18,13 +16,39 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId};
 use shardlab_sim::Fault;
 
+/// The lowest and highest clock drift among a cluster's nodes, in parts per million. A slow clock
+/// has a negative drift.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DriftRange {
+    pub slowest_ppm: i32,
+    pub fastest_ppm: i32,
+}
+
+/// The node names among a command's arguments.
+#[derive(Clone, Debug, Default)]
+pub struct ReferencedNodes<'c> {
+    pub names: Vec<&'c str>,
+    /// Whether a name must denote exactly one node. Otherwise it may denote a set, such as a rack.
+    pub requires_single_node: bool,
+}
+
+impl<'c> ReferencedNodes<'c> {
+    /// One argument that must name exactly one node.
+    #[must_use]
+    pub fn single(name: &'c str) -> Self {
+        Self { names: Vec::from([name]), requires_single_node: true }
+    }
+}
+
 /// Parses, validates and documents the cluster statement and operation modes.
 pub trait ClusterSyntax: Setup {
+    /// Whether a statement that starts with `keyword` declares a cluster of this lab.
     fn declares_cluster(keyword: &str) -> bool {
         Self::Process::INFO.cluster_keywords.iter().any(|(known, _)| *known == keyword)
     }
 
-    /// Parses the cluster statement after its keyword and name.
+    /// Parses the cluster statement after its keyword and name, into the lab's own options and
+    /// those that all labs share.
     fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
 
     /// Parses one of `KeyValueInfo::operation_modes`.
@@ -47,10 +71,9 @@ pub trait ClusterSyntax: Setup {
     }
 
     /// A warning if the nodes' clock drift is unsafe for this cluster or the given operation modes.
-    /// The range is the lowest and highest drift in the scenario, in parts per million.
     fn clock_drift_warning(
         &self,
-        _drift_range: (i32, i32),
+        _drift: DriftRange,
         _modes: &mut dyn Iterator<Item = Self::Mode>,
     ) -> Option<String> {
         None
@@ -159,6 +182,7 @@ pub trait CommandHooks: Setup {
         None
     }
 
+    /// Assigns the command to a session. The parser calls this only if `session` returns `Some`.
     fn set_session(_command: &mut Self::Command, _session: &str) {}
 
     /// Names that the command introduces, other than nodes, such as that of an inserted row.
@@ -166,15 +190,14 @@ pub trait CommandHooks: Setup {
         Vec::new()
     }
 
-    /// The node names among the command's arguments. A name may also denote a set of nodes (a
-    /// group, rack or geographic region); the flag is true if the command needs exactly one node.
-    fn referenced_nodes(_command: &Self::Command) -> (Vec<&str>, bool) {
-        (Vec::new(), false)
+    /// The node names among the command's arguments, which the parser checks.
+    fn referenced_nodes(_command: &Self::Command) -> ReferencedNodes<'_> {
+        ReferencedNodes::default()
     }
 
     /// `Some(false)` if the command moves a setting, such as Raft's membership, away from its
     /// initial value, `Some(true)` if it moves the setting back, and `None` otherwise. Lets the
-    /// scenario minimizer keep a change together with its reversal. `resolve_name` expands a name
+    /// shrinker keep a change together with its reversal. `resolve_name` expands a name
     /// to plain node names: `n1`, not the cluster-qualified `a.n1`.
     fn restores_initial_state(
         _command: &Self::Command,
@@ -187,6 +210,7 @@ pub trait CommandHooks: Setup {
 
 /// Read-only queries on a running cluster, for the UI, warnings and name resolution.
 pub trait InspectionHooks: Setup {
+    /// Where the cluster stores a key, for the page's key lookup; `None` if the lab cannot tell.
     fn locate_key(
         _cluster: ClusterView<'_, Self::Process>,
         _built: &Self::Built,
@@ -230,6 +254,7 @@ pub trait InspectionHooks: Setup {
 /// The sender, receiver and size of a message.
 #[derive(Clone, Copy, Debug)]
 pub struct Transmission {
+    /// The send event, whose node is the sender.
     pub sent: super::EventMeta,
     pub to: NodeId,
     pub bytes: u32,

@@ -1,7 +1,8 @@
-//! Inputs and results of invariant checks.
+//! The inputs and results of invariant checks.
 //!
-//! A *monitor* follows one cluster's trace events and keeps the state that its invariants need.
-//! A *lab* is one kind of simulated system, and `Observed<L>` is the `CheckInput` of lab `L`.
+//! The run passes each relevant event to the cluster's monitor as an [`Observation`]. An invariant
+//! then reads the monitor's state through a [`CheckInput`], which `Observed<L>` abbreviates for lab
+//! `L`. The terms are defined in the crate root.
 
 use super::{ClusterView, Invariant, Lab, Monitor, Observed};
 use crate::client;
@@ -90,6 +91,7 @@ impl ErasedCheckInput<'_> {
     pub(crate) fn under_replicated(&self) -> u64 {
         let from_ledger = || self.metrics.common.ledger.under_replicated(self.replicas);
         let lacking_replicas = self.monitor.under_replicated(self).unwrap_or_else(from_ledger);
+        // A lost key has no replica at all, whatever the lab counts.
         lacking_replicas.max(self.metrics.common.ledger.lost())
     }
 

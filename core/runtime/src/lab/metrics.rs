@@ -1,14 +1,13 @@
-//! Metrics of a run, updated incrementally from its events.
+//! The metrics of a run, updated incrementally from its events.
 //!
-//! A lab is one kind of simulated system, such as Raft or SQL. A cluster's `ledger` records which
-//! nodes hold each acknowledged write, in order to count lost and unavailable keys.
-//!
-//! A `seq` is an event's index in the trace. A `ScriptEvent` comes from the scenario, such as
-//! the preloading of keys, rather than from a protocol.
+//! The run passes every event to [`RunMetrics`], which keeps a [`ClusterMetrics`] for each cluster.
+//! That in turn counts messages, keeps the ledger up to date with faults, and hands the event on to
+//! the shared client's metrics or to the lab's own [`MetricsCollector`]. The terms, such as
+//! *ledger* and `seq`, are defined in the crate root.
 
 use super::hooks::Transmission;
 use super::read_cost::ReadCost;
-use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
+use super::{ClusterMonitor, EventMeta, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
 use crate::client;
 use crate::client::metrics::CompletedOp;
 use crate::metric::{Backlog, CommonMetrics, Peaks, QueryResult, Series};
@@ -19,8 +18,10 @@ use shardlab_sim::{Event, Fault, SimEventKind, World};
 
 /// Collects the lab-specific metrics of one cluster.
 pub trait MetricsCollector: Default {
+    /// The lab's trace events.
     type Event;
 
+    /// Processes the trace event `seq`, which `node` emitted at time `at`.
     fn record_event(
         &mut self,
         node: NodeId,
@@ -39,6 +40,7 @@ pub trait MetricsCollector: Default {
     where
         Self: 'm;
 
+    /// Called when an operation of the shared client has ended.
     fn record_completion(&mut self, _: &CompletedOp, _: Time) {}
 
     /// Called at least once when the run has ended.
@@ -49,10 +51,12 @@ pub trait MetricsCollector: Default {
         Vec::new()
     }
 
+    /// The change of leadership that an event reports, if any.
     fn leadership_change(_: &Self::Event) -> Option<LeadershipChange> {
         None
     }
 
+    /// The result that an event reports for an attempt by the lab's own client, if any.
     fn attempt_outcome(_: &Self::Event) -> Option<AttemptOutcome> {
         None
     }
@@ -67,6 +71,7 @@ pub trait MetricsCollector: Default {
         None
     }
 
+    /// The value of a metric for one node; `None` if the lab has none.
     fn node_metric(&self, _metric: &str, _: NodeId) -> Option<Number> {
         None
     }
@@ -105,6 +110,7 @@ pub trait MetricsCollector: Default {
 pub struct Alert {
     pub at: Time,
     pub text: alloc::string::String,
+    /// True if the alert announces that an earlier problem has ended.
     pub is_resolved: bool,
 }
 
@@ -116,6 +122,7 @@ pub enum AttemptOutcome {
     Failed,
 }
 
+/// A change in whether a node leads its consensus group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeadershipChange {
     /// Carries the term.
@@ -124,6 +131,7 @@ pub enum LeadershipChange {
     NotLeading,
 }
 
+/// Everything that is measured about one cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterMetrics {
     /// Key accounting and time series.
@@ -134,10 +142,11 @@ pub struct ClusterMetrics {
     pub sent_messages: u64,
     pub sent_bytes: u64,
     pub lost_messages: u64,
-    /// How many table partitions the query of the last `explain` statement reads, out of how many.
-    pub scanned_partitions: Option<(u32, u32)>,
+    /// How many table partitions the query of the last `explain` statement reads.
+    pub scanned_partitions: Option<u32>,
 }
 
+/// The metrics of all clusters of a run.
 #[derive(Clone, Debug, Default)]
 pub struct RunMetrics {
     clusters: Vec<ClusterMetrics>,
@@ -147,6 +156,7 @@ pub struct RunMetrics {
 }
 
 impl RunMetrics {
+    /// Creates empty metrics, whose time series cover a run that lasts until `end`.
     #[must_use]
     pub fn new<'s>(clusters: impl Iterator<Item = &'s Spec>, end: Time) -> Self {
         let new_cluster = |spec: &Spec| ClusterMetrics {
@@ -182,7 +192,9 @@ impl RunMetrics {
         &mut self,
         monitor: &mut ClusterMonitor,
         event: &Event<Process>,
-        (world, nodes, cluster): (&World<Process>, &NodeTable, usize),
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
     ) -> bool {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
         let result =
@@ -209,7 +221,8 @@ impl RunMetrics {
     pub fn record_processing(
         &mut self,
         cluster: usize,
-        (message, elapsed): (&super::Message, Duration),
+        message: &super::Message,
+        elapsed: Duration,
         at: Time,
     ) {
         if let Some(metrics) = self.clusters.get_mut(cluster) {
@@ -224,6 +237,7 @@ impl RunMetrics {
         }
     }
 
+    /// Updates the metrics of the cluster to which the event belongs.
     pub fn consume_event(&mut self, cluster: usize, event: &Event<Process>) {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return };
         if metrics.record_event(event) {
@@ -246,7 +260,7 @@ impl ClusterMetrics {
         self.read_cost.record_event(event);
         match &event.kind {
             SimEventKind::Sent { to, bytes, message } => {
-                let sent = super::EventMeta::of(event);
+                let sent = EventMeta::of(event);
                 self.lab.record_sent(message, Transmission { sent, to: *to, bytes: *bytes });
                 self.sent_messages += 1;
                 self.sent_bytes += u64::from(*bytes);
@@ -264,6 +278,8 @@ impl ClusterMetrics {
             | SimEventKind::Requested { .. }
             | SimEventKind::Replied { .. } => return false,
         }
+        // The event may have changed the ledger. The first one that loses a key or makes one
+        // unavailable is the evidence for a failed verdict.
         if self.common.ledger.lost() > 0 && self.common.first_lost_seq.is_none() {
             self.common.first_lost_seq = Some(event.seq);
         }
@@ -276,16 +292,17 @@ impl ClusterMetrics {
         true
     }
 
+    /// Tells the ledger which copies of keys a fault has destroyed or made unreachable.
     fn record_fault(&mut self, node: NodeId, fault: Fault, now: Time) {
         match fault {
             Fault::Started => {
                 self.common.ledger.clear_memory(node);
-                self.common.ledger.set_running(node, true, now);
+                self.common.ledger.set_running(node, /* running */ true, now);
             }
-            Fault::Resumed => self.common.ledger.set_running(node, true, now),
+            Fault::Resumed => self.common.ledger.set_running(node, /* running */ true, now),
             Fault::Corrupted => self.common.ledger.keep_in_memory(node),
             Fault::Crashed | Fault::Halted | Fault::Paused => {
-                self.common.ledger.set_running(node, false, now);
+                self.common.ledger.set_running(node, /* running */ false, now);
             }
             Fault::Wiped => {
                 self.common.ledger.record_wipe(node, now);
@@ -302,9 +319,9 @@ impl ClusterMetrics {
         let (node, at, seq) = (event.node, event.at, event.seq);
         match traced {
             TraceEvent::Client(client_event) => {
-                if let Some(completed) =
-                    self.client.record_event(node, at, seq, client_event, &mut self.common)
-                {
+                let meta = EventMeta::of(event);
+                let completed = self.client.record_event(meta, client_event, &mut self.common);
+                if let Some(completed) = completed {
                     self.lab.record_completion(&completed, at);
                 }
             }
@@ -319,6 +336,7 @@ impl ClusterMetrics {
     fn record_script_event(&mut self, node: NodeId, at: Time, event: &ScriptEvent) {
         match event {
             ScriptEvent::Loaded(batch) => {
+                // A preloaded key counts as a write that was acknowledged before the run began.
                 for item in &batch.items {
                     self.common.ledger.record_replica(node, item, at);
                     self.common.ledger.record_acked_write(
@@ -328,8 +346,8 @@ impl ClusterMetrics {
                     );
                 }
             }
-            ScriptEvent::Explained { touched, total, .. } => {
-                self.scanned_partitions = Some((*touched, *total));
+            ScriptEvent::Explained { touched, .. } => {
+                self.scanned_partitions = Some(*touched);
             }
             ScriptEvent::Caption(_) | ScriptEvent::Stopped => {}
         }

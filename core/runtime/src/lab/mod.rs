@@ -1,8 +1,24 @@
 //! The interface between the runtime and the labs.
 //!
-//! A lab is one kind of system that a scenario can run. Its crate implements [`Lab`] for a typed
-//! state machine and exports a [`Registration`]. The runtime finds labs in a [`Registry`] and runs
-//! them through type-erased handles such as [`Process`], so one scenario can mix several labs.
+//! A lab's crate implements [`Lab`] for a typed state machine and exports a [`Registration`]. The
+//! runtime finds labs in a [`Registry`] and runs them through type-erased handles such as
+//! [`Process`], so one scenario can mix several labs.
+//!
+//! # Terms
+//!
+//! The crate root defines the general terms, such as *lab*, *cluster* and *ledger*. This module
+//! adds these:
+//!
+//! - A *cluster statement* is the scenario line that declares a cluster, such as `raft 3 nodes`.
+//!   Parsing it yields the lab's *spec*, [`Lab::Spec`], and the [`CommonConfig`] that all labs
+//!   share.
+//! - A *hook* is a method by which a lab customizes the runtime. The spec implements most of them,
+//!   through [`Setup`] and the traits in [`hooks`].
+//! - A *process* is the state machine of one node.
+//! - An *operation mode* is a choice of protocol for one client operation, such as `by lease`.
+//! - A node's *short name*, such as `n1`, is unique in its cluster. Its *full name*, such as
+//!   `a.n1`, adds the cluster's name if the scenario has several.
+//! - A `KeywordDoc` pairs a keyword with one line of help.
 
 mod admin;
 mod analysis;
@@ -32,7 +48,10 @@ pub use definition::{
 };
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
-pub use hooks::{ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks};
+pub use hooks::{
+    ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
+    ReferencedNodes,
+};
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
 };
@@ -41,6 +60,7 @@ pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use placement_view::{KeyLocation, MemberStatus, MemberView, PlacementView, StreamView};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
+pub(crate) use registry::ParsedCommand;
 pub use registry::{Bug, Registration, Registry};
 pub use setup::{
     BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, CommonConfig, JoiningNode,

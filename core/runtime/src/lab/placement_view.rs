@@ -1,4 +1,5 @@
-//! View models of a cluster's key placement and data transfers.
+//! View models of a cluster's key placement and data transfers. A lab fills them in, and the page
+//! draws them as a ring or a table of slots, without knowing the lab.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -6,6 +7,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_placement::{HashedKey, PlacementMap, explain};
 
+/// A node's standing in its cluster's placement map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum MemberStatus {
     Serving,
@@ -34,6 +36,7 @@ pub struct StreamView {
     pub bytes_per_second: u64,
 }
 
+/// One node of a placement map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberView {
     pub status: MemberStatus,
@@ -48,6 +51,7 @@ pub struct MemberView {
 /// A cluster's current placement map.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlacementView {
+    /// The version of the map.
     pub epoch: u32,
     /// Description of the change in progress.
     pub change_description: Option<String>,
@@ -60,6 +64,7 @@ pub struct PlacementView {
     pub streams: Vec<StreamView>,
 }
 
+/// Where a cluster stores one key, and how it finds that place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLocation {
     /// Where the cluster's placement strategy maps the key: a position on the hash ring, or the
@@ -72,6 +77,7 @@ pub struct KeyLocation {
 }
 
 impl KeyLocation {
+    /// Explains the lookup of `key` in `placement`. `owners` are the names of its replicas.
     #[must_use]
     pub fn from_placement(placement: &PlacementMap, key: &str, owners: Vec<String>) -> Self {
         let hashed_key = HashedKey::new(key.as_bytes());

@@ -1,19 +1,22 @@
 //! Attributes messages to client reads, for the `messages-per-read` metric.
 //!
-//! - A client request and its response count if the request is read-only.
-//! - A follower's ReadIndex request and its response always count.
-//! - A Raft heartbeat counts if it confirms leadership for a read. Rounds that a timer or an
-//!   election started, both called *periodic* here, would be sent anyway and do not count.
-//! - A Raft append counts by the fraction of its log entries that are reads.
+//! Dividing all messages by the number of reads would charge reads for writes and for routine
+//! heartbeats. This module instead follows the causal links of the trace. Each message gets a
+//! *share*, which is the fraction of it that is charged to reads, in parts per million. The lab
+//! gives every message a [`MessageRole`], which either fixes its share or lets it inherit the share
+//! of the message that caused it. A share *propagates* if it can be inherited in that way.
 //!
-//! Acknowledgements and commit notifications inherit the share of their cause. A message that
-//! serves several reads counts once. If the network duplicates a message, only the first delivery
-//! passes its share on.
+//! For example, a ReadIndex read on three Raft nodes costs six messages. The client's request and
+//! its response count because the request is read-only. The leader's two heartbeats count because
+//! no timer caused them, and their two acknowledgements inherit that share. Heartbeats that a timer
+//! or an election caused, both called *periodic* here, would be sent anyway and do not count. An
+//! append counts by the fraction of its log entries that are reads.
 //!
-//! A message's *share* is the fraction of it that is charged to reads, in parts per million. A
-//! share *propagates* if messages sent in reaction can inherit it. `seq` is a trace event's
-//! sequence number, and `cause` is the `seq` of the event that led to it.
-//! A *step* is one node's handling of one message, timer or completed disk write.
+//! A message that serves several reads counts once. If the network duplicates a message, only the
+//! first delivery passes its share on.
+//!
+//! A *step* is one node's handling of one message, timer or completed disk write. The crate root
+//! defines an event's `seq` and `cause`.
 
 use super::{Lab, Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -82,6 +85,7 @@ struct Attribution {
     share: u32,
 }
 
+/// The share of a message that serves only reads.
 const FULL_SHARE: u32 = 1_000_000;
 /// Bounds `in_flight`, where messages to a paused node pile up; the oldest are dropped.
 const MAX_IN_FLIGHT: usize = 4_096;
@@ -99,6 +103,22 @@ struct Call {
     op: u32,
     is_read: bool,
     answered: bool,
+}
+
+/// The recent operations of one client, oldest first.
+#[derive(Clone, Debug, Default)]
+struct ClientCalls {
+    calls: VecDeque<Call>,
+    /// The highest operation ID so far. A higher one is new, and needs no search.
+    max_op_id: u32,
+}
+
+/// The part of one message that is charged to reads.
+#[derive(Clone, Copy, Debug)]
+struct Charge {
+    share: u32,
+    /// Whether the messages that this one causes can inherit the share.
+    propagates: bool,
 }
 
 /// The event that a machine is handling.
@@ -119,8 +139,7 @@ pub struct ReadCost {
     /// write, the messages sent when that write completes inherit its share.
     arrivals: VecDeque<Attribution>,
     step: CurrentStep,
-    /// Each client's recent operations and highest operation ID.
-    calls: BTreeMap<NodeId, (VecDeque<Call>, u32)>,
+    clients: BTreeMap<NodeId, ClientCalls>,
 }
 
 impl ReadCost {
@@ -133,7 +152,7 @@ impl ReadCost {
     pub fn record_event(&mut self, event: &Event<Process>) {
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
-                let (share, propagates) = self.attribute(event, *to, message);
+                let Charge { share, propagates } = self.attribute(event, *to, message);
                 self.message_millionths += u64::from(share);
                 if propagates {
                     let attribution = Attribution { seq: event.seq, node: *to, share };
@@ -191,38 +210,40 @@ impl ReadCost {
         track(&mut self.arrivals, attribution, MAX_ARRIVALS);
     }
 
-    /// Returns a message's read share and whether it propagates.
-    fn attribute(&mut self, event: &Event<Process>, to: NodeId, message: &Message) -> (u32, bool) {
+    /// Decides the charge for a message that `event` sends.
+    fn attribute(&mut self, event: &Event<Process>, to: NodeId, message: &Message) -> Charge {
         let is_current_step = self.step.seq == event.cause;
         let inherited = if is_current_step { self.step.share } else { 0 };
         let is_periodic = is_current_step && self.step.is_periodic;
         match message.role() {
-            MessageRole::Other => (0, false),
+            MessageRole::Other => Charge { share: 0, propagates: false },
             MessageRole::Request { op, is_read, propagates } => {
-                (self.record_request(event.node, op, is_read), propagates)
+                Charge { share: self.record_request(event.node, op, is_read), propagates }
             }
-            MessageRole::Response(op) => (self.record_response(to, op), false),
-            MessageRole::Weighted(share) => (share, true),
-            MessageRole::ReadSupport => (FULL_SHARE, false),
-            MessageRole::Inherit => (inherited, false),
-            MessageRole::InheritAndPropagate => (inherited, true),
-            MessageRole::HeartbeatRound => (if is_periodic { 0 } else { FULL_SHARE }, true),
+            MessageRole::Response(op) => {
+                Charge { share: self.record_response(to, op), propagates: false }
+            }
+            MessageRole::Weighted(share) => Charge { share, propagates: true },
+            MessageRole::ReadSupport => Charge { share: FULL_SHARE, propagates: false },
+            MessageRole::Inherit => Charge { share: inherited, propagates: false },
+            MessageRole::InheritAndPropagate => Charge { share: inherited, propagates: true },
+            MessageRole::HeartbeatRound => {
+                Charge { share: if is_periodic { 0 } else { FULL_SHARE }, propagates: true }
+            }
         }
     }
 
     /// Marks the call as answered and returns the response's share.
     fn record_response(&mut self, client: NodeId, op: u32) -> u32 {
-        let calls = self.calls.get_mut(&client);
-        let call = calls.and_then(|(calls, _)| calls.iter_mut().rev().find(|call| call.op == op));
-        call.map_or(0, |call| {
-            call.answered = true;
-            if call.is_read { FULL_SHARE } else { 0 }
-        })
+        let Some(ClientCalls { calls, .. }) = self.clients.get_mut(&client) else { return 0 };
+        let Some(call) = calls.iter_mut().rev().find(|call| call.op == op) else { return 0 };
+        call.answered = true;
+        if call.is_read { FULL_SHARE } else { 0 }
     }
 
     /// Remembers the call and returns the request's share.
     fn record_request(&mut self, client: NodeId, op: u32, is_read: bool) -> u32 {
-        let (calls, max_op_id) = self.calls.entry(client).or_default();
+        let ClientCalls { calls, max_op_id } = self.clients.entry(client).or_default();
         // An ID repeats on a retry, or after a client restart.
         if op <= *max_op_id
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
@@ -230,8 +251,8 @@ impl ReadCost {
             (call.is_read, call.answered) = (is_read, false);
         } else {
             while calls.len() >= MAX_PENDING_CALLS
-                || calls.len() >= MAX_RECENT_CALLS
-                    && calls.front().is_some_and(|call| call.answered)
+                || (calls.len() >= MAX_RECENT_CALLS
+                    && calls.front().is_some_and(|call| call.answered))
             {
                 calls.pop_front();
             }
@@ -252,11 +273,15 @@ fn track(attributions: &mut VecDeque<Attribution>, attribution: Attribution, cap
     }
 }
 
+/// Removes and returns the share of the event `seq`; zero if it has none. The attributions are
+/// sorted by `seq`, because events are recorded in order.
 #[inline]
 fn take_share(attributions: &mut VecDeque<Attribution>, seq: u32) -> u32 {
     if attributions.is_empty() {
         return 0;
     }
-    let index = attributions.binary_search_by_key(&seq, |attribution| attribution.seq);
-    index.ok().and_then(|at| attributions.remove(at)).map_or(0, |attribution| attribution.share)
+    let Ok(index) = attributions.binary_search_by_key(&seq, |attribution| attribution.seq) else {
+        return 0;
+    };
+    attributions.remove(index).map_or(0, |attribution| attribution.share)
 }

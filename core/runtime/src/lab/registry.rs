@@ -1,10 +1,11 @@
 //! The set of labs that a scenario can use.
 //!
-//! A lab is a plug-in that simulates one kind of system, such as Raft, and adds keywords to the
-//! scenario language. A `KeywordDoc` is a (keyword, description) pair.
+//! The runtime depends on no lab, so the application tells it which ones exist. Each lab exports a
+//! [`Registration`], which holds its keywords and pointers to its parsers, and the application
+//! lists these in a [`Registry`]. When the parser meets `raft 3 nodes`, for example, it asks the
+//! registry which lab owns the keyword `raft`, and lets that lab parse the rest of the line.
 //!
-//! A *cluster statement* is a scenario line that declares a cluster, such as `raft 3 nodes`. A
-//! *planted bug* is a deliberate protocol error that a scenario can enable to test the checkers.
+//! The terms are defined in the crate root and in [`super`].
 
 use super::{
     ClusterSyntax, CommandHooks, CommonConfig, DeclarationInfo, Invariant, InvariantRef, Lab,
@@ -33,6 +34,14 @@ type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 /// Calls `AnalysisHooks::plan`; returns `None` if the lab has no such hooks.
 type Planner = fn(&Scenario, &Rc<Files>, &Precomputed) -> Option<Box<dyn Precomputation>>;
 
+/// A lab-specific command as it is written, such as `campaign n3`.
+pub(crate) struct ParsedCommand {
+    pub(crate) keyword: &'static str,
+    /// The names of the nodes that the command addresses; empty means all nodes.
+    pub(crate) target_nodes: Vec<String>,
+    pub(crate) command: LabCommand,
+}
+
 /// The entry points of one lab.
 ///
 /// Each lab crate exports one as a `static`, so the closures in `Registration::of` are
@@ -44,14 +53,15 @@ pub struct Registration {
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
     /// Whether a keyword starts one of this lab's cluster statements.
     declares_cluster: fn(&str) -> bool,
-    /// Returns the names of the target nodes and the command.
-    parse_command: Parser<(Vec<String>, LabCommand)>,
+    /// Parses one of the lab's commands after its keyword.
+    parse_command: fn(&'static str, &mut Reader<'_, '_>) -> ParseResult<ParsedCommand>,
     /// Parses the mode of a client operation, such as `lease` in `get x by lease`.
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
     /// The lab's sections of the scenario language reference.
     reference_sections: fn() -> Vec<ReferenceSection>,
     bugs: fn() -> Vec<KeywordDoc>,
     find_invariant: fn(&str) -> Option<InvariantRef>,
+    /// Combines a metric over this lab's clusters among the given ones.
     aggregate_metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
     pub(crate) plan_precomputation: Planner,
 }
@@ -76,8 +86,8 @@ impl Registration {
             completions: L::Spec::completions,
             declares_cluster: L::Spec::declares_cluster,
             parse_command: |keyword, reader| {
-                L::Spec::parse_command(keyword, reader)
-                    .map(|(nodes, lab_command)| (nodes, LabCommand::new::<L>(lab_command)))
+                let (target_nodes, command) = L::Spec::parse_command(keyword, reader)?;
+                Ok(ParsedCommand { keyword, target_nodes, command: LabCommand::new::<L>(command) })
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             reference_sections: L::Spec::reference_sections,
@@ -158,9 +168,9 @@ impl Registry {
     /// Looks a planted bug up by keyword or legacy alias.
     #[must_use]
     pub fn bug(self, keyword: &str) -> Option<Bug> {
-        self.bugs()
-            .find(|(known, _)| *known == aliases::resolve(aliases::BUGS, keyword))
-            .map(|(known, _)| Bug(known))
+        let canonical = aliases::resolve(aliases::BUGS, keyword);
+        let (known, _description) = self.bugs().find(|(known, _)| *known == canonical)?;
+        Some(Bug(known))
     }
 
     /// Looks an invariant up by keyword, first among the client invariants that no lab owns.
@@ -201,24 +211,24 @@ impl Registry {
         self.iter().flat_map(|lab| (lab.reference_sections)())
     }
 
-    /// Parses a lab-specific command, if one is next: its keyword, target nodes and the command.
-    /// A shared command goes to the first lab that `is_addressed`, or else to the first that has it.
+    /// Parses a lab-specific command, if one is next. A command that several labs share goes to the
+    /// first lab that `is_addressed`, or else to the first that has it.
     pub(crate) fn parse_command(
         self,
         is_addressed: impl Fn(&Registration) -> bool,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<Option<(&'static str, Vec<String>, LabCommand)>> {
+    ) -> ParseResult<Option<ParsedCommand>> {
         let next = reader.peek_text();
         let candidates = self.iter().filter_map(|lab| {
             let command = lab.info.commands.iter().find(|command| command.keyword == next)?;
             Some((lab, command.keyword))
         });
+        // `false` sorts first, so an addressed lab wins, and ties go to the earlier lab.
         let Some((lab, keyword)) = candidates.min_by_key(|(lab, _)| !is_addressed(lab)) else {
             return Ok(None);
         };
         reader.next_token();
-        let (nodes, lab_command) = (lab.parse_command)(keyword, reader)?;
-        Ok(Some((keyword, nodes, lab_command)))
+        (lab.parse_command)(keyword, reader).map(Some)
     }
 
     /// Parses the mode that follows `by` in a client operation.

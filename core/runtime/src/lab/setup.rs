@@ -1,12 +1,12 @@
 //! How a lab builds a cluster from its parsed statement. Its other hooks are in [`super::hooks`].
 //!
-//! A *lab* is one simulated system, such as Raft. Each node runs a state machine in the simulator's
-//! `World`. A node's *short name* (`n1`) is unique in its cluster; its *full name* (`a.n1`) adds
-//! the cluster's name if the scenario has several. A *planted bug* is a deliberate protocol fault.
-//! To *preload* is to store keys before the run starts.
+//! Before a run starts, the runtime calls [`Setup::build`] for each cluster. The lab registers its
+//! nodes through a [`Builder`] and gives each a configuration, from which the node boots. Later
+//! statements such as `join n4` reach the lab as a [`TopologyChange`]. The terms are defined in the
+//! crate root and in [`super`].
 
 use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
-use crate::client::{Op, OpKind};
+use crate::client::{Op, OpKind, Timeouts};
 use crate::session::precomputed::Precomputed;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -40,19 +40,20 @@ pub struct CommonConfig {
     pub strategy: Strategy,
     /// Initial node count.
     pub nodes: u32,
+    /// The number of copies of each key.
     pub replicas: u32,
-    /// The client's per-attempt timeout and overall deadline.
-    pub timeout_and_deadline: (Duration, Duration),
+    pub timeouts: Timeouts,
 }
 
 impl CommonConfig {
+    /// The defaults, which the options of the cluster statement then override.
     #[must_use]
     pub fn new(strategy: Strategy) -> Self {
         Self {
             strategy,
             nodes: 3,
             replicas: 1,
-            timeout_and_deadline: (Duration::millis(250), Duration::seconds(1)),
+            timeouts: Timeouts { attempt: Duration::millis(250), deadline: Duration::seconds(1) },
         }
     }
 
@@ -77,22 +78,21 @@ impl CommonConfig {
     /// The first attempt always gets its full timeout. Call this after all options are parsed, so
     /// that the result does not depend on their order.
     pub(super) fn extend_deadline_to_timeout(&mut self) {
-        let (timeout, deadline) = &mut self.timeout_and_deadline;
-        *deadline = (*deadline).max(*timeout);
+        self.timeouts.deadline = self.timeouts.deadline.max(self.timeouts.attempt);
     }
 
     /// Parses a `timeout` or `deadline` option; returns false if neither is next.
     pub fn parse_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
-        let (timeout, deadline) = &mut self.timeout_and_deadline;
         match reader.peek_text() {
             "timeout" => {
                 reader.next_token();
-                *timeout = reader.duration("a client timeout per attempt")?;
-                *deadline = (*deadline).max(*timeout);
+                self.timeouts.attempt = reader.duration("a client timeout per attempt")?;
+                self.extend_deadline_to_timeout();
             }
             "deadline" => {
                 reader.next_token();
-                *deadline = reader.duration("a client deadline across all attempts")?;
+                self.timeouts.deadline =
+                    reader.duration("a client deadline across all attempts")?;
             }
             _ => return Ok(false),
         }
@@ -174,6 +174,7 @@ pub enum NoCommand {}
 
 /// Runtime services available to a lab while it builds or changes a cluster.
 pub trait BuildContext {
+    /// The statement of the cluster that is being built.
     fn cluster(&self) -> &ClusterSpec;
     /// The planted bugs that the scenario enables.
     fn bugs(&self) -> &[Bug];
@@ -186,8 +187,8 @@ pub trait BuildContext {
     fn location(&self, short_name: &str, full_name: &str) -> FailureDomain;
     /// The racks and regions of the scenario.
     fn locations(&self) -> &[crate::scenario::ast::LocationSpec];
-    /// The longest round-trip time between two of `nodes`, which must be registered. Uses the median
-    /// latencies that untimed statements set, and ignores faults.
+    /// The longest round-trip time between two of `nodes`, which must be registered. Uses the
+    /// median latencies that untimed statements set, and ignores faults.
     fn max_round_trip(&self, nodes: &[NodeId]) -> Duration;
     /// The operations that the scenario's clients will send to the cluster.
     fn planned_operations(&self) -> Vec<PlannedOperation>;
@@ -209,6 +210,7 @@ pub trait BuildContext {
     fn world(&mut self) -> &mut World<Process>;
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
+    /// Sends a request to a node, as a statement of the scenario would.
     fn request(&mut self, node: NodeId, request: Request);
     /// Sends a request that takes much real time to handle. The node first computes the result in
     /// short steps, while simulated time stands still, and then receives the request before any
@@ -283,6 +285,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     /// The node that holds the placement map or represents the cluster.
     fn coordinator(built: &Self::Built) -> NodeId;
 
+    /// Carries out a change to the running cluster. The default ignores it.
     fn apply_change(
         &self,
         _built: &Self::Built,
@@ -307,6 +310,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
 
 /// Properties of a cluster that depend on its options. The fixed ones are in [`super::LabInfo`].
 pub trait Capabilities {
+    /// Whether the cluster elects a leader, so that statements can use the name `leader`.
     fn has_leader(&self) -> bool {
         false
     }
@@ -316,6 +320,7 @@ pub trait Capabilities {
         false
     }
 
+    /// Whether any node acts on its wall clock. If none does, shifting that clock has no effect.
     fn uses_wall_clock(&self, _common: &CommonConfig, _activity: ScenarioActivity) -> bool {
         true
     }

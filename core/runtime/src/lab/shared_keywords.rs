@@ -1,4 +1,5 @@
-//! Keywords that several labs list in their tables.
+//! Keywords that several labs list in their tables. Defining them once gives a metric the same
+//! meaning and help text in every lab.
 
 use shardlab_base::text::{KeywordDoc, MetricDoc};
 
@@ -42,6 +43,7 @@ pub const fn concat<T: Copy, const N: usize>(mut tables: &[&[T]]) -> [T; N] {
     // Any entry serves as the initial value, because all are overwritten.
     let mut all = [tables[0][0]; N];
     let mut unfilled = all.as_mut_slice();
+    // A `const fn` cannot use iterators, so the tables are consumed by pattern.
     while let [table, rest @ ..] = tables {
         let (target, tail) = unfilled.split_at_mut(table.len());
         target.copy_from_slice(table);

@@ -1,6 +1,9 @@
 //! Parses placement strategies and their options, for simulated clusters and placement analyses.
 //!
-//! A placement analysis only computes which node owns each key; it simulates no nodes or messages.
+//! A strategy decides which node owns a key; `shardlab_placement` implements them. In the statement
+//! `ring 10 nodes, 150 vnodes, hash murmur3`, the keyword selects a strategy with its default
+//! parameters, and each comma-separated option then changes one of them. An option starts either
+//! with a number or with a word, and which options are valid depends on the strategy.
 //!
 //! `reader.accept` consumes a token if it is next. The string passed to `word`, `text`, `count` or
 //! `fraction` describes the expected value for error messages. `count` also takes the allowed
@@ -12,6 +15,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 use shardlab_base::hash::HashFunction;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
@@ -25,12 +29,15 @@ use shardlab_placement::{Maglev, Strategy};
 const MAX_VNODES: u64 = 10_000;
 const MAX_RING_POINTS: u64 = 500_000;
 const MAX_SLOTS: u64 = 65_536;
+/// The size of a Maglev table is a prime.
 const MAX_MAGLEV_SIZE: u64 = 5_000_011;
 /// Lower, because a simulated cluster rebuilds the table whenever its topology changes.
 const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
 /// Maximum number of explicit ring points, split points or list values.
 const MAX_VALUES: usize = 1_000;
+const PPM_PER_PERCENT: u32 = 10_000;
 
+/// The keyword and description of each strategy.
 pub const STRATEGIES: &[KeywordDoc] = &[
     ("ring", "consistent hashing; a key belongs to the next node clockwise on the ring"),
     ("modulo", "the key's hash modulo the node count"),
@@ -118,12 +125,8 @@ fn parse_keyword_option(
             let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
             let position_ppm = reader.fraction("a ring position")?;
-            // Scale the position from parts per million to the 64-bit hash space.
             let mut updated = points.to_vec();
-            updated.push((
-                name,
-                ((u128::from(position_ppm) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
-            ));
+            updated.push((name, ring_position(position_ppm)));
             if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
             }
@@ -137,15 +140,7 @@ fn parse_keyword_option(
             "hash",
         ) => {
             reader.next_token();
-            // The error message takes (keyword, description) pairs; these have no description.
-            let known: Vec<(&str, &str)> =
-                HashFunction::ALL.iter().map(|hash_function| (hash_function.name(), "")).collect();
-            let Some(token) = reader.next_token() else {
-                return reader.expected_next("a hash function, such as `murmur3`");
-            };
-            let Some(hash_function) = HashFunction::from_name(token.raw) else {
-                return reader.fail_unknown_keyword("hash function", token, &known);
-            };
+            let hash_function = parse_hash_function(reader)?;
             if let Strategy::Ring { space, .. } = strategy {
                 *space = match space {
                     HashSpace::Hash32(_) => HashSpace::Hash32(hash_function),
@@ -208,6 +203,26 @@ fn parse_keyword_option(
     Ok(true)
 }
 
+/// Scales a position from parts per million to the 64-bit hash space. 100 % is its last point.
+fn ring_position(position_ppm: u32) -> u64 {
+    let position = (u128::from(position_ppm) << 64) / 1_000_000;
+    u64::try_from(position).unwrap_or(u64::MAX)
+}
+
+fn parse_hash_function(reader: &mut Reader<'_, '_>) -> ParseResult<HashFunction> {
+    let Some(token) = reader.next_token() else {
+        return reader.expected_next("a hash function, such as `murmur3`");
+    };
+    if let Some(hash_function) = HashFunction::from_name(token.raw) {
+        return Ok(hash_function);
+    }
+    // The error message takes keywords with descriptions, but these have none.
+    let known: Vec<(&str, &str)> =
+        HashFunction::ALL.iter().map(|hash_function| (hash_function.name(), "")).collect();
+    reader.fail_unknown_keyword("hash function", token, &known)
+}
+
+/// Whether the next option starts with a number. A quoted value such as `"1"` does not.
 fn starts_with_digit(reader: &Reader<'_, '_>) -> bool {
     reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit())
         && reader.peek().is_some_and(|token| token.kind == TokenKind::Word)
@@ -250,6 +265,20 @@ fn parse_level(reader: &mut Reader<'_, '_>, key_part_index: u32) -> ParseResult<
     Ok(PartitionLevel { column, key_part_index: (!is_whole_key).then_some(key_part_index), method })
 }
 
+/// Parses `25% over`, which is how far a node's load may exceed the mean under bounded loads.
+fn parse_load_bound(reader: &mut Reader<'_, '_>, strategy: &mut Strategy) -> ParseResult<()> {
+    let slack_ppm = reader.fraction("the allowed load above the mean")?;
+    if reader.accept("over")
+        && let Strategy::Bounded { slack_percent, .. } = strategy
+    {
+        *slack_percent = (slack_ppm / PPM_PER_PERCENT).max(1);
+        return Ok(());
+    }
+    reader.fail(String::from(
+        "a percentage is only valid as the load bound of `bounded`, as in `25% over`",
+    ))
+}
+
 /// Effectively unbounded: each option checks its own range.
 const MAX_COUNT: u64 = 1 << 40;
 
@@ -260,28 +289,22 @@ fn parse_numeric_option(
     is_simulated: bool,
 ) -> ParseResult<()> {
     if reader.peek_text().ends_with('%') {
-        let slack_ppm = reader.fraction("the allowed load above the mean")?;
-        return match (&mut config.strategy, reader.accept("over")) {
-            (Strategy::Bounded { slack_percent, .. }, true) => {
-                *slack_percent = (slack_ppm / 10_000).max(1);
-                Ok(())
-            }
-            _ => reader.fail(String::from(
-                "a percentage is only valid as the load bound of `bounded`, as in `25% over`",
-            )),
-        };
+        return parse_load_bound(reader, &mut config.strategy);
     }
     let count = reader.count("a number of nodes, vnodes or replicas", 0, MAX_COUNT)?;
     let option = reader.peek_text();
-    let check_range = |low: u64, high: u64| match count {
-        n if (low..=high).contains(&n) => Ok(n as u32),
-        _ => Err(format!("expected {low} to {high} {option}, found {count}")),
+    // Stores the count in `setting` if it is within the option's range.
+    let set = |setting: &mut u32, allowed: RangeInclusive<u64>| {
+        if !allowed.contains(&count) {
+            let (low, high) = allowed.into_inner();
+            return Err(format!("expected {low} to {high} {option}, found {count}"));
+        }
+        *setting = count as u32;
+        Ok(())
     };
     let result = match (option, &mut config.strategy) {
-        ("nodes" | "node", _) => check_range(1, MAX_NODES).map(|n| config.nodes = n),
-        ("replicas" | "replica" | "copies", _) if is_simulated => {
-            check_range(1, 8).map(|n| config.replicas = n)
-        }
+        ("nodes" | "node", _) => set(&mut config.nodes, 1..=MAX_NODES),
+        ("replicas" | "replica" | "copies", _) if is_simulated => set(&mut config.replicas, 1..=8),
         (
             "vnodes" | "vnode",
             Strategy::Ring {
@@ -289,7 +312,7 @@ fn parse_numeric_option(
                 space: HashSpace::Hash64(_) | HashSpace::Hash32(_) | HashSpace::Md5,
             }
             | Strategy::Bounded { vnodes, .. },
-        ) => check_range(1, MAX_VNODES).map(|n| *vnodes = n),
+        ) => set(vnodes, 1..=MAX_VNODES),
         (
             "bits",
             Strategy::Ring {
@@ -310,20 +333,21 @@ fn parse_numeric_option(
             Ok(())
         }
         // Explicit points override the options for hashed ones, whichever is written first.
-        ("vnodes" | "vnode", Strategy::ManualRing { .. }) => check_range(1, MAX_VNODES).map(drop),
+        ("vnodes" | "vnode", Strategy::ManualRing { .. }) => {
+            let mut ignored_vnodes = 0;
+            set(&mut ignored_vnodes, 1..=MAX_VNODES)
+        }
         ("bits", Strategy::ManualRing { .. }) if count == 64 => Ok(()),
         ("slots", Strategy::Maglev { size }) => {
-            check_range(7, if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE })
-                .map(|n| *size = n)
+            let max_size = if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE };
+            set(size, 7..=max_size)
         }
-        ("slots" | "shards", Strategy::Slots { count, .. }) => {
-            check_range(1, MAX_SLOTS).map(|n| *count = n)
-        }
-        ("probes", Strategy::MultiProbe { probes }) => check_range(1, 1_000).map(|n| *probes = n),
-        ("children", Strategy::Skeleton { fanout }) => check_range(2, 64).map(|n| *fanout = n),
-        ("buckets", Strategy::Anchor { capacity }) => check_range(1, 65_536).map(|n| *capacity = n),
+        ("slots" | "shards", Strategy::Slots { count, .. }) => set(count, 1..=MAX_SLOTS),
+        ("probes", Strategy::MultiProbe { probes }) => set(probes, 1..=1_000),
+        ("children", Strategy::Skeleton { fanout }) => set(fanout, 2..=64),
+        ("buckets", Strategy::Anchor { capacity }) => set(capacity, 1..=65_536),
         ("ranges", Strategy::Range { ranges_per_node, .. }) => {
-            let result = check_range(1, 1_000).map(|n| *ranges_per_node = n);
+            let result = set(ranges_per_node, 1..=1_000);
             // In `4 ranges each`, skip `ranges` here; the last word is consumed after the match.
             if reader.peek_second().is_some_and(|token| token.raw == "each") {
                 reader.next_token();
@@ -344,6 +368,7 @@ fn parse_numeric_option(
             option_hint(strategy, is_simulated),
         )),
     };
+    // Consume the option's word first, so that an error points at it.
     reader.next_token();
     match result {
         Ok(()) => Ok(()),

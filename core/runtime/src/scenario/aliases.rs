@@ -3,7 +3,7 @@
 //! Shared links embed their scenario text, so a renamed keyword must keep parsing. The parser
 //! resolves an alias only where it expects a keyword of that category, never in a name or a key.
 //! Completion, suggestions and the reference documentation show only canonical names. Aliases of
-//! the options of labs and of the nemesis (the random fault injector) are not in these tables; they
+//! the options of labs and of the nemesis are not in these tables, because they
 //! are handled where those options are parsed. The keywords of removed features, and their aliases,
 //! are listed in [`super::removed`].
 

@@ -1,11 +1,11 @@
 //! The abstract syntax tree of a scenario.
 //!
-//! A *lab* is a kind of simulated system, such as Raft or the hash ring. A *session* here is a
-//! named database session, such as `t1`.
+//! The parser produces a [`Scenario`], and the session turns it into a run. The tree still refers
+//! to nodes by name, because nodes get their IDs only when they join the run. The terms are defined
+//! in [`super`].
 //!
 //! On a cluster's `lab_spec`, `lab()` gives the fixed properties of its lab, and `capabilities()`
-//! those that depend on the cluster's options. A *sweep* reruns a scenario for each value of one
-//! parameter.
+//! those that depend on the cluster's options.
 
 use super::nemesis::NemesisSpec;
 use super::vary::VarySpec;
@@ -34,6 +34,7 @@ pub struct Scenario {
     pub summary: String,
     pub tags: Vec<String>,
     pub seed: u64,
+    /// `None` if the scenario has no `end` line, so that the runtime chooses when the run ends.
     pub end: Option<Time>,
     /// Ordered by `add_cluster`.
     pub clusters: Vec<ClusterSpec>,
@@ -59,9 +60,10 @@ impl Scenario {
     /// Adds a cluster, keeping those that `load` can fill with keys first. This order determines
     /// node IDs, and so the hash of the run's events, which tests pin.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
-        let index = match spec.lab_spec.lab().holds_keys() {
-            true => self.key_holding_clusters().count(),
-            false => self.clusters.len(),
+        let index = if spec.lab_spec.lab().holds_keys() {
+            self.key_holding_clusters().count()
+        } else {
+            self.clusters.len()
         };
         self.clusters.insert(index, spec);
     }
@@ -128,17 +130,19 @@ impl Scenario {
     /// workload, or the swept parameter is the number of virtual nodes.
     #[must_use]
     pub fn is_placement_sweep(&self) -> bool {
-        // A precomputed lab only calculates where keys are placed and serves no requests, so
-        // traffic counts only if there is another kind of cluster.
-        let has_traffic =
-            self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
-                && !self.active_clusters().all(|it| it.lab_spec.lab().is_analysis());
-        let has_builtin_workload =
-            self.active_clusters().any(|it| it.lab_spec.capabilities().has_builtin_workload());
-        self.vary.as_ref().is_some_and(|it| it.parameter == "vnodes")
-            || !has_traffic && !has_builtin_workload
+        let varies_vnodes = self.vary.as_ref().is_some_and(|vary| vary.parameter == "vnodes");
+        let is_traffic = |statement: &Statement| matches!(statement.command, Command::Traffic(_));
+        // A placement analysis serves no requests, so traffic counts only if there is another kind
+        // of cluster.
+        let has_traffic = self.statements.iter().any(is_traffic)
+            && !self.active_clusters().all(|cluster| cluster.lab_spec.lab().is_analysis());
+        let has_builtin_workload = self
+            .active_clusters()
+            .any(|cluster| cluster.lab_spec.capabilities().has_builtin_workload());
+        varies_vnodes || !(has_traffic || has_builtin_workload)
     }
 
+    /// A notice for the user if some `load` stores only a sample of its keys.
     #[must_use]
     pub fn sampling_notice(&self) -> Option<String> {
         self.loads.iter().find_map(LoadSpec::sampling_notice)
@@ -149,15 +153,17 @@ impl Scenario {
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(lab_spec.lab().invariants, keyword)
-            || lab_spec.lab().has_clients()
-                && contains_keyword(client::keywords::INVARIANTS, keyword)
+            || (lab_spec.lab().has_clients()
+                && contains_keyword(client::keywords::INVARIANTS, keyword))
     }
 
+    /// Whether the cluster with this index reports the metric.
     #[must_use]
     pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(lab_spec.lab().metrics, keyword)
-            || lab_spec.lab().has_clients() && contains_keyword(client::keywords::METRICS, keyword)
+            || (lab_spec.lab().has_clients()
+                && contains_keyword(client::keywords::METRICS, keyword))
             || lab_spec.capabilities().reports_client_metric(keyword)
     }
 
@@ -190,7 +196,7 @@ impl Scenario {
         let steps =
             self.statements.iter().rev().filter(|statement| statement.command.is_session_step());
         let mut times = steps.filter_map(|statement| match statement.when {
-            When::At(at) => Some(at),
+            When::At(time) => Some(time),
             When::Start | When::Every { .. } | When::On { .. } => None,
         });
         times.next().unwrap_or(Time::ZERO) + STEP_INTERVAL
@@ -227,11 +233,14 @@ pub struct LocationSpec {
     pub nodes: Vec<String>,
 }
 
+/// Where the keys of a `load` statement come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadSource {
     /// A key template such as `user:{n}`.
     Pattern(String),
+    /// Keys that the statement lists, as in `load these ann bob`.
     List(Vec<String>),
+    /// A column of a CSV file.
     File {
         name: String,
         /// One-based index or header name.
@@ -256,8 +265,8 @@ impl LoadSpec {
     /// fraction of the keys is accurate to 0.1 % at 95 % confidence.
     #[must_use]
     pub fn sampling_notice(&self) -> Option<String> {
-        let [count, total] =
-            [self.count.into(), self.full_key_count?].map(|it| Number::count(it).format());
+        let total = Number::count(self.full_key_count?).format();
+        let count = Number::count(self.count.into()).format();
         Some(alloc::format!(
             "sampling the first {count} of {total} keys; with hash placement, percentages are \
              accurate to 0.1 %, but counts and sizes cover only the sample"
@@ -268,6 +277,7 @@ impl LoadSpec {
 /// A `traffic` statement. The operation mix is in parts per million; the remainder is deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrafficSpec {
+    /// The prefix of the clients' names: `c` gives `c1`, `c2` and so on.
     pub name: String,
     /// The target cluster; all clusters if `None`.
     pub cluster: Option<String>,
@@ -292,6 +302,7 @@ pub struct TrafficSpec {
 /// When a statement executes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum When {
+    /// Before the first event. This is the timing of a command without a timing clause.
     Start,
     At(Time),
     Every {
@@ -309,10 +320,12 @@ pub enum When {
         repeats: bool,
         /// Earlier events are ignored.
         from: Time,
+        /// The time from the event to the execution, which `after` adds.
         delay: Duration,
     },
 }
 
+/// A command with its timing and its place in the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
     /// Byte range in the source.
@@ -505,6 +518,7 @@ pub struct DiskChange {
 pub struct Expectation {
     /// Byte range in the source.
     pub span: (u32, u32),
+    /// The expectation as written, without the keyword `expect`.
     pub text: String,
     pub negated: bool,
     pub quantifier: TemporalQuantifier,
@@ -521,6 +535,7 @@ pub enum TemporalQuantifier {
     Eventually(Option<Duration>),
 }
 
+/// The condition that an expectation tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Assertion {
     /// The invariant with this keyword holds for the subject.
@@ -545,12 +560,14 @@ pub struct TargetedCommand {
 /// A cluster or node name; `None` means all clusters.
 pub type Subject = Option<String>;
 
+/// A metric with the cluster, node or object that it measures, as in `moved(b)`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetricName {
     pub keyword: String,
     pub subject: Subject,
 }
 
+/// The operator of a comparison, such as `<=`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
     Less,

@@ -1,27 +1,25 @@
 //! Semantic checks of a parsed scenario: name resolution, applicability and size limits.
 //!
-//! - A *lab* is one kind of simulated system. `Command::Lab` is a command specific to one.
-//! - A *placement analysis* is a cluster that assigns keys to nodes without simulating machines.
-//! - A *store* is a cluster that holds keys, and a *load* preloads keys into stores.
-//! - A *nemesis* is a statement that expands into a random schedule of faults.
-//! - The *subject* of an expectation is the name in parentheses, such as `a` in `moved(a)`.
-//! - A *qualifier* is the name before a dot, such as the cluster `a` in `a.n1`.
-//! - A *node set* is a named list of nodes, declared by `group`, `rack` or `region`. Racks and
-//!   regions are *locations*. A *replica group*, in contrast, is part of a sharded cluster.
-//! - A *session step* is one statement of a scripted transaction, such as `t1: commit`.
-//! - An *expectation* is an `expect` line, which asserts an invariant or a bound on a metric.
-//! - A *span* is a pair of start and end offsets in the scenario's text.
+//! A line can be well formed and still make no sense in its scenario. For example, `crash n7` names
+//! no node of `raft 3 nodes`, and `c1: cas x 1 2` needs a cluster that supports compare-and-swap.
+//! Lines may come in any order, so `parse` runs these checks once it has read them all. Each check
+//! adds errors or warnings to `diagnostics`, and uses the tokenized `lines` only to locate them.
+//!
+//! The terms are defined in [`super`].
 
-use super::ast::{Assertion, Command, Expected, Scenario, Statement, When};
+use super::ast::{
+    Assertion, ClusterSpec, Command, Expectation, Expected, MetricName, Scenario, Statement, When,
+};
+use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::parse::MAX_DIAGNOSTICS;
 use crate::client::{self, Op, OpKind};
 use crate::lab::{ClientOperation, OperationMode};
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::Reader;
-use shardlab_base::text::{Diagnostic, contains_keyword, nearest};
+use shardlab_base::text::{Diagnostic, Line, contains_keyword, nearest};
 use shardlab_storage::Key;
 
 /// Limit on generated client and object names, which bounds the cost of name resolution.
@@ -37,61 +35,36 @@ const MAX_SUGGESTION_CANDIDATES: usize = 3_000;
 /// Drops all loads if they would not fit in a browser's memory.
 pub(super) fn drop_loads_if_too_large(
     scenario: &mut Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
     // A placement analysis stores no values, so it counts as zero replicas.
-    let replicas_per_key = |cluster: &super::ast::ClusterSpec| {
-        u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common))
-    };
+    let replicas_per_key =
+        |cluster: &ClusterSpec| u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
     let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
     if total_replicas <= MAX_KEY_REPLICAS {
         return;
     }
     scenario.loads.clear();
-    let is_load = |line: &&shardlab_base::text::Line<'_>| {
-        line.tokens.first().is_some_and(|token| token.raw == "load")
-    };
-    if let Some(line) = lines.iter().find(is_load) {
-        let mut reader = Reader::new(line, diagnostics);
-        let span = reader.statement_span();
+    if let Some(line) = lines.iter().find(|line| starts_with_keyword(line, "load")) {
         let message = format!(
-            "too many key replicas across all clusters: {total_replicas} (at most {MAX_KEY_REPLICAS}); no \
-             keys were loaded"
+            "too many key replicas across all clusters: {total_replicas} (at most \
+             {MAX_KEY_REPLICAS}); no keys were loaded"
         );
-        reader.error_at(span, message, /* suggestion */ None);
+        diagnostics.push(SourceLocation::of_line(line).error(message));
     }
 }
 
 /// Warns about repeats of the lines that a scenario should have only once.
-pub(super) fn warn_duplicate_headers(
-    lines: &[shardlab_base::text::Line<'_>],
-    diagnostics: &mut Vec<Diagnostic>,
-) {
+pub(super) fn warn_duplicate_headers(lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
     for keyword in ["title", "summary", "seed", "end"] {
-        let has_keyword = |line: &&shardlab_base::text::Line<'_>| {
-            line.tokens.first().is_some_and(|token| token.raw == keyword)
-        };
-        let mut previous: Option<&shardlab_base::text::Line<'_>> = None;
-        for line in lines.iter().filter(has_keyword) {
-            if let Some(previous) = previous
-                && diagnostics.len() < MAX_DIAGNOSTICS
-            {
-                let (start, end) = Reader::new(line, diagnostics).statement_span();
-                diagnostics.push(Diagnostic {
-                    line: line.number,
-                    start,
-                    end,
-                    message: format!(
-                        "duplicate `{keyword}` overrides the one on line {}",
-                        previous.number
-                    ),
-                    suggestion: None,
-                    is_warning: true,
-                });
+        let mut previous_line = None;
+        for line in lines.iter().filter(|line| starts_with_keyword(line, keyword)) {
+            if let Some(previous) = previous_line.replace(line.number) {
+                let message = format!("duplicate `{keyword}` overrides the one on line {previous}");
+                report(diagnostics, SourceLocation::of_line(line).warning(message));
             }
-            previous = Some(line);
         }
     }
 }
@@ -99,79 +72,79 @@ pub(super) fn warn_duplicate_headers(
 /// Reports the labs' warnings about their declarations at the start of the scenario.
 pub(super) fn warn_about_declarations(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for message in scenario.declarations.iter().flat_map(|declared| declared.warnings()) {
-        diagnostics.push(Diagnostic {
-            line: 1,
-            start: 0,
-            end: 0,
-            message,
-            suggestion: None,
-            is_warning: true,
-        });
+        diagnostics.push(SourceLocation::SCENARIO_START.warning(message));
     }
 }
 
+/// Reports commands that no cluster understands, or that a cluster's options rule out.
 pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    // A mode selects how an operation is served, as in `get x by lease`. A cluster supports an
-    // operation if it can translate it into a request.
+    for statement in &scenario.statements {
+        let command = &statement.command;
+        let problem = if is_understood(scenario, command) {
+            scenario.clusters.iter().find_map(|cluster| rejection_reason(cluster, command))
+        } else {
+            Some(missing_cluster_message(command))
+        };
+        if let Some(message) = problem {
+            report(diagnostics, SourceLocation::of_statement(statement).error(message));
+        }
+    }
+}
+
+/// Whether the lab of some cluster knows this kind of command.
+fn is_understood(scenario: &Scenario, command: &Command) -> bool {
+    let clusters = || scenario.clusters.iter();
+    // A cluster supports an operation if it can translate it into a request.
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
         let operation = ClientOperation::Batch(ops.into(), mode);
-        scenario
-            .clusters
-            .iter()
-            .any(|cluster| cluster.lab_spec.client_request(&operation).is_some())
+        clusters().any(|cluster| cluster.lab_spec.client_request(&operation).is_some())
     };
-    // Probe with a dummy operation in the default mode.
-    let supports_kind =
-        |kind| supports(&[Op { kind, key: Key::new("x"), value: None, expected: None }], None);
-    for statement in &scenario.statements {
-        let is_supported = match &statement.command {
-            Command::Batch { ops, mode, .. } => supports(ops, mode.clone()),
-            // A report works on the clusters of any lab.
-            command if command.is_report() => true,
-            Command::Lab(targeted) => scenario
-                .clusters
-                .iter()
-                .any(|cluster| cluster.lab_spec.accepts_command(&targeted.command)),
-            Command::Traffic(traffic) => {
-                // These fields are shares of the generated operations.
-                (traffic.append_ppm == 0 || supports_kind(OpKind::Append))
-                    && (traffic.compare_and_swap_ppm == 0 || supports_kind(OpKind::Cas))
-            }
-            _ => true,
-        };
-        if is_supported {
-            // A cluster may accept this kind of command but reject it under its settings.
-            let unsupported =
-                scenario.clusters.iter().find_map(|cluster| match &statement.command {
-                    Command::Lab(targeted)
-                        if targeted.cluster.as_ref().is_none_or(|it| *it == cluster.name) =>
-                    {
-                        cluster.lab_spec.unsupported_command(&targeted.command)
-                    }
-                    Command::Batch { mode: Some(mode), .. } => {
-                        cluster.lab_spec.unsupported_mode(mode)
-                    }
-                    _ => None,
-                });
-            unsupported.into_iter().for_each(|reason| {
-                report(diagnostics, statement_error(statement, reason));
-            });
-            continue;
+    let supports_kind = |kind| {
+        let probe = Op { kind, key: Key::new("x"), value: None, expected: None };
+        supports(&[probe], /* mode */ None)
+    };
+    match command {
+        Command::Batch { ops, mode, .. } => supports(ops, mode.clone()),
+        // A report works on the clusters of any lab.
+        command if command.is_report() => true,
+        Command::Lab(targeted) => {
+            clusters().any(|cluster| cluster.lab_spec.accepts_command(&targeted.command))
         }
-        let message = match &statement.command {
-            Command::Batch { mode: Some(_), .. } => {
-                String::from("no cluster supports this operation in the requested mode")
-            }
-            Command::Lab(targeted) => {
-                format!("this command requires a `{}` cluster", targeted.command.lab().keyword())
-            }
-            Command::Batch { ops, mode: None, .. } if ops.len() > 1 => String::from(
-                "this batch requires a consensus cluster, such as `raft 3 nodes`; for a \
-                 transaction across shards, use a `sql` cluster",
-            ),
-            _ => String::from("this command requires a consensus cluster, such as `raft 3 nodes`"),
-        };
-        report(diagnostics, statement_error(statement, message));
+        Command::Traffic(traffic) => {
+            (traffic.append_ppm == 0 || supports_kind(OpKind::Append))
+                && (traffic.compare_and_swap_ppm == 0 || supports_kind(OpKind::Cas))
+        }
+        _ => true,
+    }
+}
+
+/// The reason why the cluster's options rule out a command that its lab knows, if they do.
+fn rejection_reason(cluster: &ClusterSpec, command: &Command) -> Option<String> {
+    match command {
+        Command::Lab(targeted)
+            if targeted.cluster.as_ref().is_none_or(|name| *name == cluster.name) =>
+        {
+            cluster.lab_spec.unsupported_command(&targeted.command)
+        }
+        Command::Batch { mode: Some(mode), .. } => cluster.lab_spec.unsupported_mode(mode),
+        _ => None,
+    }
+}
+
+/// Says which kind of cluster a command needs.
+fn missing_cluster_message(command: &Command) -> String {
+    match command {
+        Command::Batch { mode: Some(_), .. } => {
+            String::from("no cluster supports this operation in the requested mode")
+        }
+        Command::Lab(targeted) => {
+            format!("this command requires a `{}` cluster", targeted.command.lab().keyword())
+        }
+        Command::Batch { ops, mode: None, .. } if ops.len() > 1 => String::from(
+            "this batch requires a consensus cluster, such as `raft 3 nodes`; for a \
+             transaction across shards, use a `sql` cluster",
+        ),
+        _ => String::from("this command requires a consensus cluster, such as `raft 3 nodes`"),
     }
 }
 
@@ -187,6 +160,7 @@ pub(super) fn warn_fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<D
         let has_dynamic_membership = |name: &String| {
             let qualifier = name.split_once('.').map(|(qualifier, _)| qualifier);
             let clusters = || scenario.clusters.iter();
+            // A name applies to every cluster unless its qualifier names one.
             let is_qualified = clusters().any(|spec| Some(&*spec.name) == qualifier);
             clusters().any(|spec| {
                 (!is_qualified || Some(&*spec.name) == qualifier)
@@ -195,33 +169,9 @@ pub(super) fn warn_fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<D
         };
         if !names.iter().any(has_dynamic_membership) && scenario.cluster_names().next().is_some() {
             let message = "statement has no effect: cluster membership and weights are fixed";
-            report(diagnostics, statement_warning(statement, String::from(message)));
+            report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
     }
-}
-
-/// Adds a diagnostic unless it is a duplicate: a nemesis expands to many statements with one span.
-pub(super) fn report(diagnostics: &mut Vec<Diagnostic>, diagnostic: Diagnostic) {
-    if diagnostics.len() < MAX_DIAGNOSTICS && !diagnostics.contains(&diagnostic) {
-        diagnostics.push(diagnostic);
-    }
-}
-
-pub(super) fn statement_diagnostic(
-    statement: &Statement,
-    message: String,
-    is_warning: bool,
-) -> Diagnostic {
-    let (start, end) = statement.span;
-    Diagnostic { line: statement.line, start, end, message, suggestion: None, is_warning }
-}
-
-fn statement_error(statement: &Statement, message: String) -> Diagnostic {
-    statement_diagnostic(statement, message, false)
-}
-
-fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
-    statement_diagnostic(statement, message, true)
 }
 
 /// Warns if the scenario removes every member of a consensus group and adds no nodes.
@@ -230,9 +180,10 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
     if scenario.statements.iter().any(|statement| statement.command.joining_nodes().is_some()) {
         return;
     }
-    for cluster in
-        scenario.clusters.iter().filter(|it| it.lab_spec.lab().key_value().is_consensus_group)
-    {
+    for cluster in &scenario.clusters {
+        if !cluster.lab_spec.lab().key_value().is_consensus_group {
+            continue;
+        }
         let is_only_store = scenario.key_holding_clusters().count() == 1;
         let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
@@ -242,13 +193,11 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
                 None => is_only_store.then(|| name.clone()),
             };
             removed_nodes.extend(names.iter().filter_map(local_name));
-            if removed_nodes.len() as u64 >= u64::from(cluster.common.nodes)
-                && diagnostics.len() < MAX_DIAGNOSTICS
-            {
-                diagnostics.push(statement_warning(
-                    statement,
-                    String::from("cannot remove the last voter; it will remain a member"),
-                ));
+            if removed_nodes.len() as u64 >= u64::from(cluster.common.nodes) {
+                let message = "cannot remove the last voter; it will remain a member";
+                if diagnostics.len() < MAX_DIAGNOSTICS {
+                    diagnostics.push(SourceLocation::of_statement(statement).warning(message));
+                }
                 break;
             }
         }
@@ -259,14 +208,14 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
 /// enabling the corresponding planted bug.
 pub(super) fn report_misconfigurations(
     scenario: &Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     for cluster in &scenario.clusters {
         let Some(reason) = cluster.lab_spec.capabilities().misconfiguration(&scenario.bugs) else {
             continue;
         };
-        let declares_cluster = |line: &&shardlab_base::text::Line<'_>| match &line.tokens[..] {
+        let declares_cluster = |line: &&Line<'_>| match &line.tokens[..] {
             [keyword, name, colon, ..] if colon.raw == ":" => {
                 scenario.labs.declares_cluster(keyword.raw) && name.raw == cluster.name
             }
@@ -274,13 +223,8 @@ pub(super) fn report_misconfigurations(
             [] => false,
         };
         if let Some(line) = lines.iter().find(declares_cluster) {
-            let mut reader = Reader::new(line, diagnostics);
-            let span = reader.statement_span();
-            reader.error_at(
-                span,
-                format!("unsafe configuration: {reason}"),
-                /* suggestion */ None,
-            );
+            let message = format!("unsafe configuration: {reason}");
+            diagnostics.push(SourceLocation::of_line(line).error(message));
         }
     }
 }
@@ -289,7 +233,7 @@ pub(super) fn report_misconfigurations(
 /// simulated machines in a scenario without any.
 pub(super) fn check_names_and_timing(
     scenario: &Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let known = known_names(scenario);
@@ -299,103 +243,100 @@ pub(super) fn check_names_and_timing(
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
     for statement in &scenario.statements {
-        if let (When::At(at), Some(end)) = (&statement.when, scenario.end)
-            && *at > end
-        {
-            let is_nemesis = |it: &&Statement| matches!(it.command, Command::Nemesis(_));
-            let from_nemesis =
-                scenario.statements.iter().filter(is_nemesis).any(|it| it.line == statement.line);
-            let skipped =
-                if from_nemesis { "later faults and recoveries" } else { "this statement" };
-            let message = format!("the run ends at {end}, so {skipped} will not execute");
-            report(diagnostics, statement_warning(statement, message));
-        }
-        if statement.command.is_session_step()
-            && scenario.end.is_some_and(|end| statement.when == When::At(end))
-        {
-            let message = "the run ends before this step can complete; set a later `end`";
-            report(diagnostics, statement_warning(statement, String::from(message)));
-        }
+        warn_if_too_late(scenario, statement, diagnostics);
         if has_only_analyses && needs_machines(&statement.command) {
             let message = "a placement analysis has no machines; only `join`, `leave`, `weight`, \
              `split`, `merge` and `move` have an effect";
-            report(diagnostics, statement_warning(statement, String::from(message)));
+            report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
-        let mut names: Vec<&str> = referenced_names(&statement.command).collect();
-        // A statement may be triggered by an event on a node, as in `when n5 joined`.
-        if let When::On { node: Some(node), .. } = &statement.when {
-            names.push(node);
-        }
-        for name in names {
-            if known.contains(name) || diagnostics.len() >= MAX_DIAGNOSTICS {
-                continue;
-            }
-            let closest = (diagnostics.len() < MAX_SUGGESTIONS
-                && known.len() < MAX_SUGGESTION_CANDIDATES)
-                .then(|| nearest(name, known.iter().map(String::as_str)))
-                .flatten();
-            let (start, end) = span_of(lines, statement, name);
-            let message = match closest {
-                Some(closest) => {
-                    format!("unknown name `{name}`; did you mean `{closest}`?")
-                }
-                None => format!("unknown name `{name}`"),
-            };
-            let suggestion = closest.map(String::from);
-            let line = statement.line;
-            report(
-                diagnostics,
-                Diagnostic { line, start, end, message, suggestion, is_warning: false },
-            );
-        }
+        report_unknown_names(statement, lines, &known, diagnostics);
     }
 }
 
-/// The span of the token `name`, or else of the whole statement.
-pub(super) fn span_of(
-    lines: &[shardlab_base::text::Line<'_>],
+/// Warns if the run ends before the statement can execute or complete.
+fn warn_if_too_late(scenario: &Scenario, statement: &Statement, diagnostics: &mut Vec<Diagnostic>) {
+    let (When::At(time), Some(end)) = (&statement.when, scenario.end) else { return };
+    let location = SourceLocation::of_statement(statement);
+    if *time > end {
+        // The statements that a nemesis generates share its line.
+        let is_from_nemesis = scenario.statements.iter().any(|other| {
+            matches!(other.command, Command::Nemesis(_)) && other.line == statement.line
+        });
+        let skipped =
+            if is_from_nemesis { "later faults and recoveries" } else { "this statement" };
+        let message = format!("the run ends at {end}, so {skipped} will not execute");
+        report(diagnostics, location.warning(message));
+    } else if *time == end && statement.command.is_session_step() {
+        let message = "the run ends before this step can complete; set a later `end`";
+        report(diagnostics, location.warning(message));
+    }
+}
+
+/// Reports the names in a statement that are not among the `known` ones.
+fn report_unknown_names(
     statement: &Statement,
-    name: &str,
-) -> (u32, u32) {
-    let line = lines.iter().find(|line| line.number == statement.line);
-    let token = line.and_then(|line| line.tokens.iter().find(|token| token.raw == name));
-    token.map_or(statement.span, |token| (token.start, token.end()))
+    lines: &[Line<'_>],
+    known: &BTreeSet<String>,
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    let mut names: Vec<&str> = referenced_names(&statement.command).collect();
+    // A statement may be triggered by an event on a node, as in `when n5 joined`.
+    if let When::On { node: Some(node), .. } = &statement.when {
+        names.push(node);
+    }
+    for name in names {
+        if known.contains(name) || diagnostics.len() >= MAX_DIAGNOSTICS {
+            continue;
+        }
+        let may_suggest =
+            diagnostics.len() < MAX_SUGGESTIONS && known.len() < MAX_SUGGESTION_CANDIDATES;
+        let closest =
+            if may_suggest { nearest(name, known.iter().map(String::as_str)) } else { None };
+        let location = SourceLocation::of_word(lines, statement, name);
+        report(diagnostics, unknown_name_error(location, name, closest));
+    }
+}
+
+/// `closest` is the known name to suggest instead, if there is one.
+fn unknown_name_error(location: SourceLocation, name: &str, closest: Option<&str>) -> Diagnostic {
+    let message = match closest {
+        Some(closest) => format!("unknown name `{name}`; did you mean `{closest}`?"),
+        None => format!("unknown name `{name}`"),
+    };
+    Diagnostic { suggestion: closest.map(String::from), ..location.error(message) }
 }
 
 /// Reports node sets used where one node is required.
 pub(super) fn report_sets_used_as_nodes(
     scenario: &Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     for statement in &scenario.statements {
         let name = match &statement.command {
             Command::Move { destination: name, .. } => name.as_str(),
-            Command::Lab(targeted) => match targeted.command.referenced_nodes() {
-                (names, needs_single_node) if needs_single_node => {
-                    names.first().copied().unwrap_or_default()
+            Command::Lab(targeted) => {
+                let referenced = targeted.command.referenced_nodes();
+                if !referenced.requires_single_node {
+                    continue;
                 }
-                _ => continue,
-            },
+                referenced.names.first().copied().unwrap_or_default()
+            }
             _ => continue,
         };
         let node_count = scenario.resolve_nodes(name).len();
         if !scenario.is_node_set(name) || node_count == 1 {
             continue;
         }
-        let (start, end) = span_of(lines, statement, name);
         let message = format!("expected one node, found `{name}`, a set of {node_count} nodes");
-        let line = statement.line;
-        let diagnostic =
-            Diagnostic { line, start, end, message, suggestion: None, is_warning: false };
-        report(diagnostics, diagnostic);
+        report(diagnostics, SourceLocation::of_word(lines, statement, name).error(message));
     }
 }
 
 /// Checks the subjects, metrics and invariants of expectations.
 pub(super) fn check_expectations(
     scenario: &Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     known: &BTreeSet<String>,
     diagnostics: &mut Vec<Diagnostic>,
 ) {
@@ -406,25 +347,19 @@ pub(super) fn check_expectations(
     let suggestion_candidates: Vec<&str> =
         clusters_and_objects.iter().copied().filter(|name| !name.is_empty()).collect();
     for expectation in &scenario.expectations {
-        if let Assertion::Metric { metric, .. } = &expectation.assertion {
-            let (keyword, subject) = (metric.keyword.as_str(), metric.subject.as_deref());
-            warn_inapplicable_metric(
-                scenario,
-                expectation.span,
-                (keyword, subject),
-                lines,
+        let warning = match &expectation.assertion {
+            Assertion::Metric { metric, .. } => inapplicable_metric_warning(scenario, metric),
+            Assertion::Invariant(invariant, subject) => {
+                inapplicable_invariant_warning(scenario, invariant, subject.as_deref(), known)
+            }
+        };
+        if let Some(message) = warning {
+            report(
                 diagnostics,
+                SourceLocation::of_expectation(lines, expectation).warning(message),
             );
         }
-        if let Assertion::Invariant(invariant, subject) = &expectation.assertion {
-            warn_inapplicable_invariant(
-                scenario,
-                expectation.span,
-                (invariant, subject.as_deref()),
-                (lines, known),
-                diagnostics,
-            );
-        }
+
         let (left_subject, right_subject) = match &expectation.assertion {
             Assertion::Invariant(_, subject) => (subject.as_deref(), None),
             Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
@@ -439,114 +374,96 @@ pub(super) fn check_expectations(
             {
                 continue;
             }
-            let suffix = format!("({name})");
-            let tokens = lines.iter().flat_map(|line| line.tokens.iter().map(|t| (line.number, t)));
-            let is_in_expectation =
-                |start: u32| (expectation.span.0..expectation.span.1).contains(&start);
-            let expectation_tokens = tokens.filter(|(_, token)| is_in_expectation(token.start));
-            let Some((line, token)) =
-                expectation_tokens.into_iter().find(|(_, t)| t.raw.ends_with(&suffix))
-            else {
-                continue;
-            };
-            let closest = (diagnostics.len() < MAX_SUGGESTIONS)
-                .then(|| nearest(name, suggestion_candidates.iter().copied()))
-                .flatten();
-            let mut message = format!("unknown name `{name}`");
-            if let Some(closest) = closest {
-                message += &format!("; did you mean `{closest}`?");
-            }
-            // The span covers the name without its parentheses.
-            diagnostics.push(Diagnostic {
-                line,
-                start: token.end() - suffix.len() as u32 + 1,
-                end: token.end() - 1,
-                message,
-                suggestion: closest.map(String::from),
-                is_warning: false,
-            });
+            let Some(location) = subject_location(lines, expectation, name) else { continue };
+            let may_suggest = diagnostics.len() < MAX_SUGGESTIONS;
+            let candidates = suggestion_candidates.iter().copied();
+            let closest = if may_suggest { nearest(name, candidates) } else { None };
+            diagnostics.push(unknown_name_error(location, name, closest));
         }
     }
 }
 
-fn warn_inapplicable_invariant(
+/// Where an expectation names `subject`, without the parentheses: the `b` of `moved(b)`.
+fn subject_location(
+    lines: &[Line<'_>],
+    expectation: &Expectation,
+    subject: &str,
+) -> Option<SourceLocation> {
+    let (start, end) = expectation.span;
+    let suffix = format!("({subject})");
+    lines.iter().find_map(|line| {
+        let mut tokens = line.tokens.iter().filter(|token| (start..end).contains(&token.start));
+        let token = tokens.find(|token| token.raw.ends_with(&suffix))?;
+        let closing_parenthesis = token.end() - 1;
+        Some(SourceLocation {
+            line: line.number,
+            start: closing_parenthesis - subject.len() as u32,
+            end: closing_parenthesis,
+        })
+    })
+}
+
+/// The indexes of the clusters that an expectation is about: all of them if it has no subject, and
+/// none if its subject is not a cluster.
+fn target_clusters(scenario: &Scenario, subject: Option<&str>) -> Vec<usize> {
+    let clusters = scenario.cluster_names().enumerate();
+    let targets = clusters.filter(|(_, name)| subject.is_none_or(|subject| subject == *name));
+    targets.map(|(index, _)| index).collect()
+}
+
+/// A warning if none of the clusters that an expectation is about checks its invariant.
+fn inapplicable_invariant_warning(
     scenario: &Scenario,
-    (start, end): (u32, u32),
-    (invariant, subject): (&str, Option<&str>),
-    (lines, known): (&[shardlab_base::text::Line<'_>], &BTreeSet<String>),
-    diagnostics: &mut Vec<Diagnostic>,
-) {
-    let targets = || {
-        let clusters = scenario.cluster_names().enumerate();
-        clusters
-            .filter(|(_, name)| subject.is_none_or(|subject| subject == *name))
-            .map(|(cluster, _)| cluster)
-    };
-    if targets().any(|cluster| scenario.has_invariant(cluster, invariant))
-        || scenario.cluster_names().next().is_none()
+    invariant: &str,
+    subject: Option<&str>,
+    known: &BTreeSet<String>,
+) -> Option<String> {
+    let targets = target_clusters(scenario, subject);
+    if scenario.clusters.is_empty()
+        || targets.iter().any(|cluster| scenario.has_invariant(*cluster, invariant))
     {
-        return;
+        return None;
     }
-    let message = match subject.filter(|_| targets().next().is_none()) {
+    if let Some(subject) = subject
+        && targets.is_empty()
+    {
         // Unknown names are reported by the caller.
-        Some(subject) if !known.contains(subject) => return,
-        Some(subject) => {
+        return known.contains(subject).then(|| {
             format!("expected a cluster, found `{subject}`; invariants apply to whole clusters")
-        }
-        None => {
-            let clusters = targets().filter_map(|cluster| scenario.clusters.get(cluster));
-            let mut invariants = clusters.flat_map(|cluster| cluster.lab_spec.lab().invariants);
-            let similar = invariants.find(|known| known.keyword.starts_with(invariant));
-            let similar = similar
-                .map_or_else(String::new, |known| format!("; did you mean `{}`?", known.keyword));
-            format!(
-                "invariant `{invariant}` does not apply to this kind of cluster, so the \
-                 expectation will fail{similar}"
-            )
-        }
-    };
-    let line = lines.iter().rfind(|line| line.start <= start).map_or(1, |line| line.number);
-    report(
-        diagnostics,
-        Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
-    );
+        });
+    }
+    let clusters = targets.iter().filter_map(|cluster| scenario.cluster(*cluster));
+    let mut invariants = clusters.flat_map(|cluster| cluster.lab_spec.lab().invariants);
+    let similar = invariants.find(|other| other.keyword.starts_with(invariant));
+    let hint =
+        similar.map_or_else(String::new, |other| format!("; did you mean `{}`?", other.keyword));
+    Some(format!(
+        "invariant `{invariant}` does not apply to this kind of cluster, so the expectation will \
+         fail{hint}"
+    ))
 }
 
-fn warn_inapplicable_metric(
-    scenario: &Scenario,
-    (start, end): (u32, u32),
-    (keyword, subject): (&str, Option<&str>),
-    lines: &[shardlab_base::text::Line<'_>],
-    diagnostics: &mut Vec<Diagnostic>,
-) {
+/// A warning if none of the clusters that an expectation is about reports its metric.
+fn inapplicable_metric_warning(scenario: &Scenario, metric: &MetricName) -> Option<String> {
+    let keyword = metric.keyword.as_str();
     let defining_lab = scenario.labs.metric_owner(keyword);
     let depends_on_cluster_kind =
         defining_lab.is_some() || contains_keyword(client::keywords::METRICS, keyword);
-    let targets = || {
-        let clusters = scenario.cluster_names().enumerate();
-        clusters
-            .filter(|(_, name)| subject.is_none_or(|subject| subject == *name))
-            .map(|(cluster, _)| cluster)
-    };
+    let targets = target_clusters(scenario, metric.subject.as_deref());
     // A placement analysis reports metrics that other labs define, so it is never warned about.
     let has_metric = |cluster: usize| {
         let is_analysis =
             scenario.cluster(cluster).is_some_and(|spec| spec.lab_spec.lab().is_analysis());
         is_analysis || scenario.has_metric(cluster, keyword)
     };
-    if !depends_on_cluster_kind || targets().next().is_none() || targets().any(has_metric) {
-        return;
+    if !depends_on_cluster_kind || targets.is_empty() || targets.into_iter().any(has_metric) {
+        return None;
     }
     let required = defining_lab.map_or_else(
         || String::from("a cluster with clients"),
         |lab| format!("a `{}` cluster", lab.keyword()),
     );
-    let message = format!("metric `{keyword}` requires {required}");
-    let line = lines.iter().rfind(|line| line.start <= start).map_or(1, |line| line.number);
-    report(
-        diagnostics,
-        Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
-    );
+    Some(format!("metric `{keyword}` requires {required}"))
 }
 
 /// Resolves to the current leader when a statement executes.
@@ -566,7 +483,9 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     let groups = names.iter().filter(|name| super::replica_groups::is_group(scenario, name));
     let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
     names.extend(leaders);
-    for cluster in scenario.clusters.iter().filter(|it| it.lab_spec.capabilities().has_leader()) {
+    for cluster in
+        scenario.clusters.iter().filter(|cluster| cluster.lab_spec.capabilities().has_leader())
+    {
         names.insert(String::from(LEADER));
         if scenario.cluster_names().count() > 1 {
             names.insert(format!("{}.{LEADER}", cluster.name));
@@ -591,16 +510,11 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     for spec in &scenario.clusters {
         let local_names: BTreeSet<&str> =
             objects.iter().copied().chain(spec.lab_spec.capabilities().objects()).collect();
-        let per_session = || {
-            sessions
-                .iter()
-                .flat_map(|session| local_names.iter().map(move |it| format!("{session}.{it}")))
-        };
-        let unqualified = sessions
-            .iter()
-            .chain(local_names.iter())
-            .map(|name| String::from(*name))
-            .chain(per_session());
+        let plain = sessions.iter().chain(&local_names).map(|name| String::from(*name));
+        let per_session = sessions.iter().flat_map(|session| {
+            local_names.iter().map(move |object| format!("{session}.{object}"))
+        });
+        let unqualified = plain.chain(per_session);
         for name in unqualified.take(MAX_NAMES) {
             names.insert(format!("{}.{name}", spec.name));
             names.insert(name);
@@ -613,6 +527,7 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
 fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let has_multiple_clusters = scenario.cluster_names().count() > 1;
+    // The names that statements introduce, which belong to no particular cluster.
     let mut unqualified: Vec<String> = Vec::new();
     for statement in &scenario.statements {
         match &statement.command {
@@ -627,7 +542,9 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
                 unqualified.push(client.clone());
             }
             Command::Traffic(traffic) if unqualified.len() < MAX_NAMES => {
-                unqualified.extend((1..=traffic.clients).map(|n| format!("{}{n}", traffic.name)));
+                unqualified.extend(
+                    (1..=traffic.clients).map(|number| format!("{}{number}", traffic.name)),
+                );
             }
             _ => {}
         }
@@ -636,15 +553,12 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
         let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
-        let unqualified = if spec.lab_spec.lab().supports_join || spec.lab_spec.lab().has_clients()
-        {
-            &unqualified[..]
-        } else {
-            &[]
-        };
+        let lab = spec.lab_spec.lab();
+        let can_add_nodes = lab.supports_join || lab.has_clients();
+        let unqualified = if can_add_nodes { &unqualified[..] } else { &[] };
         let local_names = (1..=nodes).map(|number| format!("n{number}"));
         // `named_nodes` are the lab's nodes with fixed names, such as `gateway`.
-        let named_nodes = spec.lab_spec.lab().named_nodes.iter().map(|name| String::from(*name));
+        let named_nodes = lab.named_nodes.iter().map(|name| String::from(*name));
         let local_names = local_names
             .chain(named_nodes)
             .chain(spec.lab_spec.capabilities().named_servers())
@@ -662,7 +576,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
 /// Reports duplicate names and unknown members of groups, racks and regions.
 pub(super) fn report_invalid_node_sets(
     scenario: &Scenario,
-    lines: &[shardlab_base::text::Line<'_>],
+    lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let nodes = node_names(scenario);
@@ -672,21 +586,7 @@ pub(super) fn report_invalid_node_sets(
         if !matches!(first.raw, "group" | "rack" | "region") || colon.raw != ":" {
             continue;
         }
-        let (keyword, line_number) = (first.raw, line.number);
-        let mut report_error = |(start, end): (u32, u32), message: String| {
-            let suggestion = None;
-            report(
-                diagnostics,
-                Diagnostic {
-                    line: line_number,
-                    start,
-                    end,
-                    message,
-                    suggestion,
-                    is_warning: false,
-                },
-            );
-        };
+        let keyword = first.raw;
         // A rack or region may be declared over several lines.
         let is_duplicate = |(known, kind): &(&str, &str)| {
             *known == name.raw && (*kind != keyword || keyword == "group")
@@ -697,14 +597,17 @@ pub(super) fn report_invalid_node_sets(
             || declared_names_and_keywords.iter().any(is_duplicate)
         {
             let message = format!("name `{}` is already defined", name.raw);
-            report_error((name.start, name.end()), message);
+            report(diagnostics, SourceLocation::of_token(line, *name).error(message));
         }
         declared_names_and_keywords.push((name.raw, keyword));
-        // Skip the check if `nodes` is incomplete: no cluster parsed, or it reached `MAX_NAMES`.
-        for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < MAX_NAMES) {
+        // The members cannot be checked if no cluster parsed, or `nodes` is cut off at `MAX_NAMES`.
+        if nodes.is_empty() || nodes.len() >= MAX_NAMES {
+            continue;
+        }
+        for member in members {
             if member.raw != "," && !nodes.contains(member.raw) {
                 let message = format!("unknown node `{}`", member.raw);
-                report_error((member.start, member.end()), message);
+                report(diagnostics, SourceLocation::of_token(line, *member).error(message));
             }
         }
     }
@@ -728,8 +631,7 @@ pub(super) fn needs_machines(command: &Command) -> bool {
 
 /// The names that a command uses, excluding those that it declares.
 #[must_use]
-pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Item = &str> + '_> {
-    use alloc::boxed::Box;
+pub fn referenced_names(command: &Command) -> Box<dyn Iterator<Item = &str> + '_> {
     match command {
         Command::Crash(names)
         | Command::Restart(names)
@@ -764,7 +666,7 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Stop => Box::new(core::iter::empty()),
         Command::Lab(_) if command.joining_nodes().is_some() => Box::new(core::iter::empty()),
         Command::Lab(targeted) => {
-            let (argument_nodes, _) = targeted.command.referenced_nodes();
+            let argument_nodes = targeted.command.referenced_nodes().names;
             Box::new(targeted.target_nodes.iter().map(String::as_str).chain(argument_nodes))
         }
         Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),

@@ -1,8 +1,10 @@
-//! Parses cluster declarations.
+//! Parses the statements that declare clusters.
 //!
-//! The first keyword selects the *lab*, the kind of simulated system, which parses the options.
+//! The first keyword selects the lab. This module checks the cluster's name and the limit on the
+//! number of clusters, and the lab parses the options.
 
 use super::ast::{ClusterSpec, Scenario};
+use crate::lab::LabInfo;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -23,26 +25,18 @@ pub(super) fn parse_cluster(
     // `plural` is the lab's noun for its clusters. Labs with the same noun share one limit.
     let (plural, limit) = (lab.info.plural_noun, lab.info.max_clusters);
     let existing_clusters = || scenario.clusters.iter();
-    if existing_clusters().filter(|other| other.lab_spec.lab().plural_noun == plural).count()
-        == limit
-    {
+    let similar = existing_clusters().filter(|other| other.lab_spec.lab().plural_noun == plural);
+    if similar.count() == limit {
         return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {
-        let example_declaration = lab
-            .info
-            .examples
-            .iter()
-            .find(|(other, _)| *other == keyword)
-            .map_or("", |(_, line)| line);
-        let example_options = example_declaration.trim_start_matches(keyword).trim_start();
-        return reader.fail(match name.is_empty() {
-            true => format!(
-                "multiple {plural} need names, such as `{keyword} a: {}`",
-                example_options.trim_start_matches("a: ")
-            ),
-            false => format!("name `{name}` is already defined"),
-        });
+        let message = if name.is_empty() {
+            let options = example_options(lab.info, keyword);
+            format!("multiple {plural} need names, such as `{keyword} a: {options}`")
+        } else {
+            format!("name `{name}` is already defined")
+        };
+        return reader.fail(message);
     }
     // `lab_spec` holds the lab-specific options, and `common` those that all labs share.
     // `check_shared_limits` enforces limits that span the lab's clusters.
@@ -53,4 +47,12 @@ pub(super) fn parse_cluster(
     )?;
     scenario.add_cluster(ClusterSpec { name, lab_spec, common });
     Ok(())
+}
+
+/// The options in the lab's example for `keyword`: `3 nodes` if the example is `raft a: 3 nodes`.
+fn example_options(lab: &LabInfo, keyword: &str) -> &'static str {
+    let Some(&(_, example)) = lab.examples.iter().find(|(other, _)| *other == keyword) else {
+        return "";
+    };
+    example.trim_start_matches(keyword).trim_start().trim_start_matches("a: ")
 }

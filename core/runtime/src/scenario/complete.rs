@@ -1,9 +1,12 @@
-//! Syntax highlighting and completion for the scenario language.
+//! Syntax highlighting and completion for the page's scenario editor.
 //!
-//! `labs` is the registry of simulated systems, such as Raft, each of which adds its own keywords.
-//! `QUANTIFIERS` are the words that may qualify an `expect`, such as `not` and `always`.
+//! Both must work on text that does not parse yet, so they look at single tokens and use the parser
+//! only to learn the scenario's names. Completion matches the words before the cursor against
+//! patterns, from the most specific to the most general. For example, it offers commands after `at
+//! 1s`, invariants and metrics after `expect always`, and the names of nodes if no pattern applies.
 
 use super::aliases;
+use super::ast::Scenario;
 use super::check::known_names;
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
@@ -13,10 +16,10 @@ use super::parse::{MAX_SOURCE_BYTES, parse};
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::KeywordEntry;
 use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::parse_range;
 use shardlab_base::text::token::{TokenKind, VERBATIM_KEYWORDS, tokenize};
+use shardlab_base::text::{KeywordEntry, contains_keyword};
 
 const MAX_COMPLETIONS: usize = 40;
 
@@ -29,9 +32,17 @@ pub struct Completion {
     pub end: u32,
 }
 
-/// Highlighted spans as (start byte, end byte, CSS class), in source order.
+/// The bytes `start..end` of the text, with the CSS class that colors them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Highlight {
+    pub start: u32,
+    pub end: u32,
+    pub class: &'static str,
+}
+
+/// The highlighted parts of the text, in source order.
 #[must_use]
-pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
+pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
     let mut highlights = Vec::new();
     if text.len() > MAX_SOURCE_BYTES {
         return highlights;
@@ -44,7 +55,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
             let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
             let is_one_of =
                 |entries: &[KeywordDoc]| entries.iter().any(|(word, _)| *word == canonical);
-            let css_class = match token.kind {
+            let class = match token.kind {
                 TokenKind::Quoted => "token-string",
                 TokenKind::Punct => "token-punctuation",
                 TokenKind::Word
@@ -56,48 +67,48 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
                 TokenKind::Word if names.contains(token.raw) => "token-name",
                 TokenKind::Word => "token-word",
             };
-            highlights.push((token.start, token.end(), css_class));
-            // A raw keyword, such as `title`, takes the rest of its line as free text.
+            highlights.push(Highlight { start: token.start, end: token.end(), class });
+            // A keyword such as `title` takes the rest of its line as free text.
             if index == 0 && VERBATIM_KEYWORDS.contains(&token.raw) {
-                let end = text[token.end() as usize..]
-                    .find('\n')
-                    .map_or(text.len(), |length| token.end() as usize + length);
-                highlights.push((token.end(), end as u32, "token-string"));
+                let start = token.end();
+                let rest = &text[start as usize..];
+                let end = start + rest.find('\n').unwrap_or(rest.len()) as u32;
+                highlights.push(Highlight { start, end, class: "token-string" });
             }
         }
     }
-    for (start, end) in comment_spans(text) {
-        highlights.push((start, end, "token-comment"));
-    }
+    highlights.extend(comment_highlights(text));
     highlights.sort();
     highlights
 }
 
-/// The byte range of each `#` comment.
-fn comment_spans(text: &str) -> Vec<(u32, u32)> {
-    let mut spans = Vec::new();
-    let mut start = 0;
+/// Finds the comments. A `#` starts one unless it is within a word, a string or free text.
+fn comment_highlights(text: &str) -> Vec<Highlight> {
+    let mut comments = Vec::new();
+    let mut line_start = 0;
     for line in text.split('\n') {
         let is_free_text = VERBATIM_KEYWORDS.iter().any(|word| line.starts_with(word));
         let mut in_string = false;
         let mut previous_char = ' ';
-        for (index, ch) in line.char_indices() {
-            match ch {
+        for (index, character) in line.char_indices() {
+            match character {
                 '"' => in_string = !in_string,
                 '#' if !in_string
                     && !is_free_text
                     && (previous_char.is_whitespace() || ",|=<>:\"".contains(previous_char)) =>
                 {
-                    spans.push(((start + index) as u32, (start + line.len()) as u32));
+                    let start = (line_start + index) as u32;
+                    let end = (line_start + line.len()) as u32;
+                    comments.push(Highlight { start, end, class: "token-comment" });
                     break;
                 }
                 _ => {}
             }
-            previous_char = ch;
+            previous_char = character;
         }
-        start += line.len() + 1;
+        line_start += line.len() + 1;
     }
-    spans
+    comments
 }
 
 /// Removes the cluster or node that a metric applies to: `moved(b)` becomes `moved`.
@@ -117,21 +128,59 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     }
     let line_start = text[..cursor].rfind('\n').map_or(0, |index| index + 1);
     let line_prefix = &text[line_start..cursor];
-    let last_word = line_prefix.rsplit(|c: char| c.is_whitespace() || ",|(\"".contains(c)).next();
+    let is_separator = |character: char| character.is_whitespace() || ",|(\"".contains(character);
+    let last_word = line_prefix.rsplit(is_separator).next();
     let word_start = cursor - last_word.map_or(0, str::len);
     let typed_prefix = &text[word_start..cursor];
     let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
     let (scenario, _diagnostics) = parse(labs, text);
-    let mut candidates: Vec<(String, String)> = Vec::new();
-    let mut offer = |entries: &[KeywordDoc]| {
-        candidates.extend(
-            entries
-                .iter()
-                .map(|(word, description)| (String::from(*word), String::from(*description))),
-        );
+    let mut candidates = Candidates {
+        typed_prefix,
+        start: word_start as u32,
+        end: cursor as u32,
+        completions: Vec::new(),
     };
-    // A command starts a line, or follows a complete timing clause such as `at 1s`.
-    let at_command_start = match preceding.as_slice() {
+    add_candidates(&scenario, &preceding, &mut candidates);
+    candidates.completions
+}
+
+/// Collects the words that would complete `typed_prefix`, which occupies the bytes `start..end`.
+struct Candidates<'t> {
+    typed_prefix: &'t str,
+    start: u32,
+    end: u32,
+    completions: Vec<Completion>,
+}
+
+impl Candidates<'_> {
+    fn add_word(&mut self, word: &str, description: &str) {
+        let extends_prefix = word.starts_with(self.typed_prefix) && word != self.typed_prefix;
+        if extends_prefix && self.completions.len() < MAX_COMPLETIONS {
+            self.completions.push(Completion {
+                word: String::from(word),
+                description: String::from(description),
+                start: self.start,
+                end: self.end,
+            });
+        }
+    }
+
+    fn add(&mut self, keywords: &[KeywordDoc]) {
+        for (word, description) in keywords {
+            self.add_word(word, description);
+        }
+    }
+
+    fn add_names(&mut self, scenario: &Scenario) {
+        for name in known_names(scenario) {
+            self.add_word(&name, "a node, client or group in this scenario");
+        }
+    }
+}
+
+/// Whether a command comes next: at the start of a line, or after a complete timing clause.
+fn is_command_start(labs: Registry, preceding: &[&str]) -> bool {
+    match preceding {
         [] | ["at" | "after", _] => true,
         // After the interval come pairs such as `from 1s` and `until 5s`.
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
@@ -141,88 +190,72 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
                 || *last == "again"
         }
         _ => false,
-    };
-    let offer_names = |candidates: &mut Vec<(String, String)>| {
-        for name in known_names(&scenario) {
-            candidates.push((name, String::from("a node, client or group in this scenario")));
-        }
-    };
+    }
+}
+
+/// Adds the words that may follow `preceding`, which are the earlier words of the line.
+fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Candidates<'_>) {
+    let labs = scenario.labs;
     // The line declares a cluster if it starts with a lab's keyword, such as `raft`.
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
     let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
     let mut command_options = labs.keywords(|lab| lab.command_options);
     let command_options = command_options.find(|(command, _)| preceding.contains(command));
-    match preceding.as_slice() {
-        _ if let Some((_, options)) = command_options => offer(options),
-        _ if at_command_start => offer(&Vec::from_iter(statement_keywords(labs))),
-        ["expect", rest @ ..]
-            if rest
-                .iter()
-                .all(|word| QUANTIFIERS.iter().any(|(quantifier, _)| quantifier == word)) =>
-        {
-            offer(QUANTIFIERS);
-            offer(&Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc)));
-            offer(&Vec::from_iter(metrics(labs).map(KeywordEntry::keyword_doc)));
+    match preceding {
+        _ if let Some((_, options)) = command_options => candidates.add(options),
+        _ if is_command_start(labs, preceding) => {
+            candidates.add(&Vec::from_iter(statement_keywords(labs)));
+        }
+        // Only quantifiers, such as `not` and `always`, have followed `expect` so far.
+        ["expect", rest @ ..] if rest.iter().all(|word| contains_keyword(QUANTIFIERS, word)) => {
+            candidates.add(QUANTIFIERS);
+            candidates.add(&Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc)));
+            candidates.add(&Vec::from_iter(metrics(labs).map(KeywordEntry::keyword_doc)));
         }
         // Some metrics continue with another word, as in `staleness max`.
         ["expect", .., metric] if metric_suffixes(labs, metric_name(metric)).next().is_some() => {
-            offer(&metric_suffixes(labs, metric_name(metric)).collect::<Vec<KeywordDoc>>());
+            candidates.add(&Vec::from_iter(metric_suffixes(labs, metric_name(metric))));
         }
-        ["bug"] => offer(&Vec::from_iter(labs.bugs())),
-        _ if !lab_completions.is_empty() => offer(&lab_completions),
+        ["bug"] => candidates.add(&Vec::from_iter(labs.bugs())),
+        _ if !lab_completions.is_empty() => candidates.add(&lab_completions),
         // In a cluster declaration, `reads [by]` selects a read mode and `no` disables an option.
         [_, .., "reads"] | [_, .., "reads", "by"] if let Some(lab) = lab => {
-            offer(lab.info.key_value().read_modes);
+            candidates.add(lab.info.key_value().read_modes);
         }
-        [_, .., "no"] if let Some(lab) = lab => offer(lab.info.negatable_options),
+        [_, .., "no"] if let Some(lab) = lab => candidates.add(lab.info.negatable_options),
         _ if let Some(lab) = lab
             && !lab.info.options.is_empty() =>
         {
-            offer(lab.info.options);
+            candidates.add(lab.info.options);
         }
         ["traffic", ..] | ["at" | "after", _, "traffic", ..] => {
-            offer(TRAFFIC_OPTIONS);
-            offer_names(&mut candidates);
+            candidates.add(TRAFFIC_OPTIONS);
+            candidates.add_names(scenario);
         }
         ["disk", ..] | ["at" | "after", _, "disk", ..] => {
-            offer(DISK_OPTIONS);
-            offer_names(&mut candidates);
+            candidates.add(DISK_OPTIONS);
+            candidates.add_names(scenario);
         }
         ["node", ..] | ["at" | "after", _, "node", ..] => {
-            offer(NODE_OPTIONS);
-            offer_names(&mut candidates);
+            candidates.add(NODE_OPTIONS);
+            candidates.add_names(scenario);
         }
         // A word like `c1:` names the client of an operation, and `by` selects how it is executed.
         [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
-            offer(&Vec::from_iter(labs.keywords(|lab| lab.key_value().operation_modes)));
+            candidates.add(&Vec::from_iter(labs.keywords(|lab| lab.key_value().operation_modes)));
         }
         [.., client] if client.ends_with(':') => {
-            offer(OPERATIONS);
+            candidates.add(OPERATIONS);
             let mut commands = Vec::from_iter(labs.distinct_keywords(|lab| lab.commands));
-            commands.retain(|command| {
-                scenario.clusters.iter().any(|it| it.lab_spec.lab().commands.contains(command))
-            });
-            offer(&Vec::from_iter(commands.into_iter().map(KeywordEntry::keyword_doc)));
+            let used_labs = || scenario.clusters.iter().map(|cluster| cluster.lab_spec.lab());
+            commands.retain(|command| used_labs().any(|lab| lab.commands.contains(command)));
+            candidates.add(&Vec::from_iter(commands.into_iter().map(KeywordEntry::keyword_doc)));
         }
         ["when"] => {
-            offer_names(&mut candidates);
-            candidates.extend(
-                events(labs)
-                    .map(|(event, description)| (String::from(event), String::from(description))),
-            );
+            candidates.add_names(scenario);
+            candidates.add(&Vec::from_iter(events(labs)));
         }
-        ["when", _] => offer(&Vec::from_iter(events(labs))),
-        _ => offer_names(&mut candidates),
+        ["when", _] => candidates.add(&Vec::from_iter(events(labs))),
+        _ => candidates.add_names(scenario),
     }
-    candidates.retain(|(word, _)| word.starts_with(typed_prefix) && word != typed_prefix);
-    candidates.truncate(MAX_COMPLETIONS);
-    candidates
-        .into_iter()
-        .map(|(word, description)| Completion {
-            word,
-            description,
-            start: word_start as u32,
-            end: cursor as u32,
-        })
-        .collect()
 }

@@ -1,7 +1,13 @@
-//! Estimates the CPU work of assigning a scenario's keys to nodes before it runs. A few lines can
-//! demand hours of work, so statements over budget are reported and dropped.
+//! Limits the CPU work that a scenario can demand for assigning its keys to nodes.
+//!
+//! Scenarios arrive in links, and a few lines can ask for hours of work: `every 1ms weight n1 2`
+//! places all keys again a thousand times per simulated second. The work is therefore estimated
+//! before the run, in abstract *steps*. The initial placement is charged first, and then each
+//! statement in source order, at its cost per execution times its number of executions. A statement
+//! that would exceed the budget is reported and dropped, and later, cheaper ones may still run.
 
 use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
+use super::diagnostics::{SourceLocation, starts_with_keyword};
 use super::parse::MAX_DIAGNOSTICS;
 use alloc::format;
 use alloc::string::String;
@@ -9,7 +15,6 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::Number;
 use shardlab_base::text::Diagnostic;
-use shardlab_base::text::reader::Reader;
 use shardlab_base::text::token::Line;
 use shardlab_placement::strategy::PlacementCost;
 
@@ -32,39 +37,42 @@ pub(super) fn enforce_placement_limit(
 ) {
     let mut total = startup_cost(scenario);
     if total > MAX_PLACEMENT_COST {
-        let is_load = |line: &&Line<'_>| line.tokens.first().is_some_and(|it| it.raw == "load");
-        if let Some(line) = lines.iter().find(is_load) {
-            let mut reader = Reader::new(line, diagnostics);
-            let span = reader.statement_span();
+        if let Some(line) = lines.iter().find(|line| starts_with_keyword(line, "load")) {
             let message = format!(
                 "placing and loading these keys takes about {} steps, exceeding the budget of \
                  {}; no keys were loaded",
-                Number::count(total).format(),
-                Number::count(MAX_PLACEMENT_COST).format()
+                format_steps(total),
+                format_steps(MAX_PLACEMENT_COST)
             );
-            reader.error_at(span, message, None);
+            diagnostics.push(SourceLocation::of_line(line).error(message));
         }
         scenario.loads.clear();
         total = startup_cost(scenario);
     }
+
+    let mut report = |diagnostic| {
+        if diagnostics.len() < MAX_DIAGNOSTICS {
+            diagnostics.push(diagnostic);
+        }
+    };
     let mut dropped = Vec::new();
     for (index, statement) in scenario.statements.iter().enumerate() {
-        let (requested_executions, unit_cost) =
-            (estimated_executions(scenario, statement), command_cost(scenario, &statement.command));
+        let location = SourceLocation::of_statement(statement);
+        let requested_executions = estimated_executions(scenario, statement);
+        let unit_cost = command_cost(scenario, &statement.command);
         let executions = requested_executions.min(MAX_REPEATS);
         if requested_executions > MAX_REPEATS {
             let message = format!(
                 "statement repeats {requested_executions} times; only the first {MAX_REPEATS} will \
                  execute"
             );
-            report(diagnostics, statement, message, /* is_warning */ true);
+            report(location.warning(message));
         }
         let cost = unit_cost.saturating_mul(executions);
         if total.saturating_add(cost) <= MAX_PLACEMENT_COST {
             total += cost;
             continue;
         }
-        let format_steps = |steps: u64| Number::count(steps).format();
         let already_used = match total {
             0 => String::new(),
             total => format!(", of which {} are already used", format_steps(total)),
@@ -76,28 +84,23 @@ pub(super) fn enforce_placement_limit(
             format_steps(unit_cost),
             format_steps(MAX_PLACEMENT_COST)
         );
-        report(diagnostics, statement, message, /* is_warning */ false);
+        report(location.error(message));
         dropped.push(index);
     }
+    // `retain` visits the statements in order.
     let mut index = 0;
     scenario.statements.retain(|_| {
+        let is_kept = !dropped.contains(&index);
         index += 1;
-        !dropped.contains(&(index - 1))
+        is_kept
     });
 }
 
-fn report(
-    diagnostics: &mut Vec<Diagnostic>,
-    statement: &Statement,
-    message: alloc::string::String,
-    is_warning: bool,
-) {
-    if diagnostics.len() < MAX_DIAGNOSTICS {
-        let ((start, end), line) = (statement.span, statement.line);
-        diagnostics.push(Diagnostic { line, start, end, message, suggestion: None, is_warning });
-    }
+fn format_steps(steps: u64) -> String {
+    Number::count(steps).format()
 }
 
+/// The number of keys that the scenario loads into the cluster.
 fn key_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     let loads = scenario.loads.iter();
     let matching =
@@ -119,15 +122,14 @@ fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
         .saturating_mul(cluster.lab_spec.preloaded_replicas(&cluster.common).into())
 }
 
+/// The steps to place and preload the keys of all clusters.
 fn startup_cost(scenario: &Scenario) -> u64 {
     let clusters = scenario.clusters.iter();
     let cluster_costs = clusters.filter_map(|cluster| {
         let preload = key_replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
-        Some(
-            placement_cost(cluster)?
-                .initial_placement_work(key_count(scenario, cluster))
-                .saturating_add(preload),
-        )
+        let keys = key_count(scenario, cluster);
+        let placement = placement_cost(cluster)?.initial_placement_work(keys);
+        Some(placement.saturating_add(preload))
     });
     cluster_costs.fold(0, u64::saturating_add)
 }
@@ -139,7 +141,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
         Command::Join { nodes: names, .. }
         | Command::Leave(names)
         | Command::Weight { nodes: names, .. }
-        | Command::Restart(names) => names.iter().map(alloc::string::String::as_str).collect(),
+        | Command::Restart(names) => names.iter().map(String::as_str).collect(),
         Command::Split { cluster, .. }
         | Command::Merge { cluster, .. }
         | Command::Move { cluster, .. } => {
@@ -152,7 +154,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
         // `a.n1` and `a` affect only cluster `a`; any other name affects every cluster.
         let cluster = name.split_once('.').map_or(name, |(cluster, _)| cluster);
         let is_qualified =
-            scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
+            scenario.clusters.iter().any(|spec| !spec.name.is_empty() && spec.name == cluster);
         for spec in scenario.clusters.iter().filter(|spec| !is_qualified || spec.name == cluster) {
             let recompute = match command {
                 // A restart reassigns no keys, but they are rescanned so that the node catches up.

@@ -1,8 +1,12 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 //!
-//! The *subject*, `a` in this example, is the cluster or node to measure. The default is all
-//! clusters. An expectation either names an invariant or compares a metric. Each lab (a kind of
-//! simulated system) contributes its own invariants and metrics through the `Registry`.
+//! ```text
+//! expect [not] [always | sometimes | eventually] assertion [within duration]
+//! ```
+//!
+//! The assertion either names an invariant, or compares a metric with a number, a range or another
+//! metric. Its subject, `a` in the example, is the cluster or node to measure, and defaults to all
+//! clusters. Each lab contributes its own invariants and metrics through the `Registry`.
 //!
 //! Numbers are stored in millionths of their base unit, such as a second or a byte.
 
@@ -30,102 +34,112 @@ pub(super) fn parse_expectation(
     reader.next_token();
     let start = reader.position();
     let negated = reader.accept("not");
-    let mut quantifier = TemporalQuantifier::AtEnd;
-    if reader.accept("always") {
-        quantifier = TemporalQuantifier::Always;
-    } else if reader.accept("sometimes") {
-        quantifier = TemporalQuantifier::Sometimes;
-    } else if reader.accept("eventually") {
-        quantifier = TemporalQuantifier::Eventually(None);
+    let mut quantifier = parse_quantifier(reader);
+    let assertion = parse_assertion(labs, reader)?;
+    if reader.accept("within") {
+        let time_limit = reader.duration("a time limit")?;
+        let TemporalQuantifier::Eventually(limit) = &mut quantifier else {
+            return reader.fail(String::from("`within` requires `eventually`"));
+        };
+        *limit = Some(time_limit);
     }
+    let words: Vec<&str> = reader.line().tokens[start..].iter().map(|token| token.raw).collect();
+    let text = words.join(" ");
+    scenario.expectations.push(Expectation { span, text, negated, quantifier, assertion });
+    Ok(())
+}
+
+fn parse_quantifier(reader: &mut Reader<'_, '_>) -> TemporalQuantifier {
+    if reader.accept("always") {
+        TemporalQuantifier::Always
+    } else if reader.accept("sometimes") {
+        TemporalQuantifier::Sometimes
+    } else if reader.accept("eventually") {
+        TemporalQuantifier::Eventually(None)
+    } else {
+        TemporalQuantifier::AtEnd
+    }
+}
+
+/// Parses an invariant, such as `durable(a)`, or a comparison, such as `lost = 0`.
+fn parse_assertion(labs: Registry, reader: &mut Reader<'_, '_>) -> ParseResult<Assertion> {
     let Some(first) = reader.next_token() else {
         return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
     let (word, subject) = split_keyword_and_subject(first.raw);
     let word = aliases::resolve(aliases::INVARIANTS, word);
-    let is_invariant = find_invariant(labs, word).is_some();
     // A keyword that names both an invariant and a metric means the metric if it is compared.
     let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
-    let assertion = if is_invariant && !has_comparison {
-        Assertion::Invariant(String::from(word), subject)
-    } else {
-        let metric = parse_metric(labs, reader, first)?;
-        let word = metric.keyword.as_str();
-        let Some(operator) = reader.next_token() else {
-            return reader.expected_next(&format!("a comparison, such as `{word} = 0`"));
-        };
-        // Operators from other languages, such as `==`, lex as two tokens.
-        let second_char = reader.peek().filter(|next| {
-            next.start == operator.end() && matches!(next.raw, "=" | "<" | ">" | "!")
-        });
-        let spelling = second_char.map_or_else(
-            || String::from(operator.raw),
-            |next| {
-                reader.next_token();
-                format!("{}{}", operator.raw, next.raw)
-            },
-        );
-        let comparison = match &*spelling {
-            "=" => Comparison::Equal,
-            "!=" => Comparison::NotEqual,
-            "<" => Comparison::Less,
-            "<=" => Comparison::AtMost,
-            ">" => Comparison::Greater,
-            ">=" => Comparison::AtLeast,
-            "in" => Comparison::InRange,
-            other => {
-                let suggestion =
-                    match other {
-                        "==" | "is" => "=",
-                        "<>" | "=!" => "!=",
-                        "=<" => "<=",
-                        "=>" => ">=",
-                        // A word in place of the operator may be a misspelled suffix such as `p99`.
-                        _ if other.starts_with(char::is_alphabetic)
-                            && metric_suffixes(labs, word).next().is_some() =>
-                        {
-                            let suffixes: Vec<_> = metric_suffixes(labs, word).collect();
-                            return reader.fail_unknown_keyword(
-                                "metric",
-                                Token { raw: other, ..operator },
-                                &suffixes,
-                            );
-                        }
-                        _ => return reader.fail(format!(
-                            "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`"
-                        )),
-                    };
-                let message = format!("unknown operator `{other}`; did you mean `{suggestion}`?");
-                let (_, end) = reader.span();
-                let span = (operator.start, end);
-                reader.error_at(span, message, Some(suggestion));
-                return Err(ErrorReported);
-            }
-        };
-        let expected = parse_expected(labs, reader, &metric.keyword, comparison)?;
-        Assertion::Metric { metric, comparison, expected }
-    };
-    if reader.accept("within") {
-        let time_limit = reader.duration("a time limit")?;
-        match quantifier {
-            TemporalQuantifier::Eventually(_) => {
-                quantifier = TemporalQuantifier::Eventually(Some(time_limit));
-            }
-            _ => return reader.fail(String::from("`within` requires `eventually`")),
-        }
+    if find_invariant(labs, word).is_some() && !has_comparison {
+        return Ok(Assertion::Invariant(String::from(word), subject));
     }
-    let tokens = &reader.line().tokens[start..];
-    let mut text = String::new();
-    for token in tokens {
-        if !text.is_empty() {
-            text.push(' ');
-        }
-        text.push_str(token.raw);
-    }
-    scenario.expectations.push(Expectation { span, text, negated, quantifier, assertion });
-    Ok(())
+    let metric = parse_metric(labs, reader, first)?;
+    let comparison = parse_comparison(labs, reader, &metric.keyword)?;
+    let expected = parse_expected(labs, reader, &metric.keyword, comparison)?;
+    Ok(Assertion::Metric { metric, comparison, expected })
 }
 
+/// Parses the operator that follows `metric`.
+fn parse_comparison(
+    labs: Registry,
+    reader: &mut Reader<'_, '_>,
+    metric: &str,
+) -> ParseResult<Comparison> {
+    let Some(operator) = reader.next_token() else {
+        return reader.expected_next(&format!("a comparison, such as `{metric} = 0`"));
+    };
+    // Operators from other languages, such as `==`, lex as two adjacent tokens.
+    let mut spelling = String::from(operator.raw);
+    if let Some(next) = reader.peek()
+        && next.start == operator.end()
+        && matches!(next.raw, "=" | "<" | ">" | "!")
+    {
+        reader.next_token();
+        spelling.push_str(next.raw);
+    }
+    match spelling.as_str() {
+        "=" => Ok(Comparison::Equal),
+        "!=" => Ok(Comparison::NotEqual),
+        "<" => Ok(Comparison::Less),
+        "<=" => Ok(Comparison::AtMost),
+        ">" => Ok(Comparison::Greater),
+        ">=" => Ok(Comparison::AtLeast),
+        "in" => Ok(Comparison::InRange),
+        raw => unknown_operator(labs, reader, metric, Token { raw, ..operator }),
+    }
+}
+
+/// Reports a token that is not an operator, and guesses what was meant.
+fn unknown_operator<T>(
+    labs: Registry,
+    reader: &mut Reader<'_, '_>,
+    metric: &str,
+    operator: Token<'_>,
+) -> ParseResult<T> {
+    let spelling = operator.raw;
+    let suffixes: Vec<_> = metric_suffixes(labs, metric).collect();
+    let suggestion = match spelling {
+        "==" | "is" => "=",
+        "<>" | "=!" => "!=",
+        "=<" => "<=",
+        "=>" => ">=",
+        // A word in place of the operator may be a misspelled suffix such as `p99`.
+        _ if spelling.starts_with(char::is_alphabetic) && !suffixes.is_empty() => {
+            return reader.fail_unknown_keyword("metric", operator, &suffixes);
+        }
+        _ => {
+            return reader.fail(format!(
+                "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{spelling}`"
+            ));
+        }
+    };
+    let message = format!("unknown operator `{spelling}`; did you mean `{suggestion}`?");
+    let (_, end) = reader.span();
+    reader.error_at((operator.start, end), message, Some(suggestion));
+    Err(ErrorReported)
+}
+
+/// Parses the right-hand side of a comparison with `metric`.
 fn parse_expected(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
@@ -143,7 +157,8 @@ fn parse_expected(
             None => reader.expected("a range, such as `18%..22%`"),
         };
     }
-    let is_number = reader.peek_text().starts_with(|c: char| c.is_ascii_digit() || c == '-');
+    let is_number =
+        reader.peek_text().starts_with(|first: char| first.is_ascii_digit() || first == '-');
     if is_number {
         let number = reader.quantity("a number")?;
         check_bound(labs, reader, metric, number)?;
@@ -172,9 +187,10 @@ fn check_bound(
     if expects_time == is_time || number.millionths == 0 {
         return Ok(());
     }
-    reader.fail(match expects_time {
-        true => format!("`{metric}` is a duration; add a time unit, as in `200ms`"),
-        false => format!("`{metric}` is not a duration; remove the time unit"),
+    reader.fail(if expects_time {
+        format!("`{metric}` is a duration; add a time unit, as in `200ms`")
+    } else {
+        format!("`{metric}` is not a duration; remove the time unit")
     })
 }
 

@@ -1,13 +1,14 @@
-//! Parses untimed declarations: metadata, clusters, loads and expectations.
+//! Parses declarations, which are the untimed lines that apply to the whole scenario: its title and
+//! seed, its clusters, the keys to preload and its expectations.
 //!
-//! A `load` preloads keys before the run. `scenario.labs` is the registry of simulated systems, each
-//! with its own cluster keywords, such as `raft`. The string passed to a `Reader` method describes
-//! the expected token for error messages.
+//! `parse` offers each untimed line to `parse_declaration` first, and treats it as a command if
+//! that declines. The terms are defined in [`super`].
 
 use super::ast::{LoadSource, LoadSpec, LocationSpec, Scenario};
 use super::cluster::parse_cluster;
 use super::expectation::parse_expectation;
 use super::removed;
+use crate::client::workload::DEFAULT_VALUE_BYTES;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -73,26 +74,7 @@ pub(super) fn parse_declaration(
             let members = reader.names("node names")?;
             scenario.groups.push((name, members));
         }
-        "bug" => {
-            reader.next_token();
-            let bugs: Vec<_> = scenario.labs.bugs().collect();
-            match reader.next_token() {
-                Some(token) => match scenario.labs.bug(token.raw) {
-                    Some(bug) => scenario.bugs.push(bug),
-                    None => {
-                        removed::reject(reader, token)?;
-                        return reader.fail_unknown_keyword("bug", token, &bugs);
-                    }
-                },
-                None => {
-                    let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
-                    return reader.fail(format!(
-                        "expected a planted bug, found end of line; available: {}",
-                        keywords.join(", ")
-                    ));
-                }
-            }
-        }
+        "bug" => parse_bug(reader, scenario)?,
         "rack" | "region" => parse_location(reader, scenario)?,
         word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
         "load" => parse_load(reader, scenario)?,
@@ -117,7 +99,25 @@ fn parse_lab_declaration(
     Ok(true)
 }
 
-/// `rack r1: n1 n2` or `region eu: n1 n2`
+/// Parses `bug early-ack`, which enables a planted bug.
+fn parse_bug(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
+    reader.next_token();
+    let bugs: Vec<_> = scenario.labs.bugs().collect();
+    let Some(token) = reader.next_token() else {
+        let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
+        let available = keywords.join(", ");
+        return reader
+            .fail(format!("expected a planted bug, found end of line; available: {available}"));
+    };
+    let Some(bug) = scenario.labs.bug(token.raw) else {
+        removed::reject(reader, token)?;
+        return reader.fail_unknown_keyword("bug", token, &bugs);
+    };
+    scenario.bugs.push(bug);
+    Ok(())
+}
+
+/// Parses `rack r1: n1 n2` or `region eu: n1 n2`.
 fn parse_location(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     let is_region = reader.word("`rack` or `region`")? == "region";
     let name = String::from(reader.word("a name")?);
@@ -143,7 +143,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
         count: 0,
         full_key_count: None,
         source: LoadSource::Pattern(String::from("user:{n}")),
-        value_bytes: 100,
+        value_bytes: DEFAULT_VALUE_BYTES,
     };
     match reader.peek_text() {
         "these" => {
@@ -175,8 +175,8 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             let max_count = if loaded_keys == 0 { MAX_DECLARED_KEYS } else { remaining };
             let count = reader.count("a number of keys", min_count, max_count)?;
             // `full_key_count` keeps the declared count if only a sample is loaded.
-            (spec.count, spec.full_key_count) =
-                (count.min(remaining) as u32, (count > remaining).then_some(count));
+            spec.count = count.min(remaining) as u32;
+            spec.full_key_count = (count > remaining).then_some(count);
             if let Some(notice) = spec.sampling_notice() {
                 reader.warn(notice);
             }
@@ -200,6 +200,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
     Ok(())
 }
 
+/// Whether the word is a number without a unit.
 #[must_use]
 pub fn is_number(word: &str) -> bool {
     parse_quantity(word).is_some_and(|quantity| quantity.unit == Unit::Unitless)

@@ -1,4 +1,7 @@
 //! Implicit expectations: the safety invariants that a lab checks without an `expect` line.
+//!
+//! A scenario about latency should not pass while its cluster loses data unnoticed. Each lab
+//! therefore lists `implicit_invariants`, and the scenario is judged as if it expected those too.
 
 use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
@@ -16,24 +19,27 @@ impl Scenario {
         for cluster in &self.clusters {
             let keywords = cluster.lab_spec.lab().implicit_invariants.iter().copied();
             let explicit = |keyword| self.expectations_of(keyword, &cluster.name);
-            if !keywords.clone().flat_map(explicit).any(|it| it.negated) {
-                let subject = (self.clusters.len() > 1).then_some(cluster.name.as_str());
-                let unmentioned = keywords.filter(|keyword| {
-                    explicit(keyword)
-                        .all(|mention| mention.quantifier == TemporalQuantifier::Sometimes)
-                });
-                implicit.extend(unmentioned.map(|keyword| expectation(keyword, subject)));
+            let expects_violation =
+                keywords.clone().flat_map(explicit).any(|mention| mention.negated);
+            if expects_violation {
+                continue;
             }
+            let subject = (self.clusters.len() > 1).then_some(cluster.name.as_str());
+            let unmentioned = keywords.filter(|keyword| {
+                explicit(keyword).all(|mention| mention.quantifier == TemporalQuantifier::Sometimes)
+            });
+            implicit.extend(unmentioned.map(|keyword| expectation(keyword, subject)));
         }
         implicit
     }
 
+    /// The `expect` lines that assert the invariant of this cluster, or of all clusters.
     fn expectations_of(
         &self,
         invariant: &str,
         cluster: &str,
     ) -> impl Iterator<Item = &Expectation> {
-        self.expectations.iter().filter(move |it| match &it.assertion {
+        self.expectations.iter().filter(move |written| match &written.assertion {
             Assertion::Invariant(keyword, subject) => {
                 keyword == invariant && subject.as_ref().is_none_or(|name| name == cluster)
             }
@@ -42,6 +48,7 @@ impl Scenario {
     }
 }
 
+/// The equivalent of `expect keyword(subject)`. Its span is empty, because it has no source text.
 fn expectation(keyword: &str, subject: Option<&str>) -> Expectation {
     Expectation {
         span: (0, 0),

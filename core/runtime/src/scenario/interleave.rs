@@ -1,9 +1,19 @@
 //! Enumerates or uniformly samples the interleavings of a scenario's session steps.
 //!
-//! A session is a scripted database connection, and keeps its program order. Captions (narration
-//! shown during playback) and expectations are dropped, because they describe the original order.
+//! An isolation anomaly appears only if the steps of concurrent transactions run in a particular
+//! order. To find those orders, the scenario is rewritten with its steps merged in every way that
+//! keeps each session's own order. Each interleaving has a number, its *rank*, from which it can be
+//! built directly. If a session has k of the n remaining steps, then k/n of the remaining
+//! interleavings continue with it, so the rank selects the next session much as a digit selects a
+//! range.
 //!
-//! Invariant: never panics, and the same rank or seed yields the same scenario.
+//! For example, the steps `a1 a2` and `b1` have 3 interleavings. Two thirds of them, the ranks 0
+//! and 1, start with `a1`, and rank 2 starts with `b1`. If there are too many to enumerate,
+//! choosing each next session with probability k/n samples them uniformly.
+//!
+//! Captions and expectations are dropped, because they describe the original order.
+//!
+//! Invariant: the same rank or seed yields the same scenario, and no input causes a panic.
 
 use super::ast::Command;
 use super::parse::parse;
@@ -12,8 +22,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
+/// An arbitrary label that keeps these draws apart from other uses of the same seed.
 const SAMPLING_RNG_STREAM: u64 = 0x6f72_6465;
 
+/// A scenario's text, taken apart so that its session steps can be put in any order.
 #[derive(Clone, Debug)]
 pub struct Interleavings {
     /// The source before the first step.
@@ -53,12 +65,15 @@ impl Interleavings {
         let mut sessions: Vec<Vec<String>> = Vec::new();
         let (mut prefix, mut suffix) = (String::new(), String::new());
         for (line_number, line) in (1..).zip(text.lines()) {
-            let mut statements = scenario.statements.iter().filter(|it| it.line == line_number);
-            let step = statements.clone().find(|it| it.command.is_session_step());
-            let name = line.split_once(':').map(|(name, _)| name.trim());
+            let mut statements =
+                scenario.statements.iter().filter(|statement| statement.line == line_number);
+            let is_step = statements.clone().any(|statement| statement.command.is_session_step());
             // An untimed step reads `alice: read x`. With a time, as in `at 1s alice: read x`, the
             // text before the colon has spaces, and the line is not reordered.
-            if let (Some(_), Some(name)) = (step, name.filter(|name| !name.contains(' '))) {
+            if is_step
+                && let Some(name) = line.split_once(':').map(|(name, _)| name.trim())
+                && !name.contains(' ')
+            {
                 let session = names.iter().position(|known| *known == name).unwrap_or_else(|| {
                     names.push(name);
                     sessions.push(Vec::new());
@@ -67,7 +82,8 @@ impl Interleavings {
                 sessions[session].push(String::from(line.trim()));
                 continue;
             }
-            let is_caption = statements.any(|it| matches!(it.command, Command::Caption(_)));
+            let is_caption =
+                statements.any(|statement| matches!(statement.command, Command::Caption(_)));
             if is_caption || line.trim_start().starts_with("expect ") {
                 continue;
             }
@@ -98,6 +114,8 @@ impl Interleavings {
             if step_count == 0 {
                 break;
             }
+            // Give each session a share of the range, and find the share that holds the draw or the
+            // rank. Both are made relative to the start of the current share.
             let mut draw = if is_sampled { rng.below(step_count as u64) } else { 0 };
             let mut next_session = 0;
             for (session, count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {

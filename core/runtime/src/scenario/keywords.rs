@@ -1,10 +1,12 @@
 //! Keywords and their descriptions, shared by the parser, completion and the reference.
 //!
-//! A `KeywordDoc` is a `(keyword, description)` pair; a description may end with a colon and either
-//! an example or the statement's options, which tables such as `DISK_OPTIONS` explain. A *lab* is
-//! one kind of simulated system, such as Raft. Labs add their own keywords through the `Registry`.
-//! The *nemesis* injects random faults. A *planted bug* is a deliberate protocol error that the
-//! checkers should detect. The *controller* is the node that assigns data to the others.
+//! The tables hold the keywords that belong to no lab, and the functions merge them with those of
+//! the labs in a `Registry`. A `KeywordDoc` is a `(keyword, description)` pair. A description may
+//! end with a colon and either an example or the statement's options, which tables such as
+//! `DISK_OPTIONS` explain.
+//!
+//! The *controller* is the node that assigns data to the others. The other terms are defined in
+//! [`super`] and in the crate root.
 
 pub use crate::lab::strategy::STRATEGIES;
 pub use shardlab_base::text::KeywordDoc;
@@ -93,6 +95,7 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     ("expect", "assert an invariant or a condition on a metric"),
 ];
 
+/// Every keyword that can begin a statement.
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
     let commands = labs.distinct_keywords(|lab| lab.commands).map(KeywordEntry::keyword_doc);
     let lab_keywords = labs.keywords(|lab| lab.cluster_keywords).chain(commands);
@@ -104,6 +107,7 @@ pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + 
         .chain(WORKLOAD_AND_COMMAND_KEYWORDS.iter().copied())
 }
 
+/// The operations that can follow the name of a client, as in `c1: get x`.
 pub const OPERATIONS: &[KeywordDoc] = &[
     ("get", "read a key"),
     ("put", "write a key"),
@@ -116,6 +120,7 @@ pub const OPERATIONS: &[KeywordDoc] = &[
     ("append", "append to a key's value"),
 ];
 
+/// The faults that a `nemesis` can inject. Their order affects the random choices of `mix`.
 pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
     ("crash", "crash a node and restart it later"),
     ("blackout", "crash all nodes and restart them later"),

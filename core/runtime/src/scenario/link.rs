@@ -1,5 +1,9 @@
 //! Encodes a scenario in a URL: `1.` followed by the base64url of its zlib stream.
 //!
+//! Chat programs and mail clients often cut long links short. Both encodings can be decoded from
+//! the front, so a damaged link still yields the beginning of its scenario. It is reported as
+//! damaged all the same, because a partial scenario would give different results.
+//!
 //! Links are permanent. A new format needs a new version prefix, and old ones must stay readable.
 
 use super::parse::MAX_SOURCE_BYTES;
@@ -12,6 +16,7 @@ use miniz_oxide::inflate::core::{DecompressorOxide, decompress, inflate_flags};
 /// The highest level that `miniz_oxide` supports.
 const COMPRESSION_LEVEL: u8 = 10;
 
+/// The reason why a link could not be decoded, with whatever could be saved from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkError {
     pub message: String,
@@ -19,6 +24,7 @@ pub struct LinkError {
     pub recovered: String,
 }
 
+/// The part of a URL that holds the scenario `text`.
 #[must_use]
 pub fn encode_link(text: &str) -> String {
     let compressed = miniz_oxide::deflate::compress_to_vec_zlib(text.as_bytes(), COMPRESSION_LEVEL);
@@ -27,6 +33,7 @@ pub fn encode_link(text: &str) -> String {
     link
 }
 
+/// The scenario text of a link that [`encode_link`] made.
 pub fn decode_link(link: &str) -> Result<String, LinkError> {
     let fail = |message: &str, recovered: String| {
         Err(LinkError { message: String::from(message), recovered })
@@ -34,7 +41,7 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     let version = link.split('.').next().unwrap_or("");
     let Some(body) = link.strip_prefix("1.") else {
         let has_numeric_version =
-            !version.is_empty() && version.bytes().all(|b| b.is_ascii_digit());
+            !version.is_empty() && version.bytes().all(|byte| byte.is_ascii_digit());
         return if has_numeric_version && link.contains('.') {
             fail("This link was created by a newer version of Shardlab.", String::new())
         } else {
@@ -45,29 +52,13 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     if body.len() > MAX_SOURCE_BYTES * 2 {
         return fail("This link exceeds the maximum scenario size.", String::new());
     }
-    // Recover everything before the first invalid character.
-    let valid_len =
-        body.bytes().take_while(|b| b.is_ascii_alphanumeric() || b"-_".contains(b)).count();
-    let all_valid = valid_len == body.len();
-    let mut decodable_len = valid_len;
-    // A single trailing base64 character does not encode a whole byte.
-    if decodable_len % 4 == 1 {
-        decodable_len -= 1;
-    }
-    let lenient_decoder = base64::engine::GeneralPurpose::new(
-        &base64::alphabet::URL_SAFE,
-        base64::engine::GeneralPurposeConfig::new()
-            .with_encode_padding(false)
-            .with_decode_allow_trailing_bits(true)
-            .with_decode_padding_mode(base64::engine::DecodePaddingMode::RequireNone),
-    );
-    let compressed = lenient_decoder.decode(&body.as_bytes()[..decodable_len]).unwrap_or_default();
-    let (bytes, complete) = inflate(&compressed);
+    let compressed = decode_base64_prefix(body);
+    let Inflated { bytes, is_complete } = inflate(&compressed);
     // The last base64 character may have unused bits, which zlib's checksum never sees. Comparing
-    // with the canonical encoding detects damage to them.
-    let is_canonical = all_valid && URL_SAFE_NO_PAD.encode(&compressed) == body;
+    // with the canonical encoding detects damage to them, and any invalid character.
+    let is_canonical = URL_SAFE_NO_PAD.encode(&compressed) == body;
     match String::from_utf8(bytes) {
-        Ok(text) if complete && is_canonical => Ok(text),
+        Ok(text) if is_complete && is_canonical => Ok(text),
         Ok(text) => fail(DAMAGED_LINK_MESSAGE, text),
         Err(error) => {
             let valid_len = error.utf8_error().valid_up_to();
@@ -79,9 +70,34 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
 
 const DAMAGED_LINK_MESSAGE: &str = "This link is damaged: it was truncated or modified.";
 
-/// Decompresses as much as possible. The flag is true for a complete stream with a valid checksum
-/// and no trailing data.
-fn inflate(compressed: &[u8]) -> (Vec<u8>, bool) {
+/// Decodes everything before the first character that is not base64url.
+fn decode_base64_prefix(body: &str) -> Vec<u8> {
+    let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+    let mut decodable_len = body.bytes().take_while(is_base64).count();
+    // A single trailing base64 character does not encode a whole byte.
+    if decodable_len % 4 == 1 {
+        decodable_len -= 1;
+    }
+    let lenient_decoder = base64::engine::GeneralPurpose::new(
+        &base64::alphabet::URL_SAFE,
+        base64::engine::GeneralPurposeConfig::new()
+            .with_encode_padding(false)
+            .with_decode_allow_trailing_bits(true)
+            .with_decode_padding_mode(base64::engine::DecodePaddingMode::RequireNone),
+    );
+    lenient_decoder.decode(&body.as_bytes()[..decodable_len]).unwrap_or_default()
+}
+
+/// The output of a zlib stream that may be damaged.
+struct Inflated {
+    bytes: Vec<u8>,
+    /// Whether the stream ended with a valid checksum and no trailing data.
+    is_complete: bool,
+}
+
+/// Decompresses as much as possible. The output buffer is fixed, which defeats a decompression
+/// bomb.
+fn inflate(compressed: &[u8]) -> Inflated {
     let mut decompressor = DecompressorOxide::new();
     let flags = inflate_flags::TINFL_FLAG_PARSE_ZLIB_HEADER
         | inflate_flags::TINFL_FLAG_USING_NON_WRAPPING_OUTPUT_BUF
@@ -90,7 +106,8 @@ fn inflate(compressed: &[u8]) -> (Vec<u8>, bool) {
     let (status, read, written) =
         decompress(&mut decompressor, compressed, &mut out, /* out_pos */ 0, flags);
     out.truncate(written);
-    (out, status == miniz_oxide::inflate::TINFLStatus::Done && read == compressed.len())
+    let is_complete = status == miniz_oxide::inflate::TINFLStatus::Done && read == compressed.len();
+    Inflated { bytes: out, is_complete }
 }
 
 #[cfg(test)]

@@ -8,15 +8,34 @@
 //! expect moved in 15%..25%
 //! ```
 //!
-//! Each line is a statement: `[when] [subject:] keyword arguments options`. `#` starts a comment,
-//! and an indented line continues the previous one. `parse` returns a scenario and diagnostics;
-//! `print` writes the canonical form.
-//!
-//! In the example, `at 1s` is a `when` clause. A subject names the client or cluster that a
-//! statement applies to, as in `c1: delete x`.
+//! Each line has the form `[timing clause] [subject:] keyword arguments options`. `#` starts a
+//! comment, and an indented line continues the previous one. [`parse()`] returns a scenario and
+//! diagnostics, and [`print()`] writes the canonical form.
 //!
 //! Invariant: `parse` and `print` never panic or take more than linear time, and valid statements
 //! run even if others have errors.
+//!
+//! # Terms
+//!
+//! The crate root defines the general terms, such as *lab* and *nemesis*. This module adds these:
+//!
+//! - A *declaration*, or *header*, is an untimed line that applies to the whole scenario, such as
+//!   `seed 7` or `ring b: 4 nodes`.
+//! - A *command* is an action such as `join n5`, and its *timing clause*, such as `at 1s`, says
+//!   when it executes.
+//! - A *subject* names the client, session or cluster that a command addresses, as `c1` does in
+//!   `c1: delete x`. In an expectation it names what is measured, as `b` does in `moved(b)`.
+//! - A *qualifier* is the name before a dot, such as the cluster `b` in `b.n1`.
+//! - A *node set* is a named list of nodes, declared by `group`, `rack` or `region`. Racks and
+//!   regions are *locations*.
+//! - A *replica group*, such as `g1`, is a part of a sharded cluster, and is no node set.
+//! - A *session* here is a scripted database connection, such as `t1`. A *session step* is one of
+//!   its commands, such as `t1: commit`.
+//! - A *span* is a pair of byte offsets, the start and the exclusive end, in the scenario's text.
+//!
+//! The parsers read tokens through a `Reader`. Its `accept` consumes a token if it is next, and the
+//! string passed to methods such as `word` or `duration` describes the expected value for error
+//! messages.
 
 pub mod aliases;
 pub mod ast;
@@ -25,6 +44,7 @@ mod clock;
 pub mod cluster;
 pub mod complete;
 pub mod cost;
+mod diagnostics;
 pub mod expectation;
 pub mod header;
 mod implicit;
@@ -49,7 +69,7 @@ pub use ast::{
     LocationSpec, MessageTarget, MetricName, Scenario, Statement, Subject, TargetedCommand,
     TemporalQuantifier, TrafficSpec, When,
 };
-pub use complete::{Completion, complete, highlight};
+pub use complete::{Completion, Highlight, complete, highlight};
 pub use cost::MAX_PLACEMENT_COST;
 pub use interleave::Interleavings;
 pub use link::{LinkError, decode_link, encode_link};

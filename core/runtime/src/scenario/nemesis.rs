@@ -1,8 +1,15 @@
 //! Seeded random fault injection, after Jepsen's nemesis.
 //!
-//! `nemesis crash partition, every 500ms..2s, until 20s` expands to ordinary statements such as `at
-//! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk (reduced to the faults that
-//! a failure needs). Outages are healed by the time the nemesis ends.
+//! Hand-written scenarios test only the faults that their author thought of, so a nemesis chooses
+//! faults at random. It does so before the run, by expanding into ordinary statements. The schedule
+//! can therefore be read, edited and shrunk like any other part of a scenario, and the same seed
+//! always gives the same one.
+//!
+//! For example, `nemesis crash partition, every 500ms..2s, until 20s` might expand to `at 1000ms
+//! crash n3`, `at 2204ms restart n3`, and so on. Outages are healed by the time the nemesis ends.
+//!
+//! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
+//! `schedule` draws the faults, and `warnings` reports those that can have no effect.
 
 mod schedule;
 mod targets;
@@ -25,18 +32,26 @@ use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Time};
 use targets::NemesisTargets;
 
+/// A parsed `nemesis` statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NemesisSpec {
     /// Fault keywords.
     pub faults: Vec<&'static str>,
-    /// Minimum and maximum time between faults.
-    pub interval_range: (Duration, Duration),
-    /// Minimum and maximum duration of a fault.
-    pub duration_range: (Duration, Duration),
+    /// The time from the start of one fault to the start of the next.
+    pub interval_range: DurationRange,
+    /// How long a fault lasts.
+    pub duration_range: DurationRange,
     pub from: Time,
     pub until: Time,
     /// If set, about half of the crashes, pauses and partitions hit the current leader.
     pub targets_leader: bool,
+}
+
+/// The inclusive bounds from which a duration is drawn, as in `500ms..2s`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DurationRange {
+    pub min: Duration,
+    pub max: Duration,
 }
 
 /// Limit on the faults that one nemesis generates.
@@ -50,8 +65,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
     reader.next_token();
     let mut spec = NemesisSpec {
         faults: Vec::new(),
-        interval_range: (Duration::millis(500), Duration::seconds(2)),
-        duration_range: (Duration::millis(200), Duration::seconds(3)),
+        interval_range: DurationRange { min: Duration::millis(500), max: Duration::seconds(2) },
+        duration_range: DurationRange { min: Duration::millis(200), max: Duration::seconds(3) },
         from: Time::ZERO + Duration::seconds(1),
         until: Time::ZERO + Duration::seconds(20),
         targets_leader: false,
@@ -64,8 +79,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             "every" => {
                 reader.next_token();
                 spec.interval_range = parse_duration_range(reader)?;
-                let (min_interval, _) = spec.interval_range;
-                if min_interval < Duration::millis(1) {
+                if spec.interval_range.min < Duration::millis(1) {
                     return reader.fail(String::from("fault interval must be at least 1ms"));
                 }
             }
@@ -91,10 +105,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             }
             raw => {
                 reader.next_token();
-                match NEMESIS_FAULTS
-                    .iter()
-                    .find(|(word, _)| *word == aliases::resolve(aliases::FAULTS, raw))
-                {
+                let canonical = aliases::resolve(aliases::FAULTS, raw);
+                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == canonical) {
                     Some((word, _)) => spec.faults.push(word),
                     None => return reader.fail_unknown_keyword("fault", token, NEMESIS_FAULTS),
                 }
@@ -102,7 +114,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
         }
     }
     if spec.faults.is_empty() {
-        let message = "expected at least one fault, as in `nemesis crash partition, every 500ms..2s, until 20s`";
+        let message = "expected at least one fault, as in `nemesis crash partition, \
+                       every 500ms..2s, until 20s`";
         return reader.fail(String::from(message));
     }
     if spec.from >= spec.until {
@@ -112,7 +125,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
     Ok(Command::Nemesis(spec))
 }
 
-fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
+/// Parses a range such as `500ms..2s`, or a single duration that serves as both bounds.
+fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<DurationRange> {
     let next_text = reader.peek_text();
     if let Some((low, high)) = parse_range(next_text) {
         reader.next_token();
@@ -125,10 +139,10 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, D
         }
         // Times are parsed as millionths of a second, which is also the unit of `Duration`.
         let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
-        return Ok((duration(low.millionths), duration(high.millionths)));
+        return Ok(DurationRange { min: duration(low.millionths), max: duration(high.millionths) });
     }
     let duration = reader.duration("a duration range or a duration")?;
-    Ok((duration, duration))
+    Ok(DurationRange { min: duration, max: duration })
 }
 
 /// Appends the statements that each nemesis generates.
@@ -158,15 +172,11 @@ pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let mut out = String::with_capacity(text.len() * 2);
     let mut has_nemesis = false;
     for (line_number, line) in (1..).zip(text.lines()) {
-        let nemesis =
-            (0..).zip(&scenario.statements).find_map(
-                |(statement_index, statement)| match &statement.command {
-                    Command::Nemesis(spec) if statement.line == line_number => {
-                        Some((statement_index, spec))
-                    }
-                    _ => None,
-                },
-            );
+        let mut statements = (0..).zip(&scenario.statements);
+        let nemesis = statements.find_map(|(statement_index, statement)| {
+            let Command::Nemesis(spec) = &statement.command else { return None };
+            (statement.line == line_number).then_some((statement_index, spec))
+        });
         match nemesis {
             Some((statement_index, spec)) => {
                 has_nemesis = true;

@@ -1,12 +1,17 @@
 //! The parser's entry point.
 //!
-//! A statement is an optional timing clause (`at 1s`), an optional subject (`c1:`) and a command.
-//! A *header* is an untimed declaration that applies to the whole scenario, such as `seed 7`.
-//! `labs` is the registry of simulated systems, each of which adds keywords and events.
+//! Each line is parsed on its own, so an error costs only that line and the editor can run the
+//! rest. A line is an optional timing clause and an optional subject, followed by a declaration or
+//! a command. In `at 1s c1: put x 1`, for example, this module reads `at 1s` and `c1:`, and hands
+//! `put x 1` to `parse_command`. Once all lines are read, each nemesis is expanded, and the checks
+//! that need the whole scenario run.
+//!
+//! The terms are defined in [`super`].
 
 use super::aliases;
 use super::ast::{Scenario, Statement, When};
 use super::check;
+use super::diagnostics::SourceLocation;
 use super::keywords::{OPERATIONS, events, statement_keywords};
 use super::print::print_line;
 use super::{header, parse_command, removed};
@@ -21,6 +26,7 @@ use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader};
 use shardlab_base::text::token::{Line, TokenKind, tokenize};
 use shardlab_base::{Duration, Time};
 
+/// Scenarios arrive in links and are untrusted, so their size is limited.
 pub const MAX_SOURCE_BYTES: usize = 256 * 1024;
 
 pub const MAX_STATEMENTS: usize = 5_000;
@@ -35,36 +41,37 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     if text.len() > MAX_SOURCE_BYTES {
         let (kilobytes, limit) = (text.len() / 1024, MAX_SOURCE_BYTES / 1024);
-        diagnostics.push(Diagnostic {
-            line: 1,
-            start: 0,
-            end: 0,
-            message: format!("scenario is too large to run: {kilobytes} kB (at most {limit} kB)"),
-            suggestion: None,
-            is_warning: false,
-        });
+        let message = format!("scenario is too large to run: {kilobytes} kB (at most {limit} kB)");
+        diagnostics.push(SourceLocation::SCENARIO_START.error(message));
         return (scenario, diagnostics);
     }
     let lines = tokenize(text);
-    let declared = declared_clusters(labs, &lines);
+    parse_lines(&mut scenario, &lines, &mut diagnostics);
+    expand_and_check(&mut scenario, &lines, &mut diagnostics);
+    diagnostics.truncate(MAX_DIAGNOSTICS);
+    (scenario, diagnostics)
+}
+
+/// Adds the declaration or statement of each line to `scenario`.
+fn parse_lines(scenario: &mut Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+    let declared = declared_clusters(scenario.labs, lines);
     let mut last_when = When::Start;
     let mut statement_count = 0;
-    for line in &lines {
+    for line in lines {
         let mut timing_token_count = 0;
         if !line.tokens.is_empty() {
             statement_count += 1;
             if statement_count > MAX_STATEMENTS {
-                let mut reader = Reader::new(line, &mut diagnostics);
-                let span = reader.statement_span();
                 let message = format!("too many statements (at most {MAX_STATEMENTS})");
-                reader.error_at(span, message, None);
+                diagnostics.push(SourceLocation::of_line(line).error(message));
                 break;
             }
             if diagnostics.len() < MAX_DIAGNOSTICS {
-                let mut reader = Reader::new(line, &mut diagnostics);
+                let mut reader = Reader::new(line, diagnostics);
+                // An error has already been added to `diagnostics`, and the line is skipped.
                 let _ = parse_statement(
                     &mut reader,
-                    &mut scenario,
+                    scenario,
                     &declared,
                     &mut last_when,
                     &mut timing_token_count,
@@ -79,39 +86,54 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     while scenario.canonical_lines.last().is_some_and(String::is_empty) {
         scenario.canonical_lines.pop();
     }
-    // Node names cannot be resolved if a cluster failed to parse.
-    let all_clusters_parsed = !lines.iter().any(|line| {
-        line.tokens.first().is_some_and(|it| scenario.labs.declares_cluster(it.raw))
-            && diagnostics.iter().any(|it| !it.is_warning && it.line == line.number)
-    });
-    // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks.
-    // The first two checks also remove key loads and statements that are too costly to simulate.
-    super::nemesis::expand(&mut scenario);
-    check::drop_loads_if_too_large(&mut scenario, &lines, &mut diagnostics);
-    super::cost::enforce_placement_limit(&mut scenario, &lines, &mut diagnostics);
-    check::report_misconfigurations(&scenario, &lines, &mut diagnostics);
-    check::warn_duplicate_headers(&lines, &mut diagnostics);
-    check::report_unsupported_commands(&scenario, &mut diagnostics);
-    check::warn_if_last_voter_leaves(&scenario, &mut diagnostics);
-    check::warn_fixed_membership(&scenario, &mut diagnostics);
-    check::report_invalid_node_sets(&scenario, &lines, &mut diagnostics);
-    super::no_effect::check(&scenario, &lines, &mut diagnostics);
-    super::clock::warn_excess_drift(&scenario, &mut diagnostics);
-    super::nemesis::check_faults(&scenario, &lines, &mut diagnostics);
-    if all_clusters_parsed {
-        // A name can denote a set of nodes, which is an error where one node is required.
-        check::report_sets_used_as_nodes(&scenario, &lines, &mut diagnostics);
-        check::check_names_and_timing(&scenario, &lines, &mut diagnostics);
-    }
-    check::warn_about_declarations(&scenario, &mut diagnostics);
-    // `vary` declares a parameter sweep, such as `vary nodes 1 2 4`.
-    super::vary::check(&scenario, &lines, &mut diagnostics);
-    diagnostics.truncate(MAX_DIAGNOSTICS);
-    (scenario, diagnostics)
 }
 
-/// A cluster's name, which may be empty, and its lab.
-pub(super) type DeclaredCluster<'t> = (&'t str, &'static Registration);
+/// Expands each nemesis into its faults, and runs the checks that need the whole scenario.
+fn expand_and_check(
+    scenario: &mut Scenario,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    let labs = scenario.labs;
+    let declares_cluster =
+        |line: &Line<'_>| line.tokens.first().is_some_and(|first| labs.declares_cluster(first.raw));
+    let has_error = |line: &Line<'_>| {
+        diagnostics
+            .iter()
+            .any(|diagnostic| !diagnostic.is_warning && diagnostic.line == line.number)
+    };
+    // Node names cannot be resolved if a cluster failed to parse.
+    let all_clusters_parsed = !lines.iter().any(|line| declares_cluster(line) && has_error(line));
+
+    super::nemesis::expand(scenario);
+    // The first two checks also remove key loads and statements that are too costly to simulate.
+    check::drop_loads_if_too_large(scenario, lines, diagnostics);
+    super::cost::enforce_placement_limit(scenario, lines, diagnostics);
+    check::report_misconfigurations(scenario, lines, diagnostics);
+    check::warn_duplicate_headers(lines, diagnostics);
+    check::report_unsupported_commands(scenario, diagnostics);
+    check::warn_if_last_voter_leaves(scenario, diagnostics);
+    check::warn_fixed_membership(scenario, diagnostics);
+    check::report_invalid_node_sets(scenario, lines, diagnostics);
+    super::no_effect::check(scenario, lines, diagnostics);
+    super::clock::warn_excess_drift(scenario, diagnostics);
+    super::nemesis::check_faults(scenario, lines, diagnostics);
+    if all_clusters_parsed {
+        // A name can denote a set of nodes, which is an error where one node is required.
+        check::report_sets_used_as_nodes(scenario, lines, diagnostics);
+        check::check_names_and_timing(scenario, lines, diagnostics);
+    }
+    check::warn_about_declarations(scenario, diagnostics);
+    // `vary` declares a parameter sweep, such as `vary nodes 1 2 4`.
+    super::vary::check(scenario, lines, diagnostics);
+}
+
+/// A cluster statement, as far as it is known before parsing.
+pub(super) struct DeclaredCluster<'t> {
+    /// Empty for an unnamed cluster.
+    pub(super) name: &'t str,
+    pub(super) lab: &'static Registration,
+}
 
 /// Looks ahead for cluster statements, because a command may precede the cluster that it addresses.
 fn declared_clusters<'t>(labs: Registry, lines: &[Line<'t>]) -> Vec<DeclaredCluster<'t>> {
@@ -120,7 +142,8 @@ fn declared_clusters<'t>(labs: Registry, lines: &[Line<'t>]) -> Vec<DeclaredClus
             [_, name, colon, ..] if colon.raw == ":" => name.raw,
             _ => "",
         };
-        Some((name, labs.declared_by(line.tokens.first()?.raw)?))
+        let lab = labs.declared_by(line.tokens.first()?.raw)?;
+        Some(DeclaredCluster { name, lab })
     };
     lines.iter().filter_map(declaration).take(MAX_STATEMENTS).collect()
 }
@@ -130,6 +153,9 @@ fn guess_timing_tokens(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
 }
 
+/// Parses one line into `scenario`. `last_when` is the timing of the previous statement, to which
+/// `after` refers. `timing_token_count` receives the length of the timing clause, which the
+/// formatter needs even if the rest of the line has an error.
 fn parse_statement(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
@@ -143,7 +169,7 @@ fn parse_statement(
             "bidirectional control character U+{code:04X} can make this line display differently \
              from how it runs; remove it"
         );
-        reader.error_at(span, message, None);
+        reader.error_at(span, message, /* suggestion */ None);
         return Err(ErrorReported);
     }
     let labs = scenario.labs;
@@ -179,7 +205,6 @@ fn parse_statement(
 }
 
 /// Parses the timing clause. `after` is relative to `last`, the timing of the previous statement.
-/// `when [node] event` fires once, or on every occurrence if followed by `again`.
 fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> ParseResult<When> {
     match reader.peek_text() {
         "at" => {
@@ -220,55 +245,46 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
         }
         "when" => {
             reader.next_token();
-            let is_event = |word: &str| {
-                events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word))
-            };
-            let Some(first) = reader.next_token() else {
-                return reader.expected_next("an event, such as `n1 crashed`");
-            };
-            let (node, event) = if is_event(first.raw) {
-                (None, first)
-            } else {
-                // The first word is a node, unless a command follows it directly. In that case it
-                // is a misspelled event, as in `when crashd heal`.
-                let is_command = |word: &str| {
-                    !is_event(word)
-                        && statement_keywords(labs).any(|(keyword, _)| {
-                            keyword == aliases::resolve(aliases::STATEMENTS, word)
-                        })
-                };
-                match reader.next_token().filter(|second| !is_command(second.raw)) {
-                    Some(event) => (Some(String::from(first.raw)), event),
-                    None => {
-                        removed::reject(reader, first)?;
-                        return reader.fail_unknown_keyword(
-                            "event",
-                            first,
-                            &Vec::from_iter(events(labs)),
-                        );
-                    }
-                }
-            };
-            if !is_event(event.raw) {
-                // In `when pair-locked c1: get x`, the removed event was taken for a node.
-                removed::reject(reader, first)?;
-                removed::reject(reader, event)?;
-                return reader.fail_unknown_keyword("event", event, &Vec::from_iter(events(labs)));
-            }
-            let repeats = reader.accept("again");
-            let from =
-                if reader.accept("from") { Time(reader.duration("a time")?.0) } else { Time::ZERO };
-            let delay = Duration::ZERO;
-            Ok(When::On {
-                node,
-                event: String::from(aliases::resolve(aliases::TRIGGERS, event.raw)),
-                repeats,
-                from,
-                delay,
-            })
+            parse_trigger(labs, reader)
         }
         _ => Ok(When::Start),
     }
+}
+
+/// Parses `[node] event [again] [from time]`, which follows `when`. The trigger fires once, or on
+/// every occurrence of the event if `again` is given.
+fn parse_trigger(labs: Registry, reader: &mut Reader<'_, '_>) -> ParseResult<When> {
+    let is_event = |word: &str| {
+        let canonical = aliases::resolve(aliases::TRIGGERS, word);
+        events(labs).any(|(event, _)| event == canonical)
+    };
+    let is_command = |word: &str| {
+        let canonical = aliases::resolve(aliases::STATEMENTS, word);
+        !is_event(word) && statement_keywords(labs).any(|(keyword, _)| keyword == canonical)
+    };
+    let Some(first) = reader.next_token() else {
+        return reader.expected_next("an event, such as `n1 crashed`");
+    };
+    // A first word that is no event is a node, unless a command follows it directly. In that case
+    // it is a misspelled event, as in `when crashd heal`.
+    let (mut node, mut event) = (None, first);
+    if !is_event(first.raw)
+        && let Some(second) = reader.next_token()
+        && !is_command(second.raw)
+    {
+        node = Some(String::from(first.raw));
+        event = second;
+    }
+    if !is_event(event.raw) {
+        // In `when pair-locked c1: get x`, the removed event was taken for a node.
+        removed::reject(reader, first)?;
+        removed::reject(reader, event)?;
+        return reader.fail_unknown_keyword("event", event, &Vec::from_iter(events(labs)));
+    }
+    let event = String::from(aliases::resolve(aliases::TRIGGERS, event.raw));
+    let repeats = reader.accept("again");
+    let from = if reader.accept("from") { Time(reader.duration("a time")?.0) } else { Time::ZERO };
+    Ok(When::On { node, event, repeats, from, delay: Duration::ZERO })
 }
 
 /// Reads the `name:` prefix that addresses a command to a client, session or cluster.
@@ -293,24 +309,15 @@ pub(super) fn unknown_keyword<T>(
         let message = format!("timing clause `{word}` must begin the line");
         return reader.fail(message);
     }
-    if let Some(token) = reader.peek() {
-        removed::reject(reader, token)?;
+    let Some(token) = reader.peek() else { return Err(ErrorReported) };
+    removed::reject(reader, token)?;
+    reader.next_token();
+    let keywords = Vec::from_iter(statement_keywords(labs));
+    // After a subject, assume a client operation unless the word resembles a statement keyword.
+    if has_subject && reader.suggest(token.raw, &keywords).is_none() {
+        return reader.fail_unknown_keyword("operation", token, OPERATIONS);
     }
-    match reader.next_token() {
-        // After a subject, assume a client operation unless the word resembles a statement keyword.
-        Some(token)
-            if has_subject
-                && reader
-                    .suggest(token.raw, &Vec::from_iter(statement_keywords(labs)))
-                    .is_none() =>
-        {
-            reader.fail_unknown_keyword("operation", token, OPERATIONS)
-        }
-        Some(token) => {
-            reader.fail_unknown_keyword("keyword", token, &Vec::from_iter(statement_keywords(labs)))
-        }
-        None => Err(ErrorReported),
-    }
+    reader.fail_unknown_keyword("keyword", token, &keywords)
 }
 
 /// Parses a number without a unit, in millionths.

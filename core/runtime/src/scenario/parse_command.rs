@@ -1,31 +1,30 @@
-//! Parses scenario commands: faults, topology changes, client operations and playback captions.
+//! Parses scenario commands: faults, topology changes, traffic and playback captions.
 //!
-//! In `at 1s a: crash n1`, `at 1s` is the timing clause and `a` the *subject*: the cluster, client
-//! or session that the command addresses. `qualify` prefixes node names with it, giving `a.n1`.
-//! Each lab (simulated system) in the `Registry` may add commands of its own.
+//! `parse` has already read the line's timing clause and subject, such as `at 1s a:` in `at 1s a:
+//! crash n1`. The command is then tried as a client operation, as one of the labs' own commands,
+//! and finally as one of those that the runtime defines. If the subject is a cluster, the function
+//! `qualify` prefixes node names with it, which gives `a.n1`.
+//!
+//! The terms are defined in [`super`].
 
 use super::aliases;
 use super::ast::{Command, DiskChange, MessageTarget, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
+use super::operation::parse_operation;
 use super::parse::{DeclaredCluster, parse_unitless, unknown_keyword};
-use crate::client::Op;
-use crate::client::OpKind;
-use crate::client::workload::KeyDistribution;
-use crate::client::workload::WritePattern;
-use crate::lab::LabCommand;
-use crate::lab::{Registration, Registry};
+use crate::client::workload::{KeyDistribution, WritePattern};
+use crate::lab::{LabCommand, ParsedCommand, Registration, Registry};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::quantity::Unit;
+use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_base::{DelayDistribution, Duration};
 use shardlab_sim::clock::MAX_DRIFT_PPM;
 use shardlab_sim::disk::MAX_SYNC_DEPTH;
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
-use shardlab_storage::Value;
 
 const MAX_CLIENTS: u64 = 1_000;
 const MAX_OPS_PER_SECOND: u64 = 1_000_000;
@@ -37,6 +36,16 @@ const LINK_OPTIONS: [&str; 6] = ["latency", "bandwidth", "loss", "duplicate", "r
 pub(super) const DEFAULT_WEIGHT: u32 = 100;
 /// Quantities are parsed in millionths; weights and slowdowns are stored in hundredths.
 const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
+/// A weight of 1000, in hundredths.
+const MAX_WEIGHT: u64 = 100_000;
+/// A slowdown of 10,000 times.
+const MAX_SLOWDOWN_PERCENT: i64 = 1_000_000;
+/// All operations, in parts per million.
+const ALL_PPM: u32 = 1_000_000;
+/// Zipf exponents are stored in thousandths.
+const DEFAULT_ZIPF_EXPONENT: u64 = 1_000;
+const MAX_ZIPF_EXPONENT: u64 = 5_000;
+const EXPECTED_NODES: &str = "node names, such as `n1 n2`";
 /// YCSB's default Zipf exponent of 0.99, in thousandths.
 const YCSB_ZIPF_EXPONENT: u32 = 990;
 
@@ -46,6 +55,8 @@ const DECLARATION_KEYWORDS: [&str; 13] = [
     "region", "scale",
 ];
 
+/// Parses the command at the reader's position. `declared` lists the scenario's clusters, which
+/// decide who gets a command that several labs define.
 pub(super) fn parse(
     labs: Registry,
     declared: &[DeclaredCluster<'_>],
@@ -58,34 +69,43 @@ pub(super) fn parse(
     {
         return parse_operation(labs, reader, String::from(subject));
     }
-    let qualify = |names: Vec<String>| match subject {
+    let is_addressed = |lab: &Registration| {
+        declared.iter().any(|cluster| {
+            cluster.lab == lab && subject.is_none_or(|subject| subject == cluster.name)
+        })
+    };
+    let Some(parsed) = labs.parse_command(is_addressed, reader)? else {
+        return parse_builtin(labs, reader, subject, has_timing_clause);
+    };
+    let ParsedCommand { keyword, target_nodes, command } = parsed;
+    // `session()` is `Some` for commands that run in a database session, such as `commit`.
+    if command.session().is_some() {
+        return session_step(reader, subject, keyword, command);
+    }
+    let (cluster, target_nodes) = (subject.map(String::from), qualify(subject, target_nodes));
+    Ok(Command::Lab(TargetedCommand { cluster, target_nodes, keyword, command }))
+}
+
+/// Prefixes node names with the cluster that the command addresses, if it addresses one.
+fn qualify(subject: Option<&str>, names: Vec<String>) -> Vec<String> {
+    match subject {
         Some(cluster) => names.into_iter().map(|name| format!("{cluster}.{name}")).collect(),
         None => names,
-    };
-    let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
-    let expected_nodes = "node names, such as `n1 n2`";
-    let is_addressed = |lab: &Registration| {
-        declared
-            .iter()
-            .any(|(name, it)| *it == lab && subject.is_none_or(|subject| subject == *name))
-    };
-    if let Some((lab_keyword, names, command)) = labs.parse_command(is_addressed, reader)? {
-        // `session()` is `Some` for commands that run in a database session, such as `commit`.
-        if command.session().is_some() {
-            return session_step(reader, subject, (lab_keyword, command));
-        }
-        let cluster = subject.map(String::from);
-        return Ok(Command::Lab(TargetedCommand {
-            cluster,
-            target_nodes: qualify(names),
-            keyword: lab_keyword,
-            command,
-        }));
     }
+}
+
+/// Parses a command that belongs to no lab.
+fn parse_builtin(
+    labs: Registry,
+    reader: &mut Reader<'_, '_>,
+    subject: Option<&str>,
+    has_timing_clause: bool,
+) -> ParseResult<Command> {
+    let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
     match keyword {
         "crash" | "restart" | "pause" | "resume" | "wipe" | "corrupt" | "tear" | "leave" => {
             reader.next_token();
-            let names = qualify(reader.names(expected_nodes)?);
+            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
             Ok(match keyword {
                 "crash" => Command::Crash(names),
                 "restart" => Command::Restart(names),
@@ -101,7 +121,7 @@ pub(super) fn parse(
         }
         "join" => {
             reader.next_token();
-            let names = qualify(reader.names(expected_nodes)?);
+            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
             let weight = if reader.accept(",") || reader.peek_text() == "weight" {
                 parse_weight(reader)?
             } else {
@@ -111,7 +131,7 @@ pub(super) fn parse(
         }
         "weight" => {
             reader.next_token();
-            let names = qualify(reader.names(expected_nodes)?);
+            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
             Ok(Command::Weight { nodes: names, weight: parse_weight(reader)? })
         }
         "split" | "merge" => {
@@ -136,52 +156,22 @@ pub(super) fn parse(
             let node = String::from(reader.word("a node name")?);
             Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
         }
-        "clock" | "skew" | "drift" => parse_clock(reader, keyword, qualify),
-        "disk" => {
-            reader.next_token();
-            parse_disk(reader).map(|(names, change)| Command::Disk(qualify(names), change))
-        }
-        "node" => {
-            reader.next_token();
-            parse_node_costs(reader)
-                .map(|(names, change)| Command::SetNodeCosts(qualify(names), change))
-        }
+        "clock" | "skew" | "drift" => parse_clock(reader, keyword, subject),
+        "disk" => parse_disk(reader, subject),
+        "node" => parse_node_costs(reader, subject),
         "network" => {
             reader.next_token();
             let change = parse_link_change(reader)?;
             // Two empty sides select all links.
             Ok(Command::Link { from: Vec::new(), to: Vec::new(), bidirectional: false, change })
         }
-        "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, keyword, &qualify),
-        "partition" => {
-            // `a | b` cuts both directions, and `a -> b` only the messages from `a` to `b`.
-            reader.next_token();
-            let left = reader.names(expected_nodes)?;
-            let one_way = reader.accept("->");
-            let right = if one_way || reader.accept("|") {
-                reader.names(expected_nodes)?
-            } else {
-                Vec::new()
-            };
-            // An empty side stands for all other nodes. `others` is a keyword, so it must be
-            // recognized before the cluster's name is prefixed to the names of nodes.
-            let resolve = |side: Vec<String>| match side.as_slice() {
-                [only] if only == "others" => Vec::new(),
-                _ => qualify(side),
-            };
-            let (left, right) = (resolve(left), resolve(right));
-            if left.is_empty() && right.is_empty() {
-                return reader.fail(String::from(
-                    "one side of a partition must name nodes, as in `partition n1 -> others`",
-                ));
-            }
-            Ok(Command::Partition { left, right, one_way })
-        }
+        "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, keyword, subject),
+        "partition" => parse_partition(reader, subject),
         "heal" => {
             reader.next_token();
             Ok(Command::Heal)
         }
-        "drop" | "delay" => parse_message_fault(reader, keyword, &qualify),
+        "drop" | "delay" => parse_message_fault(reader, keyword, subject),
         "traffic" => {
             reader.next_token();
             parse_traffic(reader).map(Command::Traffic)
@@ -236,63 +226,64 @@ pub(super) fn parse(
 fn session_step(
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
-    (keyword, mut command): (&'static str, LabCommand),
+    keyword: &'static str,
+    mut command: LabCommand,
 ) -> ParseResult<Command> {
     let Some(subject) = subject else {
         return reader.fail(format!("`{keyword}` requires a session, as in `t1: {keyword}`"));
     };
-    let (cluster, subject) = subject
-        .split_once('.')
-        .map_or((None, subject), |(cluster, subject)| (Some(cluster), subject));
-    if subject.is_empty() || subject.len() > MAX_CLIENT_NAME_BYTES {
+    let (cluster, session) = match subject.split_once('.') {
+        Some((cluster, session)) => (Some(cluster), session),
+        None => (None, subject),
+    };
+    if session.is_empty() || session.len() > MAX_CLIENT_NAME_BYTES {
         return reader
             .fail(format!("session name must be 1 to {MAX_CLIENT_NAME_BYTES} bytes long"));
     }
-    command.set_session(subject);
+    command.set_session(session);
     let cluster = cluster.map(String::from);
     Ok(Command::Lab(TargetedCommand { cluster, target_nodes: Vec::new(), keyword, command }))
 }
 
-/// Parses a client's operations, with an optional lab-specific mode, such as `by lease` for a Raft
-/// lease read. Without a mode, a lone get, delete or put of a text value has its own command;
-/// anything else becomes a batch.
-fn parse_operation(
-    labs: Registry,
-    reader: &mut Reader<'_, '_>,
-    client: String,
-) -> ParseResult<Command> {
-    let (mut ops, mode) = super::operation::parse_batch(labs, reader)?;
-    let is_simple = ops.len() == 1 && mode.is_none();
-    let key = |op: &Op| String::from(op.key.text());
-    Ok(match ops.pop() {
-        Some(op) if is_simple && op.kind == OpKind::Get => Command::Get { client, key: key(&op) },
-        Some(op) if is_simple && op.kind == OpKind::Delete => {
-            Command::Delete { client, key: key(&op) }
-        }
-        Some(Op { kind: OpKind::Put, key, value: Some(Value::Text(value)), .. }) if is_simple => {
-            Command::Put { client, key: String::from(key.text()), value: String::from(&*value) }
-        }
-        last => {
-            ops.extend(last);
-            Command::Batch { client, ops, mode }
-        }
-    })
+/// Parses `partition a | b`, which cuts both directions, or `partition a -> b`, which cuts only the
+/// messages from `a` to `b`.
+fn parse_partition(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Command> {
+    reader.next_token();
+    let left = reader.names(EXPECTED_NODES)?;
+    let one_way = reader.accept("->");
+    let right =
+        if one_way || reader.accept("|") { reader.names(EXPECTED_NODES)? } else { Vec::new() };
+    // An empty side stands for all other nodes. `others` is a keyword, so it must be
+    // recognized before the cluster's name is prefixed to the names of nodes.
+    let resolve = |side: Vec<String>| match side.as_slice() {
+        [only] if only == "others" => Vec::new(),
+        _ => qualify(subject, side),
+    };
+    let (left, right) = (resolve(left), resolve(right));
+    if left.is_empty() && right.is_empty() {
+        return reader.fail(String::from(
+            "one side of a partition must name nodes, as in `partition n1 -> others`",
+        ));
+    }
+    Ok(Command::Partition { left, right, one_way })
 }
 
+/// Parses a placement weight, in hundredths.
 fn parse_weight(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     reader.accept("weight");
     let weight =
         parse_unitless(reader, "a weight, such as `2` or `0.5`")? / MILLIONTHS_PER_HUNDREDTH;
-    if !(1..=100_000).contains(&weight) {
+    if !(1..=MAX_WEIGHT).contains(&weight) {
         return reader.expected("a weight from 0.01 to 1000");
     }
     Ok(weight as u32)
 }
 
+/// Parses `skew n1 40ms` or `drift n1 5%`, or their long forms such as `clock n1 drift 5%`.
 fn parse_clock(
     reader: &mut Reader<'_, '_>,
     keyword: &str,
-    qualify: impl Fn(Vec<String>) -> Vec<String>,
+    subject: Option<&str>,
 ) -> ParseResult<Command> {
     reader.next_token();
     if let ("clock", kind @ ("drift" | "skew")) = (keyword, reader.peek_text()) {
@@ -300,7 +291,7 @@ fn parse_clock(
         return reader
             .fail(format!("expected node names, found `{kind}`; write `clock n1 {kind} …`"));
     }
-    let names = qualify(reader.names("node names")?);
+    let names = qualify(subject, reader.names("node names")?);
     let kind = if keyword == "clock" { reader.one_of(&["drift", "skew"])? } else { keyword };
     if kind == "drift" && reader.accept("none") {
         return Ok(Command::Drift { nodes: names, drift_ppm: 0 });
@@ -322,11 +313,11 @@ fn parse_clock(
     }
 }
 
-/// Parses node names and disk options. `single` means one fsync per write. `lie 40ms` makes fsync
-/// return that long before the data is durable, and `honest` undoes it. In the result, `Some(None)`
-/// clears a setting and `None` leaves it unchanged. `full` sets the capacity to zero. Without node
-/// names, the change applies to every disk.
-fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChange)> {
+/// Parses a `disk` statement, such as `disk n1 sync 2ms, size 10MB`; `DISK_OPTIONS` explains the
+/// options. Without node names, the change applies to every disk. In the change, `Some(None)`
+/// clears a setting and `None` leaves it as it is.
+fn parse_disk(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Command> {
+    reader.next_token();
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
     let has_node_names = !options.contains(&peek_option(reader));
@@ -364,7 +355,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
-            return Ok((names, change));
+            return Ok(Command::Disk(qualify(subject, names), change));
         }
     }
 }
@@ -402,7 +393,8 @@ fn parse_unique_option<'t>(
 
 /// Parses a node's CPU time per message and per log entry, its network card's bandwidth and its
 /// slowdown: `node n1 message 50us, entry 5us`, `node nic 10MB/s`, `node n1 slow 10x`.
-fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, NodeCostChange)> {
+fn parse_node_costs(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Command> {
+    reader.next_token();
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
     let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
     let has_node_names = !options.contains(&peek_option(reader));
@@ -420,7 +412,7 @@ fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, No
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
-            return Ok((names, change));
+            return Ok(Command::SetNodeCosts(qualify(subject, names), change));
         }
     }
 }
@@ -477,34 +469,31 @@ fn parse_slowdown_percent(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
         return Ok(100);
     }
     let word = reader.word("a slowdown factor, such as `5x`")?;
-    let number = shardlab_base::text::parse_quantity(word.strip_suffix('x').unwrap_or(word));
-    match number
-        .map(|quantity| (quantity.unit, quantity.millionths / MILLIONTHS_PER_HUNDREDTH as i64))
-    {
-        Some((Unit::Unitless, hundredths @ 1..=1_000_000)) => Ok(hundredths as u32),
+    let factor = parse_quantity(word.strip_suffix('x').unwrap_or(word));
+    match factor.map(|factor| (factor.unit, factor.millionths / MILLIONTHS_PER_HUNDREDTH as i64)) {
+        Some((Unit::Unitless, hundredths @ 1..=MAX_SLOWDOWN_PERCENT)) => Ok(hundredths as u32),
         _ => reader.expected("a slowdown factor, such as `5x`"),
     }
 }
 
-/// `link n1 n2 latency 5ms`, `lose n1 -> n2 5%`, `slow n3 10x`, `lose 1%`.
+/// Parses a command that changes links: `link n1 n2 latency 5ms`, `lose n1 -> n2 5%`, `slow n3 10x`
+/// or `lose 1%`.
 fn parse_link(
     reader: &mut Reader<'_, '_>,
     keyword: &str,
-    qualify: &impl Fn(Vec<String>) -> Vec<String>,
+    subject: Option<&str>,
 ) -> ParseResult<Command> {
     reader.next_token();
     // A value directly after the keyword, as in `lose 1%` or `slow 10x`, applies to all links.
-    let all_links = (shardlab_base::text::parse_quantity(reader.peek_text()).is_some()
-        || reader.peek_text() == "none")
-        && keyword != "link"
-        || reader.peek_text().ends_with('x')
-            && reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
+    let next = reader.peek_text();
+    let is_value = parse_quantity(next).is_some() || next == "none";
+    let is_factor = starts_with_digit(next) && next.ends_with('x');
+    let all_links = (is_value && keyword != "link") || is_factor;
     let (mut from, mut to, mut bidirectional) = (Vec::new(), Vec::new(), false);
     if !all_links {
         let names = reader.names("node names")?;
         // A group of nodes may be called `slow`, so a word is an option only if a value follows it.
-        let is_before_value = reader.peek_text() == "none"
-            || reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
+        let is_before_value = reader.peek_text() == "none" || starts_with_digit(reader.peek_text());
         let option = names.first().filter(|name| LINK_OPTIONS.contains(&name.as_str()));
         if let Some(option) = option.filter(|_| keyword == "link" && is_before_value) {
             return reader.fail(format!(
@@ -512,11 +501,11 @@ fn parse_link(
                  `network {option} …` for all links"
             ));
         }
-        from = qualify(names);
+        from = qualify(subject, names);
         if reader.accept("->") {
-            to = qualify(reader.names("node names")?);
+            to = qualify(subject, reader.names("node names")?);
         } else if reader.accept("|") {
-            to = qualify(reader.names("node names")?);
+            to = qualify(subject, reader.names("node names")?);
             bidirectional = true;
         } else {
             // `link n1 n2` means the link between the two. Otherwise `to` stays empty, which stands
@@ -538,8 +527,19 @@ fn parse_link(
             });
         }
     }
+    let change = parse_link_setting(reader, keyword)?;
+    Ok(Command::Link { from, to, bidirectional, change })
+}
+
+fn starts_with_digit(word: &str) -> bool {
+    word.starts_with(|first: char| first.is_ascii_digit())
+}
+
+/// Parses the end of a link command. A shorthand such as `lose` takes just the value of its one
+/// option, and `link` takes a list of options.
+fn parse_link_setting(reader: &mut Reader<'_, '_>, keyword: &str) -> ParseResult<LinkChange> {
     let expected = "a percentage of messages";
-    let change = match keyword {
+    Ok(match keyword {
         "slow" => LinkChange {
             slowdown_percent: Some(parse_slowdown_percent(reader)?),
             ..LinkChange::default()
@@ -560,8 +560,7 @@ fn parse_link(
             reader.accept(",");
             parse_link_change(reader)?
         }
-    };
-    Ok(Command::Link { from, to, bidirectional, change })
+    })
 }
 
 fn next_is_fraction(reader: &Reader<'_, '_>) -> bool {
@@ -573,7 +572,7 @@ fn next_is_fraction(reader: &Reader<'_, '_>) -> bool {
 fn parse_message_position(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     let has_number = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
     if has_number {
-        reader.count("a message position on the link", 1, 100_000).map(|n| n as u32)
+        reader.count("a message position on the link", 1, 100_000).map(|rank| rank as u32)
     } else {
         Ok(1)
     }
@@ -596,11 +595,11 @@ pub fn parse_message_target(
 fn parse_message_fault(
     reader: &mut Reader<'_, '_>,
     keyword: &str,
-    qualify: &impl Fn(Vec<String>) -> Vec<String>,
+    subject: Option<&str>,
 ) -> ParseResult<Command> {
     reader.next_token();
     let MessageTarget { from, to, arrival_rank } = parse_message_target(reader, keyword)?;
-    let [from, to] = [from, to].map(|name| qualify(alloc::vec![name]).remove(0));
+    let [from, to] = [from, to].map(|name| qualify(subject, alloc::vec![name]).remove(0));
     let action = if keyword == "drop" {
         MessageFault::Drop
     } else {
@@ -610,6 +609,8 @@ fn parse_message_fault(
     Ok(Command::Intercept { from, to, arrival_rank, action })
 }
 
+/// Parses the rest of `traffic c: 200/s, 80% get 20% put, keys zipf 1.1, 20 clients`. Every part is
+/// optional.
 fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
     // The defaults are 100 operations per second, 80 % gets and 20 % puts, all stored in
     // millionths. The name prefixes the clients' names: `c1`, `c2` and so on.
@@ -698,13 +699,13 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
     {
         "a" => (500_000, 500_000, WritePattern::Blind),
         "b" | "d" => (950_000, 50_000, WritePattern::Blind),
-        "c" => (1_000_000, 0, WritePattern::Blind),
+        "c" => (ALL_PPM, 0, WritePattern::Blind),
         "e" => (0, 50_000, WritePattern::Inserts),
         "f" => (500_000, 500_000, WritePattern::ReadModifyWrite),
         _ => return reader.fail_not_one_of(workload, &["a", "b", "c", "d", "e", "f"]),
     };
     (spec.append_ppm, spec.compare_and_swap_ppm, spec.scan_ppm) =
-        (0, 0, 1_000_000 - spec.get_ppm - spec.put_ppm);
+        (0, 0, ALL_PPM - spec.get_ppm - spec.put_ppm);
     spec.distribution = if workload.eq_ignore_ascii_case("d") {
         KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
     } else {
@@ -713,7 +714,7 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
     Ok(())
 }
 
-/// `80% get 20% put`
+/// Parses an operation mix, such as `80% get 20% put`.
 fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     let (mut gets, mut puts, mut deletes) = (0, 0, 0);
     let (mut appends, mut compare_and_swaps, mut scans) = (0, 0, 0);
@@ -732,7 +733,7 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
             }
         }
     }
-    if gets + puts + deletes + appends + compare_and_swaps + scans != 1_000_000 {
+    if gets + puts + deletes + appends + compare_and_swaps + scans != ALL_PPM {
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
     // The share of deletes is not stored: it is whatever the others leave.
@@ -752,9 +753,9 @@ fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Pa
             let exponent_thousandths = if has_exponent {
                 parse_unitless(reader, "an exponent, such as `1.1`")? / 1_000
             } else {
-                1_000
+                DEFAULT_ZIPF_EXPONENT
             };
-            if exponent_thousandths > 5_000 {
+            if exponent_thousandths > MAX_ZIPF_EXPONENT {
                 return reader.expected("an exponent of at most 5");
             }
             match word {

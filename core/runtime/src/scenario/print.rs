@@ -1,11 +1,22 @@
 //! Formats a scenario with canonical whitespace.
+//!
+//! The formatter works on tokens and not on the syntax tree, so it keeps comments and lines with
+//! errors. It aligns each line in two columns, with the timing clause or else the keyword on the
+//! left.
+//!
+//! ```text
+//! raft     3 nodes
+//! at 1s    crash n1  # the leader
+//! ```
 
 use super::ast::Scenario;
 use alloc::string::String;
 use shardlab_base::text::token::{Line, Token, TokenKind};
 
+/// The zero-based position at which the right column starts.
 const ARGUMENT_COLUMN: usize = 9;
 
+/// The canonical text of a parsed scenario.
 #[must_use]
 pub fn print(scenario: &Scenario) -> String {
     let mut text = String::new();
@@ -30,9 +41,10 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
             0 => 1,
             count => count,
         };
-        append_tokens(&mut text, &line.tokens[..prefix_len.min(line.tokens.len())]);
-        let rest = &line.tokens[prefix_len.min(line.tokens.len())..];
-        if prefix_len > 0 && (!rest.is_empty() || is_free_text && !line.verbatim_text.is_empty()) {
+        let (left_column, rest) = line.tokens.split_at(prefix_len.min(line.tokens.len()));
+        append_tokens(&mut text, left_column);
+        if prefix_len > 0 && (!rest.is_empty() || (is_free_text && !line.verbatim_text.is_empty()))
+        {
             while text.chars().count() < ARGUMENT_COLUMN - 1 {
                 text.push(' ');
             }
@@ -59,6 +71,7 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     text
 }
 
+/// Joins tokens with single spaces, but puts none before a comma or a colon.
 fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
     let mut previous = "";
     for token in tokens {

@@ -1,9 +1,11 @@
 //! The language reference: every keyword with a description and an example.
 //!
-//! The tables here pair each keyword with an example line of a scenario. The descriptions come from
-//! `keywords` and from the *labs*, the simulated systems (Raft, SQL and so on) in the `Registry`.
-//! A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter. The
-//! *nemesis* injects random faults, and a *planted bug* is a deliberate one that `bug` enables.
+//! The reference is generated from the same keyword tables that the parser uses, so it cannot fall
+//! out of date. The tables here only group the statements into chapters and pair each with an
+//! example line. The descriptions come from [`super::keywords`] and from the labs in the
+//! `Registry`.
+//!
+//! A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter.
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
@@ -120,6 +122,7 @@ const HISTOGRAM_NOTE: &str = "; histogram estimate, up to 3.1% too high";
 /// All chapters in reading order.
 #[must_use]
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
+    // The statements that have examples in the tables above, or in those of the labs.
     let cluster_examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
     let mut sections = CHAPTERS_BEFORE_CLUSTERS.to_vec();
     sections.push(("Clusters", cluster_examples.as_slice()));
@@ -141,6 +144,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     chapters.push(ReferenceSection { title: "Lab-specific commands", entries: commands.collect() });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
     chapters.extend(labs.reference_sections());
+    // The remaining chapters derive their examples from the keywords and descriptions.
     let mut add_chapter =
         |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
             chapters.push(ReferenceSection::new(title, keywords, example));

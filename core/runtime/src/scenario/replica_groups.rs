@@ -1,7 +1,9 @@
-//! Names of replica groups, such as `g1`. A group is not a node, but `g1.leader` is.
+//! Resolves the names of replica groups, such as `g1`, for the checks of a scenario.
 //!
-//! A name may be qualified by its cluster, as in `a.g1`. A *node set* is different from a replica
-//! group: it is a list of nodes that the scenario names, such as a rack.
+//! A sharded cluster assigns each shard to a group of replicas. Some commands take such a group, as
+//! `move s3 to g1` does, and others need a node. `crash g1` therefore gets a warning that suggests
+//! `crash g1.leader`. A name may be qualified by its cluster, as in `a.g1`. The terms are defined
+//! in [`super`].
 
 use super::ast::{Command, Scenario, Statement, When};
 use super::check::{LEADER, leader_qualifier, referenced_names};
@@ -12,9 +14,10 @@ use alloc::vec::Vec;
 
 /// Whether `name` is a replica group in every cluster that it can refer to.
 pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
-    let (qualifier, local_name) = name
-        .split_once('.')
-        .map_or((None, name), |(qualifier, local_name)| (Some(qualifier), local_name));
+    let (qualifier, local_name) = match name.split_once('.') {
+        Some((qualifier, local_name)) => (Some(qualifier), local_name),
+        None => (None, name),
+    };
     let is_target =
         |cluster: &&ClusterSpec| qualifier.is_none_or(|qualifier| qualifier == cluster.name);
     let mut targets = scenario.clusters.iter().filter(is_target).peekable();
@@ -39,7 +42,7 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
         | Command::Delete { client, .. }
         | Command::Batch { client, .. } => client == name,
         Command::Traffic(traffic) => {
-            name.trim_end_matches(|it: char| it.is_ascii_digit()) == traffic.name
+            name.trim_end_matches(|last: char| last.is_ascii_digit()) == traffic.name
         }
         _ => false,
     })
@@ -48,15 +51,20 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
 /// The first member of a group whose nodes are named after it, as `controller1` is.
 fn named_member(scenario: &Scenario, group: &str) -> Option<String> {
     let member = format!("{group}1");
-    let mut servers =
-        scenario.clusters.iter().flat_map(|it| it.lab_spec.capabilities().named_servers());
-    servers.any(|server| member.rsplit('.').next() == Some(&server)).then_some(member)
+    let mut servers = scenario
+        .clusters
+        .iter()
+        .flat_map(|cluster| cluster.lab_spec.capabilities().named_servers());
+    let short_name = member.rsplit('.').next().unwrap_or_default();
+    let is_server = servers.any(|server| server == short_name);
+    is_server.then_some(member)
 }
 
-/// The initial groups, and as many more as joining nodes can found.
+/// The names of the cluster's initial groups, and of those that `join` statements may add. Each
+/// joining name can found at most one group, and groups are numbered consecutively.
 pub(super) fn group_names(scenario: &Scenario, cluster: &ClusterSpec) -> Vec<String> {
     let capabilities = cluster.lab_spec.capabilities();
-    let joining = scenario.statements.iter().flat_map(|it| match &it.command {
+    let joining = scenario.statements.iter().flat_map(|statement| match &statement.command {
         Command::Join { nodes, .. } => &nodes[..],
         _ => &[],
     });
@@ -85,7 +93,7 @@ pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Optio
             let has_groups = scenario
                 .clusters
                 .iter()
-                .all(|it| !it.lab_spec.capabilities().initial_group_names().is_empty());
+                .all(|cluster| !cluster.lab_spec.capabilities().initial_group_names().is_empty());
             (has_groups && !is_group(scenario, to)).then(|| {
                 format!(
                     "statement has no effect: `{to}` is not a replica group; shards \
@@ -95,7 +103,7 @@ pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Optio
         }
         command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
             let member = named_member(scenario, name)
-                .map(|it| format!(", or a node such as `{it}`"))
+                .map(|node| format!(", or a node such as `{node}`"))
                 .unwrap_or_default();
             format!(
                 "statement has no effect: `{name}` is a replica group, not a node; use \

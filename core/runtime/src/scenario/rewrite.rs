@@ -1,10 +1,12 @@
-//! Structured edits of scenario source, for UI controls. Edits work on tokens, so they respect
-//! strings, comments and continuation lines.
+//! Structured edits of a scenario's text, for the page's controls.
 //!
-//! A `load` statement preloads keys; `load these "a" "b"` lists them inline. `place` declares a
-//! cluster by its placement strategy, and `nemesis` injects random faults.
+//! The text is the only input of a run, so a control such as a slider must change the text.
+//! Printing a modified syntax tree would lose the author's layout. An edit therefore finds the
+//! relevant tokens and replaces just their bytes, which respects strings, comments and continuation
+//! lines. For example, setting `vnodes` to 20 turns `ring 3 nodes, 150 vnodes # many` into `ring 3
+//! nodes, 20 vnodes # many`.
 //!
-//! Invariant: never panics, and leaves unrelated text unchanged.
+//! Invariant: an edit never panics, and leaves unrelated text unchanged.
 
 use super::aliases;
 use alloc::format;
@@ -15,6 +17,7 @@ use shardlab_base::Time;
 use shardlab_base::text::quoted;
 use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 
+/// A change to a scenario's text.
 #[derive(Clone, Debug)]
 pub enum Edit<'e> {
     Seed(u64),
@@ -49,6 +52,12 @@ pub enum Edit<'e> {
     },
 }
 
+/// A range of the source, and the text that takes its place.
+struct Replacement {
+    bytes: Range<usize>,
+    text: String,
+}
+
 /// A statement and the byte range of its lines.
 struct SourceStatement<'t> {
     line: Line<'t>,
@@ -57,10 +66,14 @@ struct SourceStatement<'t> {
 
 impl SourceStatement<'_> {
     fn keyword(&self) -> &str {
-        self.line.tokens.first().filter(|it| it.kind == TokenKind::Word).map_or("", |it| it.raw)
+        match self.line.tokens.first() {
+            Some(first) if first.kind == TokenKind::Word => first.raw,
+            _ => "",
+        }
     }
 }
 
+/// Divides the whole text into statements. Each extends to the start of the next.
 fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
     let source_lines = tokenize(text);
     let ends = source_lines.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
@@ -99,29 +112,37 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             replace_statements(text, "nemesis", line.as_slice(), insert_before)
         }
         Edit::NumberBeforeOption { keyword, option, value } => {
-            let has_keyword = |stmt: &SourceStatement<'_>| stmt.keyword() == *keyword;
-            let statements = source_statements(text).into_iter().filter(has_keyword);
-            let spans: Vec<Range<usize>> =
-                statements.filter_map(|stmt| number_before(&stmt.line, option)).map(span).collect();
-            replace_spans(text, spans.into_iter().map(|span| (span, format!("{value}"))))
+            let mut changes = Vec::new();
+            for statement in
+                source_statements(text).iter().filter(|statement| statement.keyword() == *keyword)
+            {
+                if let Some(number) = number_before(&statement.line, option) {
+                    changes.push(Replacement { bytes: span(number), text: format!("{value}") });
+                }
+            }
+            replace_spans(text, &changes)
         }
         Edit::ValueAfterOption { keyword, option, value } => {
             let mut changes = Vec::new();
-            for stmt in source_statements(text).iter().filter(|stmt| stmt.keyword() == *keyword) {
-                for pair in stmt.line.tokens.windows(2) {
+            for statement in
+                source_statements(text).iter().filter(|statement| statement.keyword() == *keyword)
+            {
+                for pair in statement.line.tokens.windows(2) {
                     if pair[0].raw == *option && pair[1].kind == TokenKind::Word {
-                        changes.push((span(pair[1]), String::from(*value)));
+                        changes.push(Replacement { bytes: span(pair[1]), text: (*value).into() });
                     }
                 }
             }
-            replace_spans(text, changes.into_iter())
+            replace_spans(text, &changes)
         }
-        Edit::Clusters { keyword, declarations: statements } => {
-            let retained: Vec<&str> =
-                statements.iter().filter_map(|it| Some(it.split_once(':')?.0)).collect();
+        Edit::Clusters { keyword, declarations } => {
+            let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
+            let retained: Vec<&str> = named.map(|(name, _options)| name).collect();
             let text = strip_cluster_qualifiers(text, keyword, &retained);
-            let lines: Vec<String> =
-                statements.iter().map(|statement| format!("{keyword:<8} {statement}")).collect();
+            let lines: Vec<String> = declarations
+                .iter()
+                .map(|declaration| format!("{keyword:<8} {declaration}"))
+                .collect();
             replace_statements(&text, keyword, &lines, before_any_statement)
         }
     }
@@ -150,21 +171,19 @@ pub fn with_line(text: &str, line: &str) -> String {
 #[must_use]
 pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
     let mut statements =
-        source_statements(text).into_iter().filter(|stmt| stmt.keyword() == keyword);
-    statements.find_map(|stmt| number_before(&stmt.line, option)?.raw.parse().ok())
+        source_statements(text).into_iter().filter(|statement| statement.keyword() == keyword);
+    statements.find_map(|statement| number_before(&statement.line, option)?.raw.parse().ok())
 }
 
 /// The space-separated faults of the first `nemesis`, with aliases replaced by canonical names.
 #[must_use]
 pub fn nemesis_faults(text: &str) -> Option<String> {
-    let stmt = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis")?;
-    let faults = stmt.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
-    Some(
-        faults
-            .map(|token| aliases::resolve(aliases::FAULTS, token.raw))
-            .collect::<Vec<_>>()
-            .join(" "),
-    )
+    let statement =
+        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
+    let tokens = statement.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
+    let faults: Vec<&str> =
+        tokens.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
+    Some(faults.join(" "))
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -176,12 +195,12 @@ fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
     line.tokens.get(index.checked_sub(1)?).copied()
 }
 
-/// The spans must be sorted and disjoint.
-fn replace_spans(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -> String {
+/// Applies the replacements, whose ranges must be sorted and disjoint.
+fn replace_spans(text: &str, changes: &[Replacement]) -> String {
     let (mut out, mut copied_until) = (String::with_capacity(text.len() + 16), 0);
-    for (bytes, replacement) in changes {
+    for Replacement { bytes, text: replacement } in changes {
         out.push_str(&text[copied_until..bytes.start]);
-        out.push_str(&replacement);
+        out.push_str(replacement);
         copied_until = bytes.end;
     }
     out.push_str(&text[copied_until..]);
@@ -197,9 +216,9 @@ fn replace_statements(
     insert_before: impl Fn(&str) -> bool,
 ) -> String {
     let statements = source_statements(text);
-    let existing = statements.iter().position(|stmt| stmt.keyword() == keyword);
-    let index =
-        existing.or_else(|| statements.iter().position(|stmt| insert_before(stmt.keyword())));
+    let existing = statements.iter().position(|statement| statement.keyword() == keyword);
+    let index = existing
+        .or_else(|| statements.iter().position(|statement| insert_before(statement.keyword())));
     let mut out = String::with_capacity(text.len() + 96);
     let write_replacements = |out: &mut String| {
         for line in replacements {
@@ -207,12 +226,12 @@ fn replace_statements(
             out.push('\n');
         }
     };
-    for (position, stmt) in statements.iter().enumerate() {
+    for (position, statement) in statements.iter().enumerate() {
         if Some(position) == index {
             write_replacements(&mut out);
         }
-        if stmt.keyword() != keyword {
-            out.push_str(&text[stmt.bytes.clone()]);
+        if statement.keyword() != keyword {
+            out.push_str(&text[statement.bytes.clone()]);
         }
     }
     if !out.is_empty() && !out.ends_with('\n') {
@@ -224,11 +243,14 @@ fn replace_statements(
     out
 }
 
+/// A `nemesis` statement with these faults. It keeps the timing of an existing one, and otherwise
+/// derives a timing from the end of the run.
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
-    let existing = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis");
-    let existing_timing = existing.and_then(|stmt| {
-        let comma = stmt.line.tokens.iter().find(|token| token.raw == ",")?;
-        Some(&text[comma.end() as usize..stmt.bytes.end])
+    let existing =
+        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis");
+    let existing_timing = existing.and_then(|statement| {
+        let comma = statement.line.tokens.iter().find(|token| token.raw == ",")?;
+        Some(&text[comma.end() as usize..statement.bytes.end])
     });
     match existing_timing {
         Some(existing_timing) => {
@@ -250,41 +272,45 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
 fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
     let statements = source_statements(text);
     let mut names: Vec<&str> = Vec::new();
-    for stmt in statements.iter().filter(|stmt| stmt.keyword() == keyword) {
-        if let [_, name, colon, ..] = &stmt.line.tokens[..]
+    for statement in statements.iter().filter(|statement| statement.keyword() == keyword) {
+        if let [_, name, colon, ..] = &statement.line.tokens[..]
             && colon.raw == ":"
         {
             names.push(name.raw);
         }
     }
-    let mut changes: Vec<(Range<usize>, String)> = Vec::new();
-    for stmt in statements.iter().filter(|stmt| stmt.keyword() != keyword) {
-        let tokens = &stmt.line.tokens;
+    let mut changes: Vec<Replacement> = Vec::new();
+    for statement in statements.iter().filter(|statement| statement.keyword() != keyword) {
+        let tokens = &statement.line.tokens;
         let is_word = |token: &&Token<'_>| token.kind == TokenKind::Word;
         let names_removed_cluster = |token: &Token<'_>| {
             token.raw.split_once('(').is_some_and(|(_, cluster_name)| {
                 !retained.contains(&cluster_name.trim_end_matches(')'))
             })
         };
-        if stmt.keyword() == "expect" && tokens.iter().filter(is_word).any(names_removed_cluster) {
-            changes.push((stmt.bytes.clone(), String::new()));
+        if statement.keyword() == "expect"
+            && tokens.iter().filter(is_word).any(names_removed_cluster)
+        {
+            changes.push(Replacement { bytes: statement.bytes.clone(), text: String::new() });
             continue;
         }
         for (index, token) in tokens.iter().enumerate().filter(|(_, token)| is_word(token)) {
             let next = tokens.get(index + 1);
             if names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":") {
                 // Include the whitespace after the colon.
-                let end =
-                    tokens.get(index + 2).map_or(span(*token).end + 1, |it| it.start as usize);
-                changes.push((token.start as usize..end, String::new()));
+                let end = tokens
+                    .get(index + 2)
+                    .map_or(span(*token).end + 1, |after| after.start as usize);
+                let bytes = token.start as usize..end;
+                changes.push(Replacement { bytes, text: String::new() });
             } else if let Some((qualifier, rest)) = token.raw.split_once('.')
                 && names.contains(&qualifier)
             {
-                changes.push((span(*token), String::from(rest)));
+                changes.push(Replacement { bytes: span(*token), text: String::from(rest) });
             }
         }
     }
-    replace_spans(text, changes.into_iter())
+    replace_spans(text, &changes)
 }
 
 #[cfg(test)]

@@ -1,4 +1,7 @@
-//! The `scale` header, which says that a run is a small model of a larger system.
+//! The `scale` declaration, which says that a run is a small model of a larger system.
+//!
+//! It does not change the run. It lists the metrics that grow in proportion to the system, so that
+//! their values can also be shown multiplied by the factor.
 
 use super::Scenario;
 use super::expectation::parse_metric;
@@ -10,7 +13,7 @@ use shardlab_base::text::{ParseResult, Reader};
 
 const MAX_FACTOR: u64 = 1_000_000_000;
 
-/// `scale 1000x "a million users", rows-written`
+/// A parsed declaration such as `scale 1000x "a million users", rows-written`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scale {
     pub factor: u64,
@@ -22,7 +25,7 @@ pub struct Scale {
 
 pub(super) fn parse_scale(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     reader.next_token();
-    let factor = reader.peek_text().strip_suffix('x').and_then(|it| it.parse::<u64>().ok());
+    let factor = reader.peek_text().strip_suffix('x').and_then(|digits| digits.parse::<u64>().ok());
     let Some(factor @ 2..=MAX_FACTOR) = factor else {
         return reader.expected_next(&format!("a factor from `2x` to `{MAX_FACTOR}x`"));
     };

@@ -1,11 +1,17 @@
-//! Parameter sweeps: `vary nodes 1 2 4 8` derives one scenario per value. The original still runs
-//! as written.
+//! Parameter sweeps, which derive one scenario for each value of a parameter.
+//!
+//! Any option of any lab can be swept, because the substitution works on the text and knows nothing
+//! of what the option means. It finds each mention of the parameter's name, and replaces the value
+//! next to it. For example, `vary nodes 1 2 4` turns `raft 3 nodes` into `raft 1 nodes`, `raft 2
+//! nodes` and `raft 4 nodes`. The original scenario still runs as written.
 
 use super::ast::Scenario;
+use super::diagnostics::SourceLocation;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::{ParseResult, Reader};
@@ -16,11 +22,23 @@ pub const MAX_VALUES: usize = 24;
 /// Statements in which a mention of the parameter is never substituted.
 const IGNORED_STATEMENTS: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
 
+/// A parsed `vary` statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VarySpec {
     pub parameter: String,
+    /// The values as text, with ranges expanded.
     pub values: Vec<String>,
+    /// The one-based line of the statement.
     pub line: u32,
+}
+
+/// One of the scenarios that a sweep runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Variant {
+    /// The value of the parameter, as written.
+    pub value: String,
+    /// The scenario with that value substituted.
+    pub text: String,
 }
 
 fn is_quantity(token: &Token<'_>) -> bool {
@@ -30,27 +48,28 @@ fn is_quantity(token: &Token<'_>) -> bool {
 /// Expands a range by doubling, and always ends with its upper bound: `1..6` is 1 2 4 6. Any other
 /// word stands for itself, as does a range that does not ascend or whose first number is zero.
 fn expand_range(word: &str) -> Vec<String> {
-    let parse_range = || {
-        let (low, high) = word.split_once("..")?;
-        let (from, to) = (parse_quantity(low)?, parse_quantity(high)?);
-        let first_non_digit = |word: &str| word.find(|character: char| !character.is_ascii_digit());
-        let (number, unit) = low.split_at(first_non_digit(low).unwrap_or(low.len()));
-        let number = number.parse::<u64>().ok().filter(|number| *number > 0)?;
-        // `millionths` is a quantity's magnitude in fixed point, so `500ms` compares with `2s`.
-        (from.unit == to.unit && from.millionths < to.millionths)
-            .then_some((from, to, number, unit))
-    };
-    let Some((from, to, number, unit)) = parse_range() else {
-        return Vec::from([String::from(word)]);
-    };
+    doubling_values(word).unwrap_or_else(|| Vec::from([String::from(word)]))
+}
+
+/// The values of a range; `None` if `word` is not a range that can be doubled.
+fn doubling_values(word: &str) -> Option<Vec<String>> {
+    let (low, high) = word.split_once("..")?;
+    // `millionths` is a quantity's magnitude in fixed point, so `500ms` compares with `2s`.
+    let (from, to) = (parse_quantity(low)?, parse_quantity(high)?);
+    let digit_count = low.bytes().take_while(u8::is_ascii_digit).count();
+    let (digits, unit) = low.split_at(digit_count);
+    let number: u64 = digits.parse().ok()?;
+    if number == 0 || from.unit != to.unit || from.millionths >= to.millionths {
+        return None;
+    }
     let mut values = Vec::new();
     let mut factor = 1_i64;
     while values.len() <= MAX_VALUES && from.millionths.saturating_mul(factor) < to.millionths {
         values.push(format!("{}{unit}", number.saturating_mul(factor as u64)));
         factor = factor.saturating_mul(2);
     }
-    values.extend(word.split_once("..").map(|(_, high)| String::from(high)));
-    values
+    values.push(String::from(high));
+    Some(values)
 }
 
 pub(super) fn parse_vary(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
@@ -78,7 +97,7 @@ pub(super) fn parse_vary(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -
 }
 
 /// Byte ranges of the parameter's values in the source.
-fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
+fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<Range<usize>> {
     let mut spans = Vec::new();
     for line in lines {
         let tokens = &line.tokens;
@@ -89,7 +108,7 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
         if parameter == "rate" {
             let rate = tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
             let is_traffic = tokens.iter().any(|token| token.raw == "traffic");
-            spans.extend(rate.filter(|_| is_traffic).map(|token| (token.start, token.end())));
+            spans.extend(rate.filter(|_| is_traffic).map(byte_range));
             continue;
         }
         for (index, token) in tokens.iter().enumerate() {
@@ -97,8 +116,7 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
                 continue;
             }
             let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
-            let before =
-                index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
+            let before = tokens[..index].last().filter(|before| is_quantity(before));
             // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). With
             // a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the first one
             // belongs to the option two tokens back (`write`). At `index == 2`, the word two tokens
@@ -107,17 +125,21 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
                 && tokens[index - 2].kind == TokenKind::Word
                 && next.is_some_and(is_quantity);
             let value = if value_follows { next } else { before.or(next) };
-            spans.extend(value.map(|value| (value.start, value.end())));
+            spans.extend(value.map(byte_range));
         }
     }
     spans
 }
 
+fn byte_range(token: &Token<'_>) -> Range<usize> {
+    token.start as usize..token.end() as usize
+}
+
 /// Reports a parameter that does not occur in the scenario.
 pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
     let Some(vary) = &scenario.vary else { return };
-    let vary_line = lines.iter().find(|line| line.number == vary.line);
-    if let Some((line, token)) = vary_line.and_then(|line| Some((line, line.tokens.get(1)?)))
+    if let Some(line) = lines.iter().find(|line| line.number == vary.line)
+        && let Some(token) = line.tokens.get(1)
         && value_spans(lines, &vary.parameter).is_empty()
     {
         let message = format!(
@@ -125,17 +147,13 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
              in `3 nodes` or `latency 2ms`, or `rate` for the traffic rate",
             vary.parameter
         );
-        Reader::new(line, diagnostics).error_at(
-            (token.start, token.end()),
-            message,
-            /* suggestion */ None,
-        );
+        diagnostics.push(SourceLocation::of_token(line, *token).error(message));
     }
 }
 
-/// One (parameter value, scenario source) pair per value; empty without a sweep.
+/// One scenario for each value of the `vary` statement; empty if there is no such statement.
 #[must_use]
-pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
+pub fn variants(labs: Registry, text: &str) -> Vec<Variant> {
     let (scenario, _) = super::parse(labs, text);
     let Some(vary) = scenario.vary else { return Vec::new() };
     let lines = tokenize(text);
@@ -145,24 +163,24 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     }
     // Variants omit the `vary` line.
     let vary_line = lines.iter().position(|line| line.number == vary.line);
-    let (vary_start, vary_end) = vary_line.map_or((0, 0), |index| {
+    let vary_bytes = vary_line.map_or(0..0, |index| {
         let next = lines.get(index + 1).map_or(text.len(), |next| next.start as usize);
-        (lines[index].start as usize, next)
+        lines[index].start as usize..next
     });
     let substitute = |value: String| {
+        let mut edits: Vec<(&Range<usize>, &str)> =
+            spans.iter().map(|bytes| (bytes, value.as_str())).collect();
+        edits.push((&vary_bytes, ""));
+        edits.sort_by_key(|(bytes, _)| (bytes.start, bytes.end));
         let mut output = String::with_capacity(text.len());
         let mut copied_until = 0;
-        let mut edits: Vec<(usize, usize, &str)> =
-            spans.iter().map(|(from, to)| (*from as usize, *to as usize, value.as_str())).collect();
-        edits.push((vary_start, vary_end, ""));
-        edits.sort();
-        for (from, to, replacement) in edits {
-            output.push_str(text.get(copied_until..from).unwrap_or_default());
+        for (bytes, replacement) in edits {
+            output.push_str(text.get(copied_until..bytes.start).unwrap_or_default());
             output.push_str(replacement);
-            copied_until = to.max(copied_until);
+            copied_until = bytes.end.max(copied_until);
         }
         output.push_str(text.get(copied_until..).unwrap_or_default());
-        (value, output)
+        Variant { value, text: output }
     };
     vary.values.into_iter().map(substitute).collect()
 }

@@ -18,7 +18,7 @@ use super::key_source::sample_file_keys;
 use super::name::resolve_prefix;
 use super::run::Run;
 use super::script::Script;
-use crate::client::workload::{DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
+use crate::client::workload::{ClientSlot, DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
 use crate::lab::{
     AdminCommand, BuildContext, ClientOperation, ClusterState, JoiningNode, TopologyChange,
 };
@@ -444,7 +444,7 @@ pub(super) fn start_traffic(
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
                 has_explicit_value_size: spec.value_bytes.is_some(),
                 closed_loop: spec.think_time.is_some(),
-                client_slot: (client_index, spec.clients),
+                client_slot: ClientSlot { index: client_index, count: spec.clients },
             };
             send_admin_command(run, node, &AdminCommand::SetWorkload(Some(Rc::new(workload))), out);
         }

@@ -367,7 +367,7 @@ impl MetricSource<'_> {
         let spec_and_metrics =
             self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
         spec_and_metrics.map_or(0, |(spec, metrics)| {
-            let (attempt_timeout, _deadline) = spec.common.timeout_and_deadline;
+            let attempt_timeout = spec.common.timeouts.attempt;
             metrics.client.overdue_op_count(self.now, attempt_timeout, &queued)
         })
     }
@@ -435,7 +435,7 @@ impl MetricSource<'_> {
             "lost-messages" => Number::count(sum(|metrics| metrics.lost_messages)),
             "touched" => {
                 let touched = per_cluster.iter().filter_map(|metrics| metrics.scanned_partitions);
-                Number::count(touched.map(|(scanned, _total)| u64::from(scanned)).sum())
+                Number::count(touched.map(u64::from).sum())
             }
             _ => return None,
         })

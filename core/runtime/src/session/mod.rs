@@ -335,9 +335,9 @@ impl Session {
         self.timeline.frontier().nodes.name(node)
     }
 
-    /// Syntax highlighting as `(start, end, token class)`.
+    /// The syntax highlighting of `text`, in source order.
     #[must_use]
-    pub fn highlight(&self, text: &str) -> Vec<(u32, u32, &'static str)> {
+    pub fn highlight(&self, text: &str) -> Vec<scenario::Highlight> {
         scenario::highlight(self.labs(), text)
     }
 

@@ -544,8 +544,8 @@ impl Run {
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
-                if let Some(processed) = self.world.last_processed_message(node) {
-                    self.metrics.record_processing(cluster, processed, now);
+                if let Some((message, elapsed)) = self.world.last_processed_message(node) {
+                    self.metrics.record_processing(cluster, message, elapsed, now);
                 }
             }
             self.metrics.consume_event(cluster, event);
@@ -553,7 +553,7 @@ impl Run {
                 && let Some(monitor) = self.monitors.get_mut(cluster).and_then(Option::as_mut)
             {
                 violated =
-                    self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));
+                    self.metrics.run_monitor(monitor, event, &self.world, &self.nodes, cluster);
             }
         }
         if let SimEventKind::Fault(
@@ -577,7 +577,7 @@ impl Run {
     fn observe_network_change(&mut self, event: &Event<Process>) {
         for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
             if let Some(monitor) = monitor {
-                self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));
+                self.metrics.run_monitor(monitor, event, &self.world, &self.nodes, cluster);
             }
         }
     }

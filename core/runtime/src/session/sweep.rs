@@ -7,7 +7,7 @@ use super::edit::with_seed;
 use super::key_source::Files;
 use super::{MetricView, Session};
 use crate::lab::Registry;
-use crate::scenario::vary::variants;
+use crate::scenario::vary::{Variant, variants};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -17,8 +17,7 @@ use shardlab_base::text::quantity::{Unit, parse_quantity};
 #[derive(Clone, Debug)]
 pub struct ParameterSweep {
     labs: Registry,
-    /// The variants, as `(parameter value, scenario text)`.
-    scenarios: Vec<(String, String)>,
+    scenarios: Vec<Variant>,
     current_variant: usize,
     /// The session of `current_variant`, once that has been opened.
     running: Option<Session>,
@@ -56,7 +55,7 @@ impl ParameterSweep {
     /// Sweeps the seeds `1..=count`.
     #[must_use]
     pub fn seeds(labs: Registry, text: &str, count: u64) -> Self {
-        let seeded = |seed: u64| (seed.to_string(), with_seed(text, seed));
+        let seeded = |seed: u64| Variant { value: seed.to_string(), text: with_seed(text, seed) };
         Self {
             labs,
             scenarios: (1..=count).map(seeded).collect(),
@@ -88,7 +87,7 @@ impl ParameterSweep {
 
     /// Simulates about `max_events` more events. Returns a point whenever a variant completes.
     pub fn step(&mut self, max_events: u32) -> Option<SweepPoint> {
-        let (value, text) = self.scenarios.get(self.current_variant)?;
+        let Variant { value, text } = self.scenarios.get(self.current_variant)?;
         let session = self.running.get_or_insert_with(|| {
             Session::open_incremental_with_files(self.labs, text, self.files.clone())
         });

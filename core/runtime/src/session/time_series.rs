@@ -267,7 +267,7 @@ impl Session {
             if latency.finished_operations.is_empty() {
                 continue;
             }
-            let (attempt_timeout, _deadline) = spec.common.timeout_and_deadline;
+            let attempt_timeout = spec.common.timeouts.attempt;
             let answer_counts = latency.buckets.iter().map(|bucket| bucket.sample_count() as u32);
             let bucket_percentiles = latency.buckets.iter().map(percentiles);
             views.push(LatencyView {

@@ -527,8 +527,7 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         _ if command.joining_nodes().is_some() => {
             "the node had already joined, or the cluster does not support joining"
         }
-        // `.0` holds the node names among the command's arguments.
-        Command::Lab(targeted) => match &targeted.command.referenced_nodes().0[..] {
+        Command::Lab(targeted) => match &targeted.command.referenced_nodes().names[..] {
             [] => "the target node was down or does not support the command",
             names => {
                 let names = names.join(" ");

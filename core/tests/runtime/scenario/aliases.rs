@@ -7,9 +7,12 @@ use shardlab::scenario::{Command, keywords, parse, vary};
 /// A dump of the parsed scenario without source text or positions.
 fn parsed(text: &str) -> String {
     let (scenario, diagnostics) = parse(LABS, text);
-    assert!(diagnostics.iter().all(|it| it.is_warning), "{text}: {diagnostics:?}");
-    let statements = Vec::from_iter(scenario.statements.iter().map(|it| (&it.when, &it.command)));
-    let assertions = Vec::from_iter(scenario.expectations.iter().map(|it| &it.assertion));
+    assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning), "{text}: {diagnostics:?}");
+    let statements = Vec::from_iter(
+        scenario.statements.iter().map(|statement| (&statement.when, &statement.command)),
+    );
+    let assertions =
+        Vec::from_iter(scenario.expectations.iter().map(|expectation| &expectation.assertion));
     format!("{:?} {:?} {statements:?} {assertions:?}", scenario.clusters, scenario.bugs)
 }
 
@@ -73,8 +76,7 @@ fn user_defined_names_are_not_treated_as_aliases() {
 fn legacy_option_can_be_varied() {
     // `vary` yields one scenario per value. `piece` is the legacy spelling of `chunk`.
     let variants = vary::variants(LABS, "vary piece 1kB 2kB\nraft 3 nodes, piece 4kB\n");
-    let (_value, second_scenario) = &variants[1];
-    assert_eq!(second_scenario, "raft 3 nodes, piece 2kB\n");
+    assert_eq!(variants[1].text, "raft 3 nodes, piece 2kB\n");
 }
 
 #[test]

@@ -28,10 +28,14 @@ fn warns_when_drift_makes_lease_unsafe() {
     ] {
         let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
         // The warning reads "… lease can last …ms, but a new leader can be elected after …ms".
-        let warning = diagnostics.iter().find(|it| it.message.contains("can last"));
-        assert_eq!(warning.map(|it| it.line), warning_line, "{text}: {diagnostics:?}");
+        let warning = diagnostics.iter().find(|diagnostic| diagnostic.message.contains("can last"));
+        assert_eq!(
+            warning.map(|diagnostic| diagnostic.line),
+            warning_line,
+            "{text}: {diagnostics:?}"
+        );
         assert!(
-            warning.is_none_or(|it| it.is_warning),
+            warning.is_none_or(|diagnostic| diagnostic.is_warning),
             "excess drift should be a warning, not an error"
         );
     }

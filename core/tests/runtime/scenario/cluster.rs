@@ -20,7 +20,7 @@ fn parses_id_generators() {
         scenario
             .clusters
             .iter()
-            .map(|it| it.lab_spec.capabilities().nodes(&it.common))
+            .map(|cluster| cluster.lab_spec.capabilities().nodes(&cluster.common))
             .sum::<u32>(),
         4
     );

@@ -4,8 +4,14 @@ use shardlab::LABS;
 use shardlab::scenario::Assertion;
 use shardlab::scenario::{complete, parse, print};
 
-/// Returns the assertion and the diagnostics. Also checks that printing and reparsing preserves it.
-fn parse_assertion(assertion: &str) -> (Option<Assertion>, Vec<String>) {
+/// The result of parsing one `expect` line.
+struct Parsed {
+    assertion: Option<Assertion>,
+    messages: Vec<String>,
+}
+
+/// Parses an assertion, and checks that printing and reparsing preserves it.
+fn parse_assertion(assertion: &str) -> Parsed {
     let text = format!("raft a: 3 nodes\nexpect {assertion}\n");
     let (scenario, diagnostics) = parse(LABS, &text);
     let assertion = scenario.expectations.first().map(|expectation| expectation.assertion.clone());
@@ -15,7 +21,8 @@ fn parse_assertion(assertion: &str) -> (Option<Assertion>, Vec<String>) {
         assertion,
         "{text}"
     );
-    (assertion, diagnostics.into_iter().map(|diagnostic| diagnostic.message).collect())
+    let messages = diagnostics.into_iter().map(|diagnostic| diagnostic.message).collect();
+    Parsed { assertion, messages }
 }
 
 #[test]
@@ -29,9 +36,9 @@ fn metric_names_accept_spaces() {
         ("read p50(a) < latency p99(a)", "read-p50(a) < p99(a)"),
         ("messages < sent bytes", "messages < sent-bytes"),
     ] {
-        let (parsed, diagnostics) = parse_assertion(spaced);
+        let Parsed { assertion: parsed, messages: diagnostics } = parse_assertion(spaced);
         assert_eq!(diagnostics, [] as [String; 0], "{spaced}");
-        assert!(parsed.is_some() && parsed == parse_assertion(hyphenated).0, "{spaced}");
+        assert!(parsed.is_some() && parsed == parse_assertion(hyphenated).assertion, "{spaced}");
     }
 }
 
@@ -51,7 +58,7 @@ fn invalid_metric_expectations_are_diagnosed() {
         ("staleness in 0..20", "`staleness` is a duration; add a time unit, as in `200ms`"),
         ("messages per read < 6ms", "`messages-per-read` is not a duration; remove the time unit"),
     ] {
-        let (parsed, diagnostics) = parse_assertion(assertion);
+        let Parsed { assertion: parsed, messages: diagnostics } = parse_assertion(assertion);
         assert!(parsed.is_none() && diagnostics.len() == 1, "{assertion}: {diagnostics:?}");
         assert!(diagnostics[0].starts_with(message), "{assertion}: {diagnostics:?}");
     }

@@ -1,3 +1,5 @@
+//! Tests of the scenario language: parsing, checks, completion and the reference.
+
 mod aliases;
 mod clock;
 mod cluster;

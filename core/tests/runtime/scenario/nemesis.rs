@@ -14,8 +14,10 @@ const SCENARIO: &str = "seed 3\nraft 5 nodes\nnemesis crash pause partition one-
 fn expansion_parses_to_same_statements() {
     let (original, diagnostics) = parse(LABS, SCENARIO);
     // The parser flags `skew` as ineffective, because Raft replicas never read the wall clock.
-    let span_texts: Vec<&str> =
-        diagnostics.iter().map(|it| &SCENARIO[it.start as usize..it.end as usize]).collect();
+    let span_texts: Vec<&str> = diagnostics
+        .iter()
+        .map(|diagnostic| &SCENARIO[diagnostic.start as usize..diagnostic.end as usize])
+        .collect();
     assert_eq!(span_texts, ["skew"], "{diagnostics:?}");
     let expanded_source = expand_source(LABS, SCENARIO).expect("scenario should have a nemesis");
     let (expanded, diagnostics) = parse(LABS, &expanded_source);

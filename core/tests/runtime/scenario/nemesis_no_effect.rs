@@ -46,8 +46,10 @@ fn warns_about_ineffective_faults() {
     ] {
         let text = format!("{setup}\nnemesis {faults}, until 9s\nend 20s\n");
         let (_, diagnostics) = parse(LABS, &text);
-        let span_texts: Vec<&str> =
-            diagnostics.iter().map(|it| &text[it.start as usize..it.end as usize]).collect();
+        let span_texts: Vec<&str> = diagnostics
+            .iter()
+            .map(|diagnostic| &text[diagnostic.start as usize..diagnostic.end as usize])
+            .collect();
         assert_eq!(span_texts, ineffective, "{text}: {diagnostics:?}");
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning));
     }

@@ -116,6 +116,6 @@ fn statement_with_bidi_override_is_rejected() {
     let text = "title  שלום\nseed 7\nat 1s caption \"a \u{202e}b\"\nat 2s caption \"مرحبا\"\n";
     let (scenario, diagnostics) = parse(LABS, text);
     assert_eq!((scenario.title.as_str(), scenario.statements.len()), ("שלום", 1));
-    assert_eq!(diagnostics.iter().map(|it| it.line).collect::<Vec<_>>(), [3]);
+    assert_eq!(diagnostics.iter().map(|diagnostic| diagnostic.line).collect::<Vec<_>>(), [3]);
     assert!(diagnostics[0].message.contains("U+202E"));
 }

@@ -66,9 +66,10 @@ fn every_command_is_listed_once() {
     let sections = reference(LABS);
     // The sections on general statements are those before "Client operations".
     let statements = sections.iter().take_while(|section| section.title != "Client operations");
-    let commands = sections.iter().filter(|it| it.title == "Lab-specific commands");
-    let mut listed =
-        Vec::from_iter(statements.chain(commands).flat_map(|it| &it.entries).map(|it| it.keyword));
+    let commands = sections.iter().filter(|section| section.title == "Lab-specific commands");
+    let mut listed = Vec::from_iter(
+        statements.chain(commands).flat_map(|section| &section.entries).map(|entry| entry.keyword),
+    );
     let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(keyword, _)| keyword));
     listed.sort_unstable();
     expected.sort_unstable();

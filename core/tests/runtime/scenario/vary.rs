@@ -4,19 +4,18 @@ use shardlab::LABS;
 use shardlab::scenario::vary::*;
 
 fn first_variant(text: &str) -> String {
-    variants(LABS, text).into_iter().next().map(|(_, text)| text).unwrap_or_default()
+    variants(LABS, text).into_iter().next().map(|variant| variant.text).unwrap_or_default()
 }
 
 #[test]
 fn each_value_yields_a_variant() {
     let text = "vary nodes 1..8\nraft a: 3 nodes, reads log\nring b: 3 nodes, 3 replicas\nexpect nodes = 3\n";
     let generated = variants(LABS, text);
-    let values: Vec<&str> = generated.iter().map(|(value, _)| value.as_str()).collect();
+    let values: Vec<&str> = generated.iter().map(|variant| variant.value.as_str()).collect();
     // A range is swept by doubling.
     assert_eq!(values, ["1", "2", "4", "8"]);
-    let (_, last_variant) = &generated[3];
     assert_eq!(
-        *last_variant,
+        generated[3].text,
         "raft a: 8 nodes, reads log\nring b: 8 nodes, 3 replicas\nexpect nodes = 3\n"
     );
 }

@@ -37,7 +37,7 @@ fn fixed_membership_labs_warn_on_join_and_leave() {
         let warned = session
             .diagnostics()
             .iter()
-            .any(|it| it.message.contains("membership and weights are fixed"));
+            .any(|diagnostic| diagnostic.message.contains("membership and weights are fixed"));
         assert_eq!(warned, expect_warning, "{text}");
     }
     let may_leave = |text: &str| -> Vec<String> {

@@ -33,15 +33,16 @@ fn before_and_after_sum_to_whole_run() {
         final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
     };
     // Durations and latency metrics are both in microseconds.
-    let percentiles = whole_run.after.percentiles.unwrap_or_default().map(|it| it.0 as i64);
+    let percentiles =
+        whole_run.after.percentiles.unwrap_or_default().map(|latency| latency.0 as i64);
     assert_eq!(percentiles, [metric_value("p50"), metric_value("p99"), metric_value("p999")]);
     assert_eq!(whole_run.after.mean_latency.0 as i64, metric_value("latency"));
     for split_micros in [1, 1_234_567, 3_000_000, 5_999_999] {
         let periods = &session.before_after(Time::ZERO, Time(split_micros))[0];
         let sum = |field: fn(&PeriodStats) -> u64| field(&periods.before) + field(&periods.after);
-        assert_eq!(sum(|it| it.completed), whole_run.after.completed);
-        assert_eq!(sum(|it| it.failed), whole_run.after.failed);
-        assert_eq!(sum(|it| it.duration.0), whole_run.after.duration.0);
+        assert_eq!(sum(|period| period.completed), whole_run.after.completed);
+        assert_eq!(sum(|period| period.failed), whole_run.after.failed);
+        assert_eq!(sum(|period| period.duration.0), whole_run.after.duration.0);
     }
 }
 

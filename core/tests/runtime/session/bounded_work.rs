@@ -101,7 +101,7 @@ fn compute_does_bounded_work_per_call() {
             "{text}"
         );
         let metric_values = |session: &Session| -> Vec<_> {
-            session.metrics().into_iter().map(|it| (it.name, it.value)).collect()
+            session.metrics().into_iter().map(|metric| (metric.name, metric.value)).collect()
         };
         assert_eq!(metric_values(&incremental), metric_values(&eager), "{text}");
     }

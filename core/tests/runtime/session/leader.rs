@@ -47,13 +47,16 @@ fn targeting_leader_causes_more_elections_and_keeps_invariants() {
         let count_elections = |target_option: &str| {
             let session = run_to_end(&text(target_option));
             assert!(
-                session.verdicts().iter().all(|it| it.holds == Some(true)),
+                session.verdicts().iter().all(|verdict| verdict.holds == Some(true)),
                 "{}",
                 text(target_option)
             );
             let metrics = session.final_metrics();
             // Metric values are in millionths.
-            metrics.iter().find(|it| it.name == "elections").map_or(0, |it| it.value / 1_000_000)
+            metrics
+                .iter()
+                .find(|metric| metric.name == "elections")
+                .map_or(0, |metric| metric.value / 1_000_000)
         };
         baseline_elections += count_elections("");
         targeted_elections += count_elections(", target leader");
@@ -72,7 +75,7 @@ fn client_finds_fully_replaced_group() {
              at 6s c1: get x\nend 8s\nexpect failed = 0\nexpect linearizable\n"
         ));
         assert!(
-            session.verdicts().iter().all(|it| it.holds == Some(true)),
+            session.verdicts().iter().all(|verdict| verdict.holds == Some(true)),
             "{:?}",
             session.verdicts()
         );

@@ -79,8 +79,8 @@ fn unweighted_strategies_ignore_weights() {
 fn range_placement_omits_expected_moved_metric() {
     let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
     let metrics = super::run_to_end(text).final_metrics();
-    assert!(metrics.iter().any(|it| it.name == "moved" && it.value > 0));
-    assert!(metrics.iter().all(|it| it.name != "expected-moved"));
+    assert!(metrics.iter().any(|metric| metric.name == "moved" && metric.value > 0));
+    assert!(metrics.iter().all(|metric| metric.name != "expected-moved"));
 }
 
 #[test]
@@ -157,14 +157,14 @@ fn latency_series_excludes_failures() {
                 traffic c: 200/s, 100% get, keys uniform, 10 clients\nat 4s crash n1\n";
     let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
-    let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
+    let values = session.series("latency(a)").map(|series| series.values).unwrap_or_default();
     // The series has 240 buckets, so this keeps the second half of the run.
     let latencies_after_crash: Vec<f64> =
-        values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
+        values.into_iter().skip(120).filter(|latency| *latency > 0.0).collect();
     assert!(latencies_after_crash.len() > 50, "{latencies_after_crash:?}");
     // A successful request takes a round trip of 20 ms.
     assert!(
-        latencies_after_crash.iter().all(|it| *it >= 19.9),
+        latencies_after_crash.iter().all(|latency| *latency >= 19.9),
         "failed requests should not lower the mean latency: {latencies_after_crash:?}"
     );
 }
@@ -277,7 +277,10 @@ fn series_stay_with_their_cluster_after_edit() {
     session.edit(&format!("{text}at 1s node slow.n1 message 9ms\n"));
     while !session.compute(10_000) {}
     assert!(before.is_some() && session.series("latency(base)") == before);
-    assert_ne!(session.series("latency(slow)").map(|it| it.values), before.map(|it| it.values));
+    assert_ne!(
+        session.series("latency(slow)").map(|series| series.values),
+        before.map(|series| series.values)
+    );
 }
 
 #[test]
@@ -289,7 +292,7 @@ fn slow_node_gets_badge() {
         let degraded =
             session.snapshot().nodes.into_iter().filter(|node| !node.fault_labels.is_empty());
         let badges: Vec<String> =
-            degraded.map(|it| format!("{} {}", it.name, it.fault_labels.concat())).collect();
+            degraded.map(|node| format!("{} {}", node.name, node.fault_labels.concat())).collect();
         assert_eq!(badges, expected);
     }
 }
@@ -335,8 +338,8 @@ fn balance_counts_single_key_despite_heavy_node_weight() {
 }
 
 fn formatted_metric(session: &Session, name: &str) -> String {
-    let found = session.final_metrics().into_iter().find(|it| it.name == name);
-    found.map(|it| it.formatted).unwrap_or_default()
+    let found = session.final_metrics().into_iter().find(|metric| metric.name == name);
+    found.map(|metric| metric.formatted).unwrap_or_default()
 }
 
 #[test]
@@ -400,7 +403,7 @@ fn only_node_with_message_cost_gets_badge() {
     let mut session = run_to_end("end 3s\nring 3 nodes\nat 1s node n2 message 20ms\n");
     session.seek(session.end());
     let badges: Vec<String> =
-        session.snapshot().nodes.iter().map(|it| it.fault_labels.concat()).collect();
+        session.snapshot().nodes.iter().map(|node| node.fault_labels.concat()).collect();
     assert_eq!(badges, ["", "", "20ms per message", ""], "the controller and three nodes");
 }
 

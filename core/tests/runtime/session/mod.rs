@@ -150,7 +150,7 @@ fn compare(session: &Session, text: &str) -> TraceDiffStatus {
     let mut comparison = TraceDiff::new(session, text);
     let mut statuses = (0..100_000).map(|_| comparison.step(session, 50));
     statuses
-        .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)))
+        .find(|status| !matches!(status, TraceDiffStatus::InProgress(_)))
         .expect("comparison should finish")
 }
 
@@ -265,7 +265,11 @@ fn incremental_placement_matches_eager() {
         (eager.trace_hash(), Time(2_000_000))
     );
     let metric_value = |session: &Session, name: &str| {
-        session.final_metrics().into_iter().find(|it| it.name == name).map(|it| it.value)
+        session
+            .final_metrics()
+            .into_iter()
+            .find(|metric| metric.name == name)
+            .map(|metric| metric.value)
     };
     assert_eq!(metric_value(&incremental, "keys(b)"), Some(60_000 * METRIC_SCALE));
     assert_eq!(metric_value(&incremental, "moved(a)"), metric_value(&eager, "moved(a)"));
@@ -289,8 +293,8 @@ fn keys_of_small_and_large_attached_files_are_placed() {
         session.add_file("k", "user\n".repeat(count).as_bytes());
         while !session.compute(5_000) {}
         assert!(session.missing_files().is_empty());
-        let keys = session.final_metrics().into_iter().find(|it| it.name == "keys");
-        assert_eq!(keys.map(|it| it.value), Some(count as i64 * METRIC_SCALE));
+        let keys = session.final_metrics().into_iter().find(|metric| metric.name == "keys");
+        assert_eq!(keys.map(|metric| metric.value), Some(count as i64 * METRIC_SCALE));
     }
 }
 
@@ -310,18 +314,18 @@ fn traffic_follows_file_key_frequencies() {
         session.add_file("t.csv", table.as_bytes());
         while !session.compute(5_000) {}
         let events = session.events(0, u32::MAX);
-        let reads: Vec<_> = events.iter().filter(|it| it.text.starts_with("get ")).collect();
+        let reads: Vec<_> = events.iter().filter(|event| event.text.starts_with("get ")).collect();
         let hot_percent =
-            reads.iter().filter(|it| it.text.contains("acme")).count() * 100 / reads.len();
+            reads.iter().filter(|read| read.text.contains("acme")).count() * 100 / reads.len();
         assert!(
             reads.len() > 2_000 && (86..94).contains(&hot_percent),
             "{hot_percent} % of {}",
             reads.len()
         );
         let unknown_key =
-            reads.iter().find(|it| !it.text.contains("acme") && !it.text.contains(" u"));
+            reads.iter().find(|read| !read.text.contains("acme") && !read.text.contains(" u"));
         assert_eq!(
-            unknown_key.map(|it| &it.text),
+            unknown_key.map(|read| &read.text),
             None,
             "clients should only read keys from the file"
         );

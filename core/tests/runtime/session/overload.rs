@@ -52,7 +52,7 @@ fn shed_operations_reduce_availability() {
         let final_state = heavy.timeline().frontier();
         let in_flight = final_state.metrics.clusters()[0].client.pending_as_failed(heavy.end());
         let overdue_in_flight = in_flight
-            .filter(|it| it.latency > heavy.scenario().clusters[0].common.timeout_and_deadline.0)
+            .filter(|op| op.latency > heavy.scenario().clusters[0].common.timeouts.attempt)
             .count() as i64;
         let machines = (0..final_state.world.len() as u32)
             .filter_map(|id| final_state.world.machine(NodeId(id)));

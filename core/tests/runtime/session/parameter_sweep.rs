@@ -37,7 +37,7 @@ fn sweep_runs_once_per_value() {
     let runs = run_sweep(ParameterSweep::new(LABS, SCENARIO));
     // The varied parameter is the request rate.
     assert_eq!(
-        runs.iter().map(|it| it.numeric_value).collect::<Vec<_>>(),
+        runs.iter().map(|run| run.numeric_value).collect::<Vec<_>>(),
         [Some(50.0), Some(200.0)]
     );
     let operations = |index: usize| metric_value(&runs[index], "operations");
@@ -54,7 +54,7 @@ fn every_variant_loads_attached_file() {
     let seed_count = 2;
     for sweep in [ParameterSweep::new(LABS, text), ParameterSweep::seeds(LABS, text, seed_count)] {
         let runs = run_sweep(sweep.with_files(files.clone()));
-        assert_eq!(runs.iter().map(|it| metric_value(it, "keys")).collect::<Vec<_>>(), [3, 3]);
+        assert_eq!(runs.iter().map(|run| metric_value(run, "keys")).collect::<Vec<_>>(), [3, 3]);
     }
 }
 

@@ -379,8 +379,9 @@ fn unknown_time_unit_lists_valid_units() {
     for line in ["expect p99 < 1h", "end 1h", "at 1h crash n1", "network latency 2sec"] {
         let session = shardlab::session::Session::open(LABS, &format!("raft 3 nodes\n{line}\n"));
         let actual = session.diagnostics();
-        let is_reported =
-            actual.iter().any(|it| it.line == 2 && it.message.contains("us, ms, s, min"));
+        let is_reported = actual.iter().any(|diagnostic| {
+            diagnostic.line == 2 && diagnostic.message.contains("us, ms, s, min")
+        });
         assert!(is_reported, "{line}: {actual:?}");
     }
 }

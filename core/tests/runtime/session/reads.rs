@@ -27,14 +27,24 @@ fn metric_value(session: &Session, name: &str) -> i64 {
 const BASELINE: &str = "seed 4\nend 3s\nnetwork latency 1ms\nraft 3 nodes, lease 100ms\n\
                      at 1s transfer leader to n1\nat 1500ms c1: put x 1\n";
 
-/// Adds `lines` to the baseline. Returns the extra messages (in millionths), the extra operations
-/// and the reported `messages-per-read` (in millionths).
-fn marginal_cost(lines: &str) -> (i64, i64, i64) {
+/// What some further statements add to the baseline.
+struct MarginalCost {
+    /// In millionths.
+    extra_messages: i64,
+    /// The number of extra operations.
+    reads: i64,
+    /// The reported `messages-per-read`, in millionths.
+    per_read: i64,
+}
+
+/// Runs the baseline with and without `lines`.
+fn marginal_cost(lines: &str) -> MarginalCost {
     let (baseline, with_reads) = (run_to_end(BASELINE), run_to_end(&[BASELINE, lines].concat()));
     let extra_messages =
         metric_value(&with_reads, "messages") - metric_value(&baseline, "messages");
     let reads = metric_value(&with_reads, "operations") - metric_value(&baseline, "operations");
-    (extra_messages, reads / METRIC_SCALE, metric_value(&with_reads, "messages-per-read"))
+    let per_read = metric_value(&with_reads, "messages-per-read");
+    MarginalCost { extra_messages, reads: reads / METRIC_SCALE, per_read }
 }
 
 #[test]
@@ -47,7 +57,7 @@ fn read_cost_equals_added_messages() {
         // Instead of heartbeats: an append, its reply and a commit notice per follower.
         ("log", 8),
     ] {
-        let (extra_messages, reads, per_read) =
+        let MarginalCost { extra_messages, reads, per_read } =
             marginal_cost(&format!("at 2s c1: get x by {mode}\n"));
         assert_eq!(
             (extra_messages, reads, per_read),
@@ -64,7 +74,8 @@ fn shared_heartbeat_round_is_charged_once() {
         let (client, time) = (index % 8 + 1, 2_000 + index / 8);
         format!("at {time}.{}ms c{client}: get x by index\n", index % 8)
     });
-    let (extra_messages, reads, per_read) = marginal_cost(&requests.collect::<String>());
+    let MarginalCost { extra_messages, reads, per_read } =
+        marginal_cost(&requests.collect::<String>());
     assert_eq!(reads, 40);
     // A lone ReadIndex read costs six messages. Sharing heartbeat rounds lowers the mean, even
     // though new clients spend extra messages on finding the leader.
@@ -77,7 +88,7 @@ fn follower_read_includes_read_index_messages() {
     let requests: String = (0..20)
         .map(|index| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * index))
         .collect();
-    let (extra_messages, reads, per_read) = marginal_cost(&requests);
+    let MarginalCost { extra_messages, reads, per_read } = marginal_cost(&requests);
     // Six messages if the leader serves the read, eight if a follower does.
     assert!((6 * METRIC_SCALE..8 * METRIC_SCALE).contains(&per_read), "{per_read}");
     assert_eq!(extra_messages / reads, per_read);
@@ -90,7 +101,7 @@ fn concurrent_writes_are_not_charged_to_reads() {
             format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {index}\n", 2_000 + 20 * index)
         })
         .collect();
-    let (extra_messages, _, per_read) = marginal_cost(&requests);
+    let MarginalCost { extra_messages, per_read, .. } = marginal_cost(&requests);
     assert_eq!(per_read, 2 * METRIC_SCALE);
     // Each of the 20 writes costs eight messages, like a read through the log.
     assert!(extra_messages > 20 * 8 * METRIC_SCALE);

@@ -46,7 +46,7 @@ const FAULTS_WITH_MIGRATION: &str = "crash pause partition lose duplicate reorde
 fn run(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert!(
-        session.diagnostics().iter().all(|it| it.is_warning),
+        session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning),
         "{text}\n{:?}",
         session.diagnostics()
     );
@@ -177,7 +177,7 @@ fn a_scan_that_misses_a_new_key_is_caught() {
         "raft 3 nodes, reads local\nload 20 keys \"k{n}\"\nend 4s\nat 1s traffic 200/s, ycsb e\n\
          at 1s partition n1 | n2 n3\nexpect fresh\nexpect linearizable\n",
     );
-    assert!(session.verdicts().iter().map(|it| it.holds).eq([Some(false); 2]));
+    assert!(session.verdicts().iter().map(|verdict| verdict.holds).eq([Some(false); 2]));
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn charts_agree_with_metrics() {
         let p99_point = view.cdf.iter().find(|(_, count)| *count * 1_000 >= completed * 990);
         let p99 = p99_point.map(|(latency, _)| *latency);
         // Duration metrics are in millionths of a second.
-        assert_eq!(p99.map(|it| it.0 as i64), Some(metric_value(format!("p99({name})"))));
+        assert_eq!(p99.map(|latency| latency.0 as i64), Some(metric_value(format!("p99({name})"))));
     }
 }
 
@@ -65,12 +65,15 @@ fn final_stall_is_charted_and_matches_availability() {
     let view = &session.latencies()[0];
     let lengths = [view.percentiles.len(), view.completed.len(), view.failed.len()];
     assert_eq!((lengths, view.completed.last()), ([CHART_BUCKETS as usize; 3], Some(&0)));
-    let sum = |counts: &[u32]| counts.iter().map(|it| u64::from(*it)).sum::<u64>();
+    let sum = |counts: &[u32]| counts.iter().map(|count| u64::from(*count)).sum::<u64>();
     let (completed, final_metrics) = (sum(&view.completed), session.final_metrics());
     // Overdue operations are pending past their timeout, or queued behind one that is.
     let expected_availability =
         completed * 1_000_000 / (completed + sum(&view.failed) + view.overdue);
-    let available = final_metrics.iter().find(|it| it.name == "available").map_or(0, |it| it.value);
+    let available = final_metrics
+        .iter()
+        .find(|metric| metric.name == "available")
+        .map_or(0, |metric| metric.value);
     assert!(
         view.overdue > 100 && available.abs_diff(expected_availability as i64) <= 1,
         "{expected_availability} {available}"
@@ -177,7 +180,7 @@ fn fault_interval_lasts_until_recovery() {
         let session = run_with_series(&format!("end 5s\nring 3 nodes\n{lines}\n"), 1_000);
         assert_eq!(session.diagnostics(), [], "{lines}");
         let seconds = |time: Time| time.0 / 1_000_000;
-        let span = |it: &FaultInterval| (seconds(it.from), it.until.map(seconds));
+        let span = |interval: &FaultInterval| (seconds(interval.from), interval.until.map(seconds));
         session.fault_intervals().iter().map(span).collect::<Vec<_>>()
     };
     for (initial_setting, fault, recovery) in [

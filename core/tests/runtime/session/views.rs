@@ -160,7 +160,7 @@ fn ring_read_costs_two_messages_under_load() {
     let metrics = session.final_metrics();
     // Metric values are in millionths.
     let per_read =
-        metrics.iter().find(|metric| metric.name == "messages-per-read").map(|it| it.value);
+        metrics.iter().find(|metric| metric.name == "messages-per-read").map(|metric| metric.value);
     assert!(
         per_read.is_some_and(|per_read| (1_990_000..2_020_000).contains(&per_read)),
         "{per_read:?}"

@@ -14,7 +14,11 @@ use shardlab::session::Session;
 
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
-    assert!(session.diagnostics().iter().all(|it| it.is_warning), "{:?}", session.diagnostics());
+    assert!(
+        session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning),
+        "{:?}",
+        session.diagnostics()
+    );
     while !session.compute(/* max_events */ 10_000) {}
     session
 }
@@ -93,7 +97,7 @@ fn node_can_rejoin_immediately() {
                 expect joins = 3\nexpect leaves = 2\nexpect lost = 0\n";
     let session = run_to_end(text);
     assert_eq!(warning_lines(&session), []);
-    assert!(session.verdicts().iter().all(|it| it.holds == Some(true)));
+    assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
 }
 
 #[test]
@@ -153,7 +157,7 @@ fn rejected_group_command_warns_once() {
     // warning, however many replicas of the controller reject it.
     let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join n9\nat 2s join g2\nat 3s move s9 to g1\n";
     let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
-    let lines: Vec<u32> = warnings.iter().map(|it| it.0).collect();
+    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
     assert_eq!(lines, [5, 6], "{warnings:?}");
     assert!(warnings[0].1.contains("already a member"), "{warnings:?}");
 }
@@ -162,10 +166,16 @@ fn rejected_group_command_warns_once() {
 fn rejection_is_attributed_to_correct_command() {
     // Only the first move fails, since s9 does not exist, although the second is more recent.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
-    assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2]);
+    assert_eq!(
+        warning_lines(&run_to_end(text)).iter().map(|(line, _)| *line).collect::<Vec<_>>(),
+        [2]
+    );
     // Both are rejected, each with its own warning: s0 is already on g1, so no move starts.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
-    assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2, 3]);
+    assert_eq!(
+        warning_lines(&run_to_end(text)).iter().map(|(line, _)| *line).collect::<Vec<_>>(),
+        [2, 3]
+    );
 }
 
 #[test]

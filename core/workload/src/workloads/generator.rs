@@ -6,7 +6,7 @@ use crate::{TrafficSpec, Workload};
 use alloc::{rc::Rc, vec, vec::Vec};
 use shardlab_base::{Rng, Time};
 use shardlab_runtime::client::OpKind;
-use shardlab_runtime::client::workload::{KeyDistribution, KeyGenerator};
+use shardlab_runtime::client::workload::{ClientSlot, KeyDistribution, KeyGenerator};
 
 /// A distribution with its precomputed weights.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl Sampler {
 
     fn sample(&self, txn: &mut Script<'_>) -> u64 {
         match self {
-            Self::Random(keys) => keys.sample(OpKind::Get, &mut txn.rng, 0, (0, 1)) + 1,
+            Self::Random(keys) => keys.sample(OpKind::Get, &mut txn.rng, 0, ClientSlot::SOLE) + 1,
             Self::Unique(first) => first + txn.request.sequence,
             Self::Client => txn.request.client.into(),
             Self::Hot { share, count } => {

@@ -13,10 +13,10 @@ pub fn Script(player: Player) -> impl IntoView {
             session
                 .highlight(&text)
                 .into_iter()
-                .map(|(start, end, class)| HighlightSpan {
-                    start: start as usize,
-                    end: end as usize,
-                    class,
+                .map(|highlight| HighlightSpan {
+                    start: highlight.start as usize,
+                    end: highlight.end as usize,
+                    class: highlight.class,
                 })
                 .collect::<Vec<_>>()
         })

@@ -1,18 +1,15 @@
 //! Type-erased cluster specifications, built clusters and lab-specific commands.
 //!
-//! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
-//! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
-//! type named after `for`, and its `get::<L>` recovers it.
-//!
-//! A lab customizes the runtime by implementing *hooks*: the methods of `Setup`, `CommandHooks` and
-//! similar traits. A `cluster: usize` parameter is an index into the scenario's clusters.
+//! The scenario parser and the session reach a lab's hooks through these handles, without knowing
+//! the lab's types. [`super`] explains the pattern: a `handle!` wraps a trait object, which is
+//! implemented for the lab's own value in a `Typed`. The terms are defined in [`crate::lab`].
 
 use super::{Config, Durable, DynEq, LabMetrics, Message, Process, Request, Typed};
 use crate::lab::{
     Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, ClusterSyntax,
-    ClusterView, CommandGoal, CommandHooks, CommandKind, CommonConfig, ExplanationStep,
-    InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ScriptEvent, Setup, TopologyChange,
-    TraceView,
+    ClusterView, CommandGoal, CommandHooks, CommandKind, CommonConfig, DriftRange, ExplanationStep,
+    InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ReferencedNodes, ScriptEvent, Setup,
+    TopologyChange, TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -53,11 +50,9 @@ pub trait DynSpec: DynEq {
     fn defines_bug(&self, bug: Bug) -> bool;
     /// The reason why this cluster cannot run the command, if any.
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
+    /// The reason why this cluster cannot use the operation mode, if any.
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
-    /// `Some(true)` if the command restores the cluster's initial state, `Some(false)` if it
-    /// departs from it, and `None` if neither. The minimizer, which deletes statements from a
-    /// failing scenario, uses this to keep a change together with its reversal. `resolve` expands
-    /// the name of a node or of a set of nodes to node names.
+    /// See [`CommandHooks::restores_initial_state`].
     fn restores_initial_state(
         &self,
         command: &LabCommand,
@@ -67,13 +62,8 @@ pub trait DynSpec: DynEq {
     /// Checks limits shared with the lab's other clusters, and reports errors through `reader`.
     fn check_shared_limits(&self, reader: &mut Reader<'_, '_>, others: &[&Spec])
     -> ParseResult<()>;
-    /// A warning if clock drift is unsafe for this cluster or `modes`. The range is the lowest and
-    /// highest drift in the scenario, in parts per million.
-    fn clock_drift_warning(
-        &self,
-        drift_range_ppm: (i32, i32),
-        modes: &[OperationMode],
-    ) -> Option<String>;
+    /// A warning if clock drift is unsafe for this cluster or `modes`.
+    fn clock_drift_warning(&self, drift: DriftRange, modes: &[OperationMode]) -> Option<String>;
     /// Creates the cluster's empty metrics.
     fn new_metrics(&self) -> LabMetrics;
     fn build(&self, context: &mut dyn BuildContext) -> ClusterState;
@@ -91,12 +81,14 @@ pub trait DynSpec: DynEq {
         state: &ClusterState,
         context: &mut dyn BuildContext,
     );
+    /// The configuration of the named client; `None` unless the lab is a key-value store.
     fn client_config(
         &self,
         name: &str,
         state: &ClusterState,
         context: &mut dyn BuildContext,
     ) -> Option<Config>;
+    /// Translates an operation into a request to a client; `None` if the lab does not support it.
     fn client_request(&self, operation: &ClientOperation) -> Option<Request>;
     /// The causal chain behind the client response whose trace sequence number is `seq`.
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
@@ -148,13 +140,9 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         self.0.check_shared_limits(reader, others.iter().filter_map(|other| other.get::<L>()))
     }
 
-    fn clock_drift_warning(
-        &self,
-        drift_range_ppm: (i32, i32),
-        modes: &[OperationMode],
-    ) -> Option<String> {
+    fn clock_drift_warning(&self, drift: DriftRange, modes: &[OperationMode]) -> Option<String> {
         self.0.clock_drift_warning(
-            drift_range_ppm,
+            drift,
             &mut modes.iter().filter_map(OperationMode::get::<L>).copied(),
         )
     }
@@ -344,9 +332,8 @@ pub trait DynCommand: DynEq + DynClone {
     fn set_session(&mut self, session: &str);
     /// Names other than nodes that the command introduces, such as that of an inserted row.
     fn declared_objects(&self) -> Vec<&str>;
-    /// The node names in the arguments, and whether each must be a single node. If not, a name may
-    /// also be that of a set of nodes, such as a group that the scenario declares.
-    fn referenced_nodes(&self) -> (Vec<&str>, bool);
+    /// The node names among the command's arguments.
+    fn referenced_nodes(&self) -> ReferencedNodes<'_>;
     /// Translates the command into a request to `node`; `None` if it does not apply to that node.
     fn command_request(
         &self,
@@ -392,7 +379,7 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         L::Spec::declared_objects(&self.0)
     }
 
-    fn referenced_nodes(&self) -> (Vec<&str>, bool) {
+    fn referenced_nodes(&self) -> ReferencedNodes<'_> {
         L::Spec::referenced_nodes(&self.0)
     }
 
@@ -406,8 +393,8 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
         // Return early for a node of another lab, which has no settings of lab `L`.
         cluster.config(node)?;
-        let state =
-            Typed::<L, _>::downcast_mut(&mut *cluster_states.get_mut(cluster.cluster_index())?.0)?;
+        let erased_state = cluster_states.get_mut(cluster.cluster_index())?;
+        let state = Typed::<L, _>::downcast_mut(&mut *erased_state.0)?;
         L::Spec::command_request(&self.0, state, cluster, node).map(Request::new::<L>)
     }
 }

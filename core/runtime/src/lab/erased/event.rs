@@ -1,12 +1,11 @@
 //! Type-erased values that appear in a trace: messages, timers, requests and lab events.
 //!
-//! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
-//! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
-//! type named after `for`, and its `get::<L>` recovers it.
+//! [`super`] explains the pattern: a `handle!` wraps a trait object, which is implemented for the
+//! lab's own value in a `Typed`.
 //!
-//! `L::FORMAT` is the lab's table of display functions. The *shared client* is the key-value client
-//! that several labs reuse. To measure the messages that a read costs, the runtime attributes each
-//! message to the reads that caused it; `role` and `starts_periodic_round` serve that accounting.
+//! Most methods describe a value to the user, through the lab's display functions in `L::FORMAT`.
+//! The methods `role` and `starts_periodic_round` serve [`crate::lab::read_cost`], which attributes
+//! each message to the reads that caused it.
 
 use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};

@@ -1,7 +1,11 @@
 //! Type-erased invariants and the monitors that check them.
 //!
-//! Each lab (a kind of simulated system) has its own types, which the runtime handles through these
-//! wrappers. A monitor accumulates state from a cluster's events; an invariant judges that state.
+//! A monitor accumulates state from the events of one cluster, and an invariant is a predicate on
+//! that state. The run feeds events to a [`ClusterMonitor`], and the evaluation of `expect` asks an
+//! [`InvariantRef`].
+//!
+//! [`super`] explains the pattern: a `handle!` wraps a trait object, which is implemented for the
+//! lab's own value in a `Typed`.
 
 use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
@@ -20,9 +24,6 @@ use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, SimEventKind, World};
-
-// `handle!` declares a wrapper around a trait object, with `get::<L>()` to downcast to the type
-// after `for`. `Typed<L, T>` holds a `T` in field 0, tagged with its lab `L`.
 
 handle! {
     /// The invariant checker state of one cluster.
@@ -152,6 +153,7 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
     }
 }
 
+/// The event as a monitor of lab `L` sees it; `None` if it is of no concern to such a monitor.
 fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L::Event>> {
     match &event.kind {
         SimEventKind::Traced(TraceEvent::Client(trace_event)) => {

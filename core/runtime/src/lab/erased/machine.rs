@@ -1,12 +1,11 @@
 //! The type-erased state machine that the simulator runs, with its configuration and disk.
 //!
-//! Each lab `L` (one kind of simulated system) has its own types, and erasing them lets several
-//! labs share a simulation. `Typed<L, T>` tags a value with its lab. The type `L` is also the lab's
-//! state machine, hence `Typed<L, L>`.
-//! `L::Spec` implements the lab's hook traits, and `L::FORMAT` holds its display functions.
+//! [`Process`] implements `Machine` for the nodes of every lab. Each step converts the input to the
+//! lab's types, calls the lab's own state machine, and erases the effects that it emits.
 //!
-//! `handle! { Name(Box<dyn Trait>) for T }` declares a wrapper `Name` around the trait object.
-//! `Name::new::<L>` erases a `T`, and `get::<L>` recovers it.
+//! [`super`] explains the pattern: a `handle!` wraps a trait object, which is implemented for the
+//! lab's own value in a `Typed`. The type `L` that identifies a lab is also its state machine,
+//! hence `Typed<L, L>`.
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
@@ -100,6 +99,7 @@ impl Machine for Process {
     }
 }
 
+/// Converts an effect of lab `L` into one that the simulator can carry out.
 #[inline]
 fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
     match effect {
@@ -119,6 +119,7 @@ fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
     }
 }
 
+/// Converts an input to the types of lab `L`; `None` if it belongs to another lab.
 #[inline]
 fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
     Some(match input {
@@ -267,12 +268,15 @@ impl Durable {
 
     /// Modifies the disk, if it belongs to lab `L`.
     pub fn update<L: Lab>(&mut self, update: impl FnOnce(&mut L::Durable)) {
-        if let Some(disk) = self.0.as_deref_mut().and_then(|it| Typed::<L, _>::downcast_mut(it)) {
+        if let Some(erased) = self.0.as_deref_mut()
+            && let Some(disk) = Typed::<L, _>::downcast_mut(erased)
+        {
             update(disk);
         }
     }
 }
 
+/// Operations on a `Durable`.
 trait DynDurable: Any + Debug + DynClone {
     fn corrupt(&mut self, rng: &mut Rng) -> bool;
     fn bytes(&self) -> u64;
@@ -300,6 +304,7 @@ impl Write {
     }
 }
 
+/// Operations on a `Write`.
 trait DynWrite: Debug + DynClone {
     fn apply(self: Box<Self>, durable: &mut Durable);
     /// The part of the write that survives a crash in its middle, if any.

@@ -1,7 +1,8 @@
 //! Type-erased metrics, so that the runtime can hold the metrics of any lab behind one type.
 //!
-//! `Typed<L, T>` wraps a value of lab `L`. `handle!` declares a newtype around the trait object,
-//! with a constructor, a downcast and `Deref`.
+//! Each method forwards to its namesake in [`MetricsCollector`] or [`MetricHooks`], and ignores the
+//! events and messages of other labs. [`super`] explains the pattern: a `handle!` wraps a trait
+//! object, which is implemented for the lab's own value in a `Typed`.
 
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;

@@ -1,9 +1,15 @@
-//! Type erasure: lets one simulation run the state machines of any registered labs (kinds of
-//! simulated system).
+//! Type erasure, which lets one simulation run the state machines of several labs.
 //!
-//! Every erased type follows one pattern. A handle such as [`Message`] points to an object-safe
-//! trait such as [`DynMessage`], which is implemented once, for `Typed<L, L::Message>`. `new::<L>`
-//! erases a value and `get::<L>` recovers it.
+//! The simulator is generic over one type of node, but each lab has its own types of node, message
+//! and timer. An enum of them all would make the runtime depend on every lab. Instead, each value
+//! is wrapped in a *handle* that points to an object-safe trait, and the simulator runs the
+//! handles.
+//!
+//! Every erased type follows one pattern, which the `handle!` macro declares. For example, the
+//! handle [`Message`] dereferences to the trait [`DynMessage`]. That trait is implemented once, for
+//! `Typed<L, L::Message>`, which tags a message with its lab `L` and holds it in field 0.
+//! `Message::new::<L>` erases a message, and `get::<L>` recovers it, or returns `None` if it
+//! belongs to another lab.
 //!
 //! **Invariant:** an erased value hashes like the value itself, so trace hashes do not depend on
 //! which labs are registered.
@@ -12,7 +18,8 @@ use core::any::Any;
 use core::fmt;
 use core::marker::PhantomData;
 
-/// Declares a handle with `new`, `get` and `Deref` to its trait object.
+/// Declares a handle with `new`, `get` and `Deref` to its trait object. The type after `for` is the
+/// one that it erases.
 macro_rules! handle {
     ($(#[$doc:meta])* $Handle:ident($Pointer:ident<dyn $Trait:ident>) for $Value:ty) => {
         $(#[$doc])*

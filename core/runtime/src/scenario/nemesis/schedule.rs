@@ -1,11 +1,20 @@
-//! Generates a fault schedule: faults and their recoveries. Disk loss stays within what the
-//! cluster tolerates, but crashes and network partitions may make it unavailable.
+//! Generates the fault schedule to which a `nemesis` statement expands.
 //!
-//! The schedule is the expansion of a `nemesis` statement into scenario commands. `NEMESIS_FAULTS`
-//! describes each fault keyword; `targets` describes the cluster's nodes and what it tolerates.
+//! A failure under random faults is worth reporting only if the cluster promised to survive them.
+//! No protocol keeps its data if every disk is erased, for example. The generator therefore walks
+//! forward in time, draws a fault kind, a node and a duration at random intervals, and remembers
+//! until when each fault lasts. It skips a fault that would conflict with an earlier one, or lose
+//! more disks than the cluster tolerates.
+//!
+//! For example, suppose that three Raft nodes tolerate the loss of one disk. While n1 recovers from
+//! a `wipe`, a `wipe` of n2 is skipped, but a `crash` of n2 is not. Crashes and partitions may make
+//! the cluster unavailable, but must never make it incorrect.
+//!
+//! `NEMESIS_FAULTS` describes each fault keyword. A disk *lies* if it acknowledges writes before
+//! they are durable.
 
 use super::targets::NemesisTargets;
-use super::{MAX_FAULTS, MIX, NemesisSpec};
+use super::{DurationRange, MAX_FAULTS, MIX, NemesisSpec};
 use crate::scenario::keywords::NEMESIS_FAULTS;
 use alloc::format;
 use alloc::string::String;
@@ -17,6 +26,34 @@ const NEMESIS_RNG_STREAM: u64 = 0x6e65_6d65;
 /// One percent in parts per million, the unit of `Rng::bernoulli`.
 const PERCENT: u32 = 10_000;
 const MIN_FAULT_INTERVAL: Duration = Duration::millis(1);
+/// Assumed time for a replica to receive the writes that it missed.
+const CATCH_UP_TIME: Duration = Duration::millis(5_000);
+/// How long before they are durable a lying disk acknowledges its writes.
+const DURABILITY_LAG: DurationRange =
+    DurationRange { min: Duration::millis(1), max: Duration::millis(200) };
+/// Extra time for the last write of a lying disk to become durable.
+const SYNC_MARGIN: Duration = Duration::millis(500);
+/// Limit on the nodes that one nemesis adds.
+const MAX_JOINS: usize = 2;
+
+/// A fault that has been drawn, and that is skipped if it conflicts with the schedule so far.
+#[derive(Clone, Copy, Debug)]
+struct Fault {
+    /// A keyword of `NEMESIS_FAULTS`.
+    kind: &'static str,
+    at: Time,
+    /// The time of the recovery, for the kinds of fault that have one.
+    end: Time,
+    /// The victim, as an index into `NemesisTargets::nodes`.
+    node_index: usize,
+}
+
+/// A command of the schedule, as scenario text.
+#[derive(Debug)]
+struct TimedCommand {
+    at: Time,
+    text: String,
+}
 
 /// The end times of the faults scheduled so far on one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,9 +67,18 @@ struct NodeFaults {
     unsynced_until: Time,
 }
 
+impl NodeFaults {
+    /// Whether the node is up and its disk is honest. No protocol tolerates the crash of a node
+    /// whose disk lies about fsync.
+    fn may_crash(self, at: Time) -> bool {
+        self.down_until <= at && self.unsynced_until <= at
+    }
+}
+
+/// The commands generated so far, and the time until which each of their effects lasts.
 struct FaultSchedule {
-    /// (time, insertion order to break ties, command source).
-    commands: Vec<(Time, u32, String)>,
+    /// In the order of their generation.
+    commands: Vec<TimedCommand>,
     nodes: Vec<NodeFaults>,
     partitioned_until: Time,
     /// End of message loss, duplication or reordering.
@@ -44,12 +90,13 @@ struct FaultSchedule {
     join_count: usize,
     /// The size of the smallest Raft membership requested so far.
     min_members: usize,
+    /// End of the latest fault that was aimed at the leader.
     leader_fault_until: Time,
 }
 
 impl FaultSchedule {
     fn push(&mut self, at: Time, text: String) {
-        self.commands.push((at, self.commands.len() as u32, text));
+        self.commands.push(TimedCommand { at, text });
     }
 
     /// True if one more disk may be lost now.
@@ -60,10 +107,9 @@ impl FaultSchedule {
         }
         // With `acks_without_down_replicas`, a replica that was down lacks acknowledged writes
         // until it has caught up, so it counts as a lost disk. `Time::ZERO` means "never down".
-        let catch_up = CATCH_UP_TIME;
         let is_lagging = |node: &NodeFaults| {
             targets.acks_without_down_replicas
-                && node.down_until + catch_up > at
+                && node.down_until + CATCH_UP_TIME > at
                 && node.down_until > Time::ZERO
         };
         let is_lost = |node: &NodeFaults| {
@@ -71,7 +117,7 @@ impl FaultSchedule {
         };
         // A partition or lost heartbeats can make any replica appear down and be skipped. The
         // number of copies of a recent write is then unknown, so no disk may be lost.
-        let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
+        let is_recent = |until: Time| until > Time::ZERO && until + CATCH_UP_TIME > at;
         // The same holds after an outage of a controller, without which no replica catches up.
         let named_servers = &self.nodes[targets.numbered_nodes().len()..];
         if targets.acks_without_down_replicas
@@ -84,20 +130,22 @@ impl FaultSchedule {
         let lost =
             (0..).zip(&self.nodes).filter(|(other, node)| *other != node_index && is_lost(node));
         // If faults can change the membership, only a minority of the smallest one may be lost.
-        let tolerated = match targets.supports("members") {
-            true => targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2),
-            false => targets.tolerated_disk_losses,
+        let tolerated = if targets.supports("members") {
+            targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2)
+        } else {
+            targets.tolerated_disk_losses
         };
         self.nodes[node_index].unsynced_until <= at && lost.count() < tolerated
     }
 
-    fn add_outage(&mut self, node_index: usize, at: Time, end: Time, commands: [String; 2]) {
-        let [fault_command, recovery_command] = commands;
-        self.push(at, fault_command);
-        self.push(end, recovery_command);
-        self.nodes[node_index].down_until = end;
+    /// Takes the fault's node down with the command `stop`, and brings it back with `recover`.
+    fn add_outage(&mut self, fault: Fault, node: &str, stop: &str, recover: &str) {
+        self.push(fault.at, format!("{stop} {node}"));
+        self.push(fault.end, format!("{recover} {node}"));
+        self.nodes[fault.node_index].down_until = fault.end;
     }
 
+    /// Counts a disk as lost until the cluster has repaired it, after the node's return at `end`.
     fn mark_disk_lost(&mut self, targets: &NemesisTargets, node_index: usize, end: Time) {
         self.nodes[node_index].disk_lost_until =
             targets.repair_time.map_or(Time::NEVER, |repair_time| end + repair_time);
@@ -129,17 +177,17 @@ pub(super) fn generate_schedule(
     let mut count = 0;
     while at < spec.until && count < MAX_FAULTS && !nodes.is_empty() && !faults.is_empty() {
         count += 1;
-        let fault = faults[rng.below(faults.len() as u64) as usize];
+        let kind = faults[rng.below(faults.len() as u64) as usize];
         let end = at + random_duration(&mut rng, spec.duration_range);
         let end = end.min(spec.until);
         let node_index = rng.below(nodes.len() as u64) as usize;
         // With `targets_leader`, aim half of the faults at the leader. The others, and those that
         // cannot be aimed at it, hit the random node.
-        if !(spec.targets_leader
-            && rng.bernoulli(50 * PERCENT)
-            && add_leader_fault(fault, (at, end), &mut schedule, &mut rng))
-        {
-            add_fault(fault, (at, end), node_index, targets, &mut schedule, &mut rng);
+        let fault = Fault { kind, at, end, node_index };
+        let aims_at_leader = spec.targets_leader && rng.bernoulli(50 * PERCENT);
+        let hit_leader = aims_at_leader && add_leader_fault(fault, &mut schedule, &mut rng);
+        if !hit_leader {
+            add_fault(fault, targets, &mut schedule, &mut rng);
         }
         at += random_duration(&mut rng, spec.interval_range).max(MIN_FAULT_INTERVAL);
     }
@@ -148,12 +196,15 @@ pub(super) fn generate_schedule(
         schedule.push(spec.until, format!("members {}", targets.numbered_nodes().join(" ")));
     }
     let mut commands = schedule.commands;
-    commands.sort();
-    commands.into_iter().map(|(at, _, text)| format!("at {} {text}", format_time(at))).collect()
+    // The sort is stable, so commands at the same time keep their order.
+    commands.sort_by_key(|command| command.at);
+    let format_statement =
+        |command: &TimedCommand| format!("at {} {}", format_time(command.at), command.text);
+    commands.iter().map(format_statement).collect()
 }
 
-fn random_duration(rng: &mut Rng, (min, max): (Duration, Duration)) -> Duration {
-    Duration(rng.between(min.0, max.0))
+fn random_duration(rng: &mut Rng, range: DurationRange) -> Duration {
+    Duration(rng.between(range.min.0, range.max.0))
 }
 
 /// The named fault kinds. The keyword `mix` adds a nonempty random subset of the other ones.
@@ -179,29 +230,21 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     faults
 }
 
-/// Assumed time for a replica to receive the writes that it missed.
-const CATCH_UP_TIME: Duration = Duration::millis(5_000);
-
-/// Returns false if the fault cannot target the leader, overlaps an earlier leader fault, is a
-/// network partition that overlaps another one, or is a crash while some disk lies about fsync.
-fn add_leader_fault(
-    fault: &str,
-    (at, end): (Time, Time),
-    schedule: &mut FaultSchedule,
-    rng: &mut Rng,
-) -> bool {
-    if schedule.leader_fault_until > at
-        || (matches!(fault, "partition" | "one-way") && schedule.partitioned_until > at)
-    {
+/// Aims a fault at the node that leads when it strikes. Returns false, and adds nothing, if this
+/// kind of fault cannot be aimed or conflicts with an earlier one.
+fn add_leader_fault(fault: Fault, schedule: &mut FaultSchedule, rng: &mut Rng) -> bool {
+    let Fault { kind, at, end, .. } = fault;
+    let is_partition = matches!(kind, "partition" | "one-way");
+    if schedule.leader_fault_until > at || (is_partition && schedule.partitioned_until > at) {
         return false;
     }
     // The schedule cannot know which node will lead, so any lying disk may be the leader's.
-    if fault == "crash" && schedule.nodes.iter().any(|node| node.unsynced_until > at) {
+    if kind == "crash" && schedule.nodes.iter().any(|node| node.unsynced_until > at) {
         return false;
     }
     // `restart leader` and `resume leader` refer to the node that was stopped, not its successor.
     // `a | b` blocks messages in both directions, and `a -> b` only from `a` to `b`.
-    let [fault_command, recovery_command] = match fault {
+    let [fault_command, recovery_command] = match kind {
         "crash" => [String::from("crash leader"), String::from("restart leader")],
         "pause" => [String::from("pause leader"), String::from("resume leader")],
         "partition" => [String::from("partition leader | others"), String::from("heal")],
@@ -213,7 +256,7 @@ fn add_leader_fault(
         }
         _ => return false,
     };
-    if matches!(fault, "partition" | "one-way") {
+    if is_partition {
         schedule.partitioned_until = end;
     }
     schedule.push(at, fault_command);
@@ -222,49 +265,40 @@ fn add_leader_fault(
     true
 }
 
-/// Adds a fault, or skips it if its guard below fails. Outages and disk faults added here do not
-/// overlap on one node. Nor do two network partitions, or any two of `lose`, `duplicate` and
-/// `reorder`. Other faults, such as `slow`, may overlap. Only disk loss is limited to what the
-/// cluster tolerates: any number of nodes may be down at once.
-fn add_fault(
-    fault: &str,
-    (at, end): (Time, Time),
-    node_index: usize,
+/// Adds a fault on the node that was drawn, unless it conflicts with an earlier one.
+fn add_fault(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSchedule, rng: &mut Rng) {
+    match fault.kind {
+        "crash" | "pause" | "tear" | "full" | "wipe" | "corrupt" | "lie" | "blackout" => {
+            add_node_fault(fault, targets, schedule, rng);
+        }
+        "partition" | "one-way" | "lose" | "duplicate" | "reorder" | "slow" | "replay" => {
+            add_network_fault(fault, targets, schedule, rng);
+        }
+        "skew" | "jump" => add_clock_fault(fault, targets, schedule, rng),
+        _ => add_admin_command(fault, targets, schedule, rng),
+    }
+}
+
+/// Adds an outage or a disk fault. These never overlap on one node. Only disk loss is limited to
+/// what the cluster tolerates, so any number of nodes may be down at once.
+fn add_node_fault(
+    fault: Fault,
     targets: &NemesisTargets,
     schedule: &mut FaultSchedule,
     rng: &mut Rng,
 ) {
+    let Fault { kind, at, end, node_index } = fault;
     let nodes = &targets.nodes;
     let node = &nodes[node_index];
     let is_up = schedule.nodes[node_index].down_until <= at;
-    // Never crash a node whose disk lies about fsync: no protocol tolerates that.
-    let may_crash = is_up && schedule.nodes[node_index].unsynced_until <= at;
-    match fault {
-        "crash" if may_crash => {
-            schedule.add_outage(
-                node_index,
-                at,
-                end,
-                [format!("crash {node}"), format!("restart {node}")],
-            );
-        }
-        "pause" if is_up => {
-            schedule.add_outage(
-                node_index,
-                at,
-                end,
-                [format!("pause {node}"), format!("resume {node}")],
-            );
-        }
+    let may_crash = schedule.nodes[node_index].may_crash(at);
+    match kind {
+        "crash" if may_crash => schedule.add_outage(fault, node, "crash", "restart"),
+        "pause" if is_up => schedule.add_outage(fault, node, "pause", "resume"),
         // A crash in which each in-flight write is lost, completed or torn.
         "tear" if may_crash => {
             schedule.push(at, format!("tear {node}"));
-            schedule.add_outage(
-                node_index,
-                at,
-                end,
-                [format!("crash {node}"), format!("restart {node}")],
-            );
+            schedule.add_outage(fault, node, "crash", "restart");
         }
         // The first failed write halts the node, so restart it once space is available.
         "full" if may_crash => {
@@ -276,45 +310,27 @@ fn add_fault(
             schedule.push(end, format!("restart {node}"));
             schedule.nodes[node_index].down_until = end;
         }
-        "wipe" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
-            schedule.add_outage(
-                node_index,
-                at,
-                end,
-                [format!("wipe {node}"), format!("restart {node}")],
-            );
+        // Corruption is detected on restart, and then loses the disk just as a wipe does.
+        "wipe" | "corrupt"
+            if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) =>
+        {
+            schedule.add_outage(fault, node, kind, "restart");
             schedule.mark_disk_lost(targets, node_index, end);
         }
-        // Corruption is detected on restart.
-        "corrupt" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
-            schedule.add_outage(
-                node_index,
-                at,
-                end,
-                [format!("corrupt {node}"), format!("restart {node}")],
-            );
-            schedule.mark_disk_lost(targets, node_index, end);
-        }
-        // The disk acknowledges writes `lag` before they are durable.
-        // A pending `restart leader` could crash this node.
+        // No leader fault may be in progress, because its `restart leader` could crash this node.
         "lie"
             if may_crash
                 && schedule.leader_fault_until <= at
                 && schedule.tolerates_disk_loss(targets, node_index, at) =>
         {
-            let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
+            let lag = random_duration(rng, DURABILITY_LAG);
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
             schedule.push(end, format!("disk {node} honest"));
-            // The last write becomes durable `lag` after the fault ends; 500 ms is a safety margin.
-            schedule.nodes[node_index].unsynced_until = end + lag + Duration::millis(500);
+            // The last write becomes durable `lag` after the fault ends.
+            schedule.nodes[node_index].unsynced_until = end + lag + SYNC_MARGIN;
             schedule.nodes[node_index].down_until = end;
         }
-        "blackout"
-            if schedule
-                .nodes
-                .iter()
-                .all(|node| node.down_until <= at && node.unsynced_until <= at) =>
-        {
+        "blackout" if schedule.nodes.iter().all(|node| node.may_crash(at)) => {
             let all_nodes = nodes.join(" ");
             schedule.push(at, format!("crash {all_nodes}"));
             schedule.push(end, format!("restart {all_nodes}"));
@@ -322,6 +338,23 @@ fn add_fault(
                 node.down_until = end;
             }
         }
+        _ => {}
+    }
+}
+
+/// Adds a fault of the network. Two partitions never overlap, because `heal` would end both. Nor do
+/// any two of `lose`, `duplicate` and `reorder`.
+fn add_network_fault(
+    fault: Fault,
+    targets: &NemesisTargets,
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) {
+    let Fault { kind, at, end, node_index } = fault;
+    let nodes = &targets.nodes;
+    let node = &nodes[node_index];
+    match kind {
+        // The victim goes on the left, and each other node joins it with a probability of 40 %.
         "partition" | "one-way" if schedule.partitioned_until <= at && nodes.len() > 1 => {
             let mut left: Vec<&str> = Vec::new();
             let mut right: Vec<&str> = Vec::new();
@@ -332,7 +365,7 @@ fn add_fault(
             if right.is_empty() {
                 right.extend(left.pop());
             }
-            let separator = if fault == "partition" { "|" } else { "->" };
+            let separator = if kind == "partition" { "|" } else { "->" };
             schedule
                 .push(at, format!("partition {} {separator} {}", left.join(" "), right.join(" ")));
             schedule.push(end, String::from("heal"));
@@ -341,10 +374,10 @@ fn add_fault(
         // Drops, duplicates or reorders a percentage of all messages.
         "lose" | "duplicate" | "reorder" if schedule.link_fault_until <= at => {
             let percent = rng.between(5, 30);
-            schedule.push(at, format!("{fault} {percent}%"));
-            schedule.push(end, format!("{fault} 0%"));
+            schedule.push(at, format!("{kind} {percent}%"));
+            schedule.push(end, format!("{kind} 0%"));
             schedule.link_fault_until = end;
-            if fault == "lose" {
+            if kind == "lose" {
                 schedule.lossy_until = end;
             }
         }
@@ -360,19 +393,40 @@ fn add_fault(
             schedule.push(at, format!("duplicate {node} -> {to}"));
             schedule.push(at, format!("delay {node} -> {to} by {}ms", rng.between(1, 1_000)));
         }
-        // `skew` and `jump` both shift the wall clock, by a small or a large offset.
-        "skew" => {
-            let offset_millis = rng.between(1, 200);
-            let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
-            schedule.push(at, format!("skew {node} {sign}{offset_millis}ms"));
-        }
-        "jump" => {
-            let offset_seconds = rng.between(1, 60);
-            let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
-            schedule.push(at, format!("skew {node} {sign}{offset_seconds}s"));
-        }
+        _ => {}
+    }
+}
+
+/// Shifts a wall clock in either direction: by milliseconds for `skew`, and seconds for `jump`.
+fn add_clock_fault(
+    fault: Fault,
+    targets: &NemesisTargets,
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) {
+    let node = &targets.nodes[fault.node_index];
+    let offset = if fault.kind == "skew" {
+        format!("{}ms", rng.between(1, 200))
+    } else {
+        format!("{}s", rng.between(1, 60))
+    };
+    let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
+    schedule.push(fault.at, format!("skew {node} {sign}{offset}"));
+}
+
+/// Adds a command that an operator might give at a bad moment, such as a change of membership.
+fn add_admin_command(
+    fault: Fault,
+    targets: &NemesisTargets,
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) {
+    let Fault { kind, at, node_index, .. } = fault;
+    let nodes = &targets.nodes;
+    let node = &nodes[node_index];
+    match kind {
+        // A named server, such as a coordinator, is not a member of the consensus group.
         "transfer" | "campaign" | "snapshot" if node_index >= targets.numbered_nodes().len() => {}
-        // Consensus faults: leadership transfer, a forced election and a membership change.
         "transfer" => schedule.push(at, format!("transfer leader to {node}")),
         "campaign" => schedule.push(at, format!("campaign {node}")),
         "members" => {
@@ -406,8 +460,6 @@ fn add_fault(
         _ => {}
     }
 }
-
-const MAX_JOINS: usize = 2;
 
 fn format_time(at: Time) -> String {
     format!("{}ms", at.0 / 1_000)

@@ -1,6 +1,10 @@
-//! The nodes that a nemesis (a random fault generator) targets, and their fault tolerance.
+//! The nodes that a nemesis targets, and the faults that they tolerate.
 //!
-//! Only *active* clusters count: those that hold keys, have a built-in workload or elect a leader.
+//! One schedule strikes all clusters of a scenario, so that they can be compared: `crash n2`
+//! crashes the second node of each. This module therefore merges the clusters' properties into one
+//! description. Only *active* clusters count, which are those that hold keys, have a built-in
+//! workload or elect a leader.
+//!
 //! The fault keyword `MIX` stands for a random subset of all fault kinds.
 
 use super::{MIX, NemesisSpec};
@@ -13,6 +17,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 
+/// The combined properties of a scenario's active clusters that decide which faults are safe and
+/// which have an effect.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NemesisTargets {
     /// Names of the initial nodes: `n1`, `n2`, ..., then the named servers.
@@ -29,6 +35,7 @@ pub(super) struct NemesisTargets {
     pub(super) acks_without_down_replicas: bool,
     /// Some cluster depends on wall clocks, so clock faults can affect it.
     pub(super) uses_wall_clock: bool,
+    /// Some statement or nemesis can crash a node.
     pub(super) any_node_may_crash: bool,
     /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
     pub(super) disk_sizes: Vec<Option<u64>>,
@@ -36,72 +43,72 @@ pub(super) struct NemesisTargets {
 
 impl NemesisTargets {
     pub(super) fn from_scenario(scenario: &Scenario) -> Self {
-        let node_count =
-            scenario.active_clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
-        let is_supported = |fault: &&str| {
-            scenario.active_clusters().any(|it| it.lab_spec.lab().faults.contains(fault))
-        };
-        let named_servers: BTreeSet<String> = scenario
-            .active_clusters()
-            .flat_map(|it| it.lab_spec.capabilities().named_servers())
-            .collect();
+        let clusters = || scenario.active_clusters();
+        let labs = || clusters().map(|cluster| cluster.lab_spec.lab());
+
+        let node_count = clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
         let numbered_nodes = (1..=node_count).map(|number| format!("n{number}"));
+        let named_servers: BTreeSet<String> = clusters()
+            .flat_map(|cluster| cluster.lab_spec.capabilities().named_servers())
+            .collect();
         let nodes: Vec<String> = numbered_nodes.chain(named_servers).collect();
-        let mut targets = Self {
+
+        let is_supported = |fault: &&str| labs().any(|lab| lab.faults.contains(fault));
+        let tolerances = clusters().filter_map(|cluster| {
+            cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
+        });
+        // `None` sorts first, so it is the minimum if any cluster never repairs a disk.
+        let repair_times = clusters().map(|cluster| cluster.lab_spec.capabilities().repair_time());
+        let activity = activity(scenario);
+        let uses_wall_clock = clusters().any(|cluster| {
+            cluster.lab_spec.capabilities().uses_wall_clock(&cluster.common, activity)
+        });
+        Self {
             numbered_node_count: node_count as usize,
             lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
-            supports_join: scenario.active_clusters().any(|it| it.lab_spec.lab().supports_join),
-            tolerated_disk_losses: usize::MAX,
-            repair_time: scenario
-                .active_clusters()
-                .map(|it| it.lab_spec.capabilities().repair_time())
-                .min()
-                .flatten(),
-            acks_without_down_replicas: scenario
-                .active_clusters()
-                .any(|it| it.lab_spec.lab().key_value().acks_without_down_replicas),
-            uses_wall_clock: scenario.active_clusters().any(|it| {
-                it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
-            }),
+            supports_join: labs().any(|lab| lab.supports_join),
+            tolerated_disk_losses: tolerances.min().map_or(usize::MAX, |count| count as usize),
+            repair_time: repair_times.min().flatten(),
+            acks_without_down_replicas: labs()
+                .any(|lab| lab.key_value().acks_without_down_replicas),
+            uses_wall_clock,
             any_node_may_crash: may_crash(scenario),
-            disk_sizes: alloc::vec![None; nodes.len()],
+            disk_sizes: initial_disk_sizes(scenario, &nodes),
             nodes,
-        };
-        for statement in &scenario.statements {
-            let (When::Start, Command::Disk(names, change)) = (&statement.when, &statement.command)
-            else {
-                continue;
-            };
-            for (size, node) in targets.disk_sizes.iter_mut().zip(&targets.nodes) {
-                // A statement without names applies to all nodes. `change.size` is `None` to keep
-                // the capacity, and `Some(None)` to make it unlimited.
-                if names.is_empty() || names.contains(node) {
-                    *size = change.capacity.unwrap_or(*size);
-                }
-            }
         }
-        for cluster in scenario.active_clusters() {
-            let Some(tolerated_disk_losses) =
-                cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
-            else {
-                continue;
-            };
-            targets.tolerated_disk_losses =
-                targets.tolerated_disk_losses.min(tolerated_disk_losses as usize);
-        }
-        targets
     }
 
+    /// The nodes `n1`, `n2` and so on, without the named servers.
     pub(super) fn numbered_nodes(&self) -> &[String] {
         &self.nodes[..self.numbered_node_count]
     }
 
+    /// Whether some cluster can carry out this kind of fault.
     pub(super) fn supports(&self, fault: &str) -> bool {
         match fault {
             "join" | "leave" => self.supports_join,
             _ => !LAB_SPECIFIC_FAULTS.contains(&fault) || self.lab_faults.contains(&fault),
         }
     }
+}
+
+/// The capacity that the untimed `disk` statements give each node, in bytes; `None` if unlimited.
+fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<Option<u64>> {
+    let mut sizes = alloc::vec![None; nodes.len()];
+    for statement in &scenario.statements {
+        if statement.when == When::Start
+            && let Command::Disk(names, change) = &statement.command
+            && let Some(capacity) = change.capacity
+        {
+            for (size, node) in sizes.iter_mut().zip(nodes) {
+                // A statement without names applies to all nodes.
+                if names.is_empty() || names.contains(node) {
+                    *size = capacity;
+                }
+            }
+        }
+    }
+    sizes
 }
 
 /// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall
@@ -117,12 +124,12 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
             }
             Command::Traffic(traffic) => {
                 // The operation shares are in parts per million, and the remainder is deletes.
-                activity.deletes |= traffic.get_ppm
+                let other_ops_ppm = traffic.get_ppm
                     + traffic.put_ppm
                     + traffic.append_ppm
                     + traffic.compare_and_swap_ppm
-                    + traffic.scan_ppm
-                    < 1_000_000;
+                    + traffic.scan_ppm;
+                activity.deletes |= other_ops_ppm < 1_000_000;
             }
             command if command.joining_nodes().is_some() => activity.migrates_keys = true,
             Command::Leave(_)

@@ -1,9 +1,11 @@
-//! Warns about faults of the nemesis (random fault injector) that have no effect under any seed.
+//! Warns about faults of a nemesis that have no effect under any seed. Without the warning, a
+//! scenario could seem to survive a fault that never touched it, such as clock skew in a cluster
+//! that never reads its wall clock.
 
 use super::targets::NemesisTargets;
 use super::{MIX, NemesisSpec};
 use crate::scenario::ast::{Command, Scenario};
-use crate::scenario::check::{report, span_of};
+use crate::scenario::diagnostics::{SourceLocation, report};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line};
@@ -21,25 +23,15 @@ pub(in crate::scenario) fn check_faults(
     let targets = NemesisTargets::from_scenario(scenario);
     for statement in &scenario.statements {
         let Command::Nemesis(spec) = &statement.command else { continue };
-        let line = statement.line;
         if targets.nodes.is_empty() {
-            let (start, end) = statement.span;
             let message = "nemesis has no effect: there are no nodes to target";
-            let message = message.into();
-            report(
-                diagnostics,
-                Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
-            );
+            report(diagnostics, SourceLocation::of_statement(statement).warning(message));
             continue;
         }
         for fault in &spec.faults {
             let Some(reason) = targets.no_effect_reason(spec, fault) else { continue };
-            let (start, end) = span_of(lines, statement, fault);
             let message = format!("fault `{fault}` has no effect: {reason}");
-            report(
-                diagnostics,
-                Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
-            );
+            report(diagnostics, SourceLocation::of_word(lines, statement, fault).warning(message));
         }
     }
 }

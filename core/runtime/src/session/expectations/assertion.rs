@@ -70,7 +70,7 @@ impl ResolvedInvariant {
         self.cluster_ids.iter().filter_map(move |index| {
             let common = &scenario.clusters.get(*index)?.common;
             let replicas = common.replicas as usize;
-            let (attempt_timeout, _deadline) = common.timeout_and_deadline;
+            let attempt_timeout = common.timeouts.attempt;
             let monitor = monitors.get(*index)?.as_ref()?;
             let (metrics, now) = (metrics.clusters().get(*index)?, source.now);
             let (world, nodes, cluster_index) = (source.world, source.nodes, *index);
