@@ -1,4 +1,9 @@
-//! Operators on values.
+//! The arithmetic, bitwise, comparison and concatenation operators, which the executor applies to
+//! values.
+//!
+//! The dialects differ wherever an operation can fail. PostgreSQL reports an error, whereas SQLite
+//! converts text to a number, returns NULL for a division by zero, and continues with doubles after
+//! an integer overflow.
 
 use crate::cast::{coerce_to_number, format_real};
 use crate::operator::BinaryOp;
@@ -20,52 +25,57 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
                 Value::Boolean(holds)
             })
         }
-        BinaryOp::Concat => {
-            if !dialect.is_sqlite() && [left, right].iter().any(|it| matches!(it, Value::Bytes(_)))
-            {
-                let bytes = |it| crate::cast(it, crate::Type::Bytes, dialect);
-                if let (Value::Bytes(left), Value::Bytes(right)) = (bytes(left)?, bytes(right)?) {
-                    return Ok(Value::Bytes([&*left, &*right].concat().into()));
-                }
-            }
-            let mut text = String::new();
-            for value in [left, right] {
-                match value {
-                    Value::Text(part) => text += part,
-                    Value::Padded(part) => text += part.trim_end_matches(' '),
-                    Value::Boolean(truth) => text += if *truth { "true" } else { "false" },
-                    value => text += &value.to_text(dialect),
-                }
-            }
-            Ok(Value::Text(text.into()))
-        }
+        BinaryOp::Concat => concat(left, right, dialect),
         BinaryOp::BitAnd | BinaryOp::BitOr | BinaryOp::ShiftLeft | BinaryOp::ShiftRight => {
             let (left, right) =
                 (integer_operand(op, left, dialect)?, integer_operand(op, right, dialect)?);
             Ok(Value::Integer(bitwise_op(op, left, right)))
         }
         _ if left.is_temporal() || right.is_temporal() => datetime::binary_op(op, left, right),
-        _ => {
-            let (left, right) =
-                (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);
-            match (&left, &right) {
-                (Value::Integer(left), Value::Integer(right)) => {
-                    integer_op(op, *left, *right, dialect)
-                }
-                (Value::Numeric(left), Value::Numeric(right)) => decimal_op(op, left, right),
-                (Value::Numeric(left), Value::Integer(right)) => {
-                    decimal_op(op, left, &Decimal::from(*right))
-                }
-                (Value::Integer(left), Value::Numeric(right)) => {
-                    decimal_op(op, &Decimal::from(*left), right)
-                }
-                (Value::Float4(_), Value::Float4(_)) => {
-                    let result = float_op(op, as_real(&left), as_real(&right), dialect)?;
-                    crate::cast(&result, crate::Type::Float4, dialect)
-                }
-                _ => float_op(op, as_real(&left), as_real(&right), dialect),
-            }
+        _ => arithmetic_op(op, left, right, dialect),
+    }
+}
+
+/// The `||` operator. Its result is text, unless an operand is PostgreSQL's BYTEA.
+fn concat(left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
+    let has_bytes = matches!(left, Value::Bytes(_)) || matches!(right, Value::Bytes(_));
+    if has_bytes && !dialect.is_sqlite() {
+        let bytes = |operand| crate::cast(operand, crate::Type::Bytes, dialect);
+        if let (Value::Bytes(left), Value::Bytes(right)) = (bytes(left)?, bytes(right)?) {
+            return Ok(Value::Bytes([&*left, &*right].concat().into()));
         }
+    }
+    let mut text = String::new();
+    for value in [left, right] {
+        match value {
+            Value::Text(part) => text += part,
+            Value::Padded(part) => text += part.trim_end_matches(' '),
+            Value::Boolean(truth) => text += if *truth { "true" } else { "false" },
+            value => text += &value.to_text(dialect),
+        }
+    }
+    Ok(Value::Text(text.into()))
+}
+
+/// Applies `+`, `-`, `*`, `/` or `%` in the wider of the operands' types. Integers widen to
+/// decimals, and both widen to doubles.
+#[inline]
+fn arithmetic_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
+    let (left, right) = (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);
+    match (&left, &right) {
+        (Value::Integer(left), Value::Integer(right)) => integer_op(op, *left, *right, dialect),
+        (Value::Numeric(left), Value::Numeric(right)) => decimal_op(op, left, right),
+        (Value::Numeric(left), Value::Integer(right)) => {
+            decimal_op(op, left, &Decimal::from(*right))
+        }
+        (Value::Integer(left), Value::Numeric(right)) => {
+            decimal_op(op, &Decimal::from(*left), right)
+        }
+        (Value::Float4(_), Value::Float4(_)) => {
+            let result = float_op(op, as_real(&left), as_real(&right), dialect)?;
+            crate::cast(&result, crate::Type::Float4, dialect)
+        }
+        _ => float_op(op, as_real(&left), as_real(&right), dialect),
     }
 }
 
@@ -139,6 +149,7 @@ fn bitwise_op(op: BinaryOp, left: i64, right: i64) -> i64 {
         BinaryOp::BitAnd => left & right,
         BinaryOp::BitOr => left | right,
         _ if shifts_left => left.checked_shl(shift).unwrap_or(0),
+        // A right shift by 64 bits or more leaves only copies of the sign bit.
         _ => left.checked_shr(shift).unwrap_or(if left < 0 { -1 } else { 0 }),
     }
 }

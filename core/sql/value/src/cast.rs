@@ -1,4 +1,8 @@
-//! Casts and coercions.
+//! Conversions of a value to another type, for CAST and for assignments to columns.
+//!
+//! PostgreSQL's casts are strict: `'12x'::int` is an error. SQLite's never fail, and take as much
+//! of a string as forms a number, so the same cast gives 12. The conversion of doubles to text is
+//! here too. Which casts a statement may use at all is decided in `cast_context`.
 
 use crate::datetime::cast_to_temporal;
 use crate::json::{cast_from_jsonb, cast_to_json};
@@ -9,6 +13,7 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 use core::num::IntErrorKind;
 
+/// Converts `value` to `target`. NULL stays NULL, and a string that is too long is truncated.
 pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
@@ -42,7 +47,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         }
         // Converting a label needs the catalog, so the binder does that.
         Type::Enum(id) => match value {
-            Value::Enum(it) if it.type_id == id => Ok(value.clone()),
+            Value::Enum(member) if member.type_id == id => Ok(value.clone()),
             _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Array(_) | Type::Record => match (value, target.element()) {
@@ -78,22 +83,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             other => Ok(other),
         },
         Type::Float4 => cast_to_float4(value),
-        Type::Real => match value {
-            Value::Float4(number) => Ok(Value::Real(f64::from(*number))),
-            Value::Real(_) => Ok(value.clone()),
-            Value::Integer(number) => Ok(Value::Real(*number as f64)),
-            Value::Numeric(number) => match number.to_f64() {
-                real if real.is_finite() => Ok(Value::Real(real)),
-                _ => Err(out_of_range(number, target)),
-            },
-            value if dialect.is_sqlite() => {
-                Ok(Value::Real(crate::arithmetic::as_real(&coerce_to_number(value))))
-            }
-            Value::Text(text) => parse_real(text)?
-                .map(Value::Real)
-                .ok_or_else(|| invalid_cast(value, target, dialect)),
-            _ => Err(invalid_cast(value, target, dialect)),
-        },
+        Type::Real => cast_to_double(value, dialect),
         Type::Bytes => match value {
             Value::Bytes(_) => Ok(value.clone()),
             Value::Text(text) => Ok(Value::Bytes(string::parse_bytea(text)?.into())),
@@ -107,18 +97,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             Err(crate::error::unsupported("NaN or infinity of type numeric"))
         }
         Type::Decimal(precision_and_scale) => {
-            let number = match value {
-                Value::Numeric(number) => Some(number.clone()),
-                Value::Integer(number) => Some(Decimal::from(*number)),
-                Value::Real(number) => Decimal::from_f64(*number),
-                // PostgreSQL keeps six significant digits.
-                Value::Float4(number) => {
-                    format!("{number:.5e}").parse().ok().and_then(Decimal::from_f64)
-                }
-                Value::Text(text) => Decimal::parse(text)?,
-                _ => None,
-            };
-            let number = number.ok_or_else(|| invalid_cast(value, target, dialect))?;
+            let number = to_decimal(value)?.ok_or_else(|| invalid_cast(value, target, dialect))?;
             Ok(Value::Numeric(match precision_and_scale {
                 Some((precision, scale)) => number.fit_precision(precision, scale)?,
                 None => number,
@@ -132,13 +111,46 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     }
 }
 
+fn cast_to_double(value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    let target = Type::Real;
+    match value {
+        Value::Float4(number) => Ok(Value::Real(f64::from(*number))),
+        Value::Real(_) => Ok(value.clone()),
+        Value::Integer(number) => Ok(Value::Real(*number as f64)),
+        Value::Numeric(number) => match number.to_f64() {
+            real if real.is_finite() => Ok(Value::Real(real)),
+            _ => Err(out_of_range(number, target)),
+        },
+        value if dialect.is_sqlite() => {
+            Ok(Value::Real(crate::arithmetic::as_real(&coerce_to_number(value))))
+        }
+        Value::Text(text) => {
+            parse_real(text)?.map(Value::Real).ok_or_else(|| invalid_cast(value, target, dialect))
+        }
+        _ => Err(invalid_cast(value, target, dialect)),
+    }
+}
+
+/// Returns `None` if `value` is neither a number nor the text of one.
+fn to_decimal(value: &Value) -> SqlResult<Option<Decimal>> {
+    Ok(match value {
+        Value::Numeric(number) => Some(number.clone()),
+        Value::Integer(number) => Some(Decimal::from(*number)),
+        Value::Real(number) => Decimal::from_f64(*number),
+        // PostgreSQL keeps six significant digits.
+        Value::Float4(number) => format!("{number:.5e}").parse().ok().and_then(Decimal::from_f64),
+        Value::Text(text) => Decimal::parse(text)?,
+        _ => None,
+    })
+}
+
 /// Returns the canonical form of a UUID. As in PostgreSQL, the input may have braces, and a hyphen
 /// after any group of four digits.
 fn parse_uuid(text: &str) -> Option<Value> {
-    let text = text.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(text);
+    let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
     let mut digits = text.replace('-', "").to_ascii_lowercase();
-    let is_grouped = text.split('-').all(|it| !it.is_empty() && it.len() % 4 == 0);
-    if !is_grouped || digits.len() != 32 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+    let is_grouped = text.split('-').all(|group| !group.is_empty() && group.len() % 4 == 0);
+    if !is_grouped || digits.len() != 32 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }
     // Group the digits as 8-4-4-4-12, inserting from the right so that the offsets stay valid.
@@ -146,9 +158,10 @@ fn parse_uuid(text: &str) -> Option<Value> {
     Some(Value::text(&digits))
 }
 
+/// The bytes that pairs of hexadecimal digits spell, or `None` if `digits` is anything else.
 #[must_use]
 pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
-    if digits.len() % 2 == 1 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+    if digits.len() % 2 == 1 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }
     let byte = |pos: usize| u8::from_str_radix(&digits[pos..pos + 2], 16).ok();
@@ -226,12 +239,13 @@ fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<V
     Ok(Value::Integer(number))
 }
 
+/// Whether `value` is NaN or an infinity, or a string such as `'inf'` that spells one.
 fn is_non_finite(value: &Value) -> bool {
     match value {
         Value::Real(number) => !number.is_finite(),
         Value::Float4(number) => !number.is_finite(),
         Value::Text(text) => {
-            !text.bytes().any(|it| it.is_ascii_digit()) && text.trim().parse::<f64>().is_ok()
+            !text.bytes().any(|byte| byte.is_ascii_digit()) && text.trim().parse::<f64>().is_ok()
         }
         _ => false,
     }
@@ -246,6 +260,8 @@ fn fits(number: i64, data_type: Type) -> bool {
     }
 }
 
+/// Fails if an integer does not fit its type. All integers are computed in 64 bits, so the executor
+/// calls this to detect the overflow of narrower types.
 pub fn check_integer_range(value: Value, data_type: Type) -> SqlResult<Value> {
     match value {
         Value::Integer(number) if !fits(number, data_type) => Err(SqlError::new(
@@ -261,9 +277,9 @@ pub fn check_integer_range(value: Value, data_type: Type) -> SqlResult<Value> {
 fn parse_real(text: &str) -> SqlResult<Option<f64>> {
     let text = text.trim();
     let Ok(number) = text.parse::<f64>() else { return Ok(None) };
-    let has_digits = text.contains(|it: char| it.is_ascii_digit());
+    let has_digits = text.contains(|ch: char| ch.is_ascii_digit());
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
-    let underflows = number == 0.0 && mantissa.contains(|it| matches!(it, '1'..='9'));
+    let underflows = number == 0.0 && mantissa.contains(|ch| matches!(ch, '1'..='9'));
     let overflows = number.is_infinite() && has_digits;
     if underflows || overflows { Err(out_of_range(text, Type::Real)) } else { Ok(Some(number)) }
 }
@@ -328,10 +344,11 @@ pub fn apply_numeric_affinity(value: &Value) -> Value {
     }
 }
 
+/// The length of the longest prefix of the form `[sign] digits [. digits] [e [sign] digits]`.
 fn numeric_prefix_len(text: &str) -> usize {
     let bytes = text.as_bytes();
     let count_digits =
-        |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
+        |from: usize| bytes[from..].iter().take_while(|byte| byte.is_ascii_digit()).count();
     let sign_len = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
     let integer_len = count_digits(sign_len);
     let mut end = sign_len + integer_len;
@@ -362,6 +379,10 @@ fn parse_number(text: &str) -> Option<Value> {
     text.parse().ok().map(Value::Real)
 }
 
+/// The decimal digits that a double and a single-precision number always preserve.
+const DOUBLE_DIGITS: i32 = 15;
+const FLOAT4_DIGITS: i32 = 6;
+
 /// PostgreSQL prints the shortest round-trip form, SQLite at most 15 digits.
 #[must_use]
 pub fn format_real(number: f64, dialect: Dialect) -> String {
@@ -374,16 +395,18 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
     }
     let scientific =
         if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
-    format_digits(&scientific, 15, dialect)
+    format_digits(&scientific, DOUBLE_DIGITS, dialect)
 }
 
 pub(crate) fn format_float4(number: f32) -> String {
     if !number.is_finite() {
         return format_real(number.into(), Dialect::Postgres);
     }
-    format_digits(&format!("{number:e}"), 6, Dialect::Postgres)
+    format_digits(&format!("{number:e}"), FLOAT4_DIGITS, Dialect::Postgres)
 }
 
+/// Rewrites Rust's scientific notation in the style of C's `%g`. With a `precision` of 15, `1.5e3`
+/// becomes `1500` and `1.5e20` becomes `1.5e+20`. SQLite always shows a fraction, as in `1500.0`.
 fn format_digits(scientific: &str, precision: i32, dialect: Dialect) -> String {
     let (digits, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);

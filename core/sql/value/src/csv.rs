@@ -10,14 +10,16 @@ use alloc::vec::Vec;
 
 /// Calls `visit` on each record. Errors name the line on which the record starts.
 pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> SqlResult<()> {
+    // Skip any byte order mark.
     let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
-    let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
+    let mut line = 0_u64;
+    let (mut fields, mut field) = (Vec::new(), String::new());
     while chars.peek().is_some() {
         line += 1;
         let add_line_number =
             move |error: SqlError| error.with_context(&format!("CSV line {line}"));
         let (mut in_quotes, mut had_quotes) = (false, false);
-        cells.clear();
+        fields.clear();
         loop {
             match chars.next() {
                 None if in_quotes => {
@@ -26,24 +28,26 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
                         "unterminated CSV quoted field",
                     )));
                 }
-                Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => cell.push('"'),
+                // Within quotes, a doubled quote stands for one.
+                Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => field.push('"'),
                 Some('"') => (in_quotes, had_quotes) = (!in_quotes, true),
                 Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}
                 Some(ch) if in_quotes || !matches!(ch, ',' | '\n') => {
                     line += u64::from(ch == '\n');
-                    cell.push(ch);
+                    field.push(ch);
                 }
+                // A comma ends the field. A line break or the end of the text also ends the record.
                 terminator => {
-                    let is_null = !core::mem::take(&mut had_quotes) && cell.is_empty();
-                    cells.push(if is_null { Value::Null } else { Value::text(&cell) });
-                    cell.clear();
+                    let is_null = !core::mem::take(&mut had_quotes) && field.is_empty();
+                    fields.push(if is_null { Value::Null } else { Value::text(&field) });
+                    field.clear();
                     if terminator != Some(',') {
                         break;
                     }
                 }
             }
         }
-        visit(&cells).map_err(add_line_number)?;
+        visit(&fields).map_err(add_line_number)?;
     }
     Ok(())
 }

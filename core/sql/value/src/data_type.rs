@@ -1,17 +1,21 @@
-//! SQL data types.
+//! SQL data types, their names, and the rules by which the binder combines two of them.
+//!
+//! One enum serves both dialects, so a few variants belong to only one. The crate's documentation
+//! defines *binder* and *affinity*.
 
 use crate::Dialect;
 
 /// Identifies an enum type in the catalog.
 pub type EnumId = u32;
 
+/// The type of a column or expression, including modifiers such as a maximum length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
     /// SQLite's untyped column.
     Any,
     Boolean,
     SmallInt,
-    /// Four bytes; in SQLite eight.
+    /// Four bytes in PostgreSQL, and eight in SQLite.
     Integer,
     BigInt,
     /// An unsigned four-byte integer.
@@ -27,8 +31,8 @@ pub enum Type {
     Text,
     /// Text with an optional maximum length in characters.
     Varchar(Option<u32>),
-    /// Blank-padded text. Trailing spaces are insignificant, so values are held without them, and the
-    /// binder pads them where the padding is visible. Without a length, as where CHAR(3) meets
+    /// Blank-padded text. Trailing spaces are insignificant, so values are held without them, and
+    /// the binder pads them where the padding is visible. Without a length, as where CHAR(3) meets
     /// CHAR(5) in a UNION, each value has to carry its own padding: see `Value::Padded`.
     Char(Option<u32>),
     /// An identifier: text that is truncated to 63 bytes.
@@ -84,7 +88,8 @@ macro_rules! element_types {
                 }
             }
 
-            /// The PostgreSQL type name, without modifiers. Only the catalog has the name of an enum.
+            /// PostgreSQL's name for the type, without modifiers. Only the catalog can name an
+            /// enum.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self {
@@ -125,10 +130,12 @@ element_types! {
 }
 
 impl Type {
-    /// `name` must be lower case.
+    /// The built-in type that the lower-case `name` denotes, if there is one.
     #[must_use]
     pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
-        if let (Some(data_type), false) = (Self::from_postgres_name(name), dialect.is_sqlite()) {
+        if !dialect.is_sqlite()
+            && let Some(data_type) = Self::from_postgres_name(name)
+        {
             return Some(data_type);
         }
         Some(match name {
@@ -229,13 +236,18 @@ impl Type {
         matches!(self, Self::Decimal(_))
     }
 
+    /// The type without its modifiers, such as VARCHAR for VARCHAR(10).
     #[must_use]
     pub fn without_precision(self) -> Self {
         match self {
             Self::Decimal(_) => Self::Decimal(None),
             Self::Varchar(_) => Self::Varchar(None),
             Self::Char(_) => Self::Char(None),
-            _ => self.element().and_then(|it| it.without_precision().array_of()).unwrap_or(self),
+            _ => {
+                let array =
+                    self.element().and_then(|element| element.without_precision().array_of());
+                array.unwrap_or(self)
+            }
         }
     }
 
@@ -245,7 +257,7 @@ impl Type {
         if let (Some(left), Some(right)) = (self.element(), other.element()) {
             return left.common_type(right).array_of().unwrap_or(self);
         }
-        let promotion_rank = |it| match it {
+        let promotion_rank = |data_type| match data_type {
             Self::SmallInt => 1,
             Self::Integer => 2,
             Self::BigInt | Self::Oid => 3,
@@ -259,11 +271,13 @@ impl Type {
             (Self::Date | Self::Timestamp, Self::Timestamp | Self::TimestampTz) => other,
             _ if self.is_string() && other.is_string() => self.without_precision(),
             _ if !self.is_number() || !other.is_number() => self,
-            _ => (if promotion_rank(self) < promotion_rank(other) { other } else { self })
-                .without_precision(),
+            _ if promotion_rank(self) < promotion_rank(other) => other.without_precision(),
+            _ => self.without_precision(),
         }
     }
 
+    /// Whether both types hold their values in the same form, so that one can stand in for the
+    /// other without a conversion. CHAR without a length differs from other strings by its padding.
     #[must_use]
     pub fn has_same_representation(self, other: Self) -> bool {
         self == other
@@ -285,16 +299,17 @@ impl Type {
         )
     }
 
+    /// Whether `=` and `<` apply to the two types without an explicit cast.
     #[must_use]
     pub fn is_comparable_with(self, other: Self) -> bool {
-        let is_datetime = |it| matches!(it, Self::Date | Self::Timestamp | Self::TimestampTz);
+        let is_datetime =
+            |data_type| matches!(data_type, Self::Date | Self::Timestamp | Self::TimestampTz);
+        if let (Some(left), Some(right)) = (self.element(), other.element()) {
+            return left.is_comparable_with(right);
+        }
         self == other
             || self.is_number() && other.is_number()
             || is_datetime(self) && is_datetime(other)
             || self.is_string() && other.is_string()
-            || self
-                .element()
-                .zip(other.element())
-                .is_some_and(|(left, right)| left.is_comparable_with(right))
     }
 }

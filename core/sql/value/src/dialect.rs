@@ -1,4 +1,5 @@
-//! SQL dialects.
+//! The two dialects of the engine. PostgreSQL's is the one that users see. SQLite's lets the engine
+//! run test suites that were written for SQLite.
 
 /// Selects the semantics where PostgreSQL and SQLite differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

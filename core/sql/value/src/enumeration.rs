@@ -1,9 +1,9 @@
-//! Values of enum types.
+//! Values of the types that `CREATE TYPE … AS ENUM` defines. The catalog creates them from labels.
 
 use crate::EnumId;
 use alloc::rc::Rc;
 
-/// A value carries its label and position, so that it prints and sorts without the catalog.
+/// One label of an enum type. It carries its position, so that it sorts without the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EnumValue {
     pub type_id: EnumId,

@@ -39,15 +39,18 @@ impl Deref for SqlError {
     }
 }
 
+/// The contents of a [`SqlError`], which dereferences to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlErrorDetails {
     pub state: SqlState,
     /// One sentence without a full stop.
     pub message: String,
+    /// The part of the SQL text that caused the error, if it is known.
     pub span: Option<Span>,
     pub hint: Option<String>,
 }
 
+/// The result of any operation of the SQL engine that can fail.
 pub type SqlResult<T> = Result<T, SqlError>;
 
 /// Formats the message and the SQLSTATE on one line.
@@ -109,35 +112,46 @@ impl SqlError {
     pub fn render(&self, text: &str) -> String {
         let mut output = format!("error: {self}");
         if let Some(span) = self.span {
-            let mut error_start = (span.start as usize).min(text.len());
-            while !text.is_char_boundary(error_start) {
-                error_start -= 1;
-            }
-            let line_start = text[..error_start].rfind('\n').map_or(0, |newline| newline + 1);
-            let line_end =
-                text[error_start..].find('\n').map_or(text.len(), |newline| error_start + newline);
-            let line_number = text[..line_start].matches('\n').count() + 1;
-            let column = text[line_start..error_start].chars().count();
-            // Clip long lines around the error.
-            let skipped = column.saturating_sub(MAX_LEADING_CHARS);
-            let line: String =
-                text[line_start..line_end].chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect();
-            let line = line.replace(['\t', '\r'], " ");
-            let highlighted =
-                text.get(error_start..(span.end as usize).min(line_end)).unwrap_or_default();
-            let width = highlighted
-                .chars()
-                .count()
-                .clamp(1, MAX_EXCERPT_CHARS - (column - skipped).min(MAX_EXCERPT_CHARS - 1));
-            let prefix = format!("line {line_number}: ");
-            let indent = " ".repeat(prefix.len() + column - skipped);
-            output += &format!("\n{prefix}{line}\n{indent}{}", "^".repeat(width));
+            output += &render_excerpt(text, span);
         }
         if let Some(hint) = &self.hint {
             output += &format!("\nhint: {hint}");
         }
         output
     }
+}
+
+/// Shows the line of `text` on which `span` starts, after a line break and with carets below it:
+///
+/// ```text
+/// line 1: select nme from users
+///                ^^^
+/// ```
+fn render_excerpt(text: &str, span: Span) -> String {
+    // The span may belong to another text, so it is moved to a valid position.
+    let mut error_start = (span.start as usize).min(text.len());
+    while !text.is_char_boundary(error_start) {
+        error_start -= 1;
+    }
+    let line_start = text[..error_start].rfind('\n').map_or(0, |newline| newline + 1);
+    let line_end =
+        text[error_start..].find('\n').map_or(text.len(), |newline| error_start + newline);
+    let line_number = text[..line_start].matches('\n').count() + 1;
+
+    // Clip a long line around the error.
+    let column = text[line_start..error_start].chars().count();
+    let skipped = column.saturating_sub(MAX_LEADING_CHARS);
+    let line: String =
+        text[line_start..line_end].chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect();
+    let line = line.replace(['\t', '\r'], " ");
+
+    // The carets stop where the excerpt does.
+    let leading_chars = column - skipped;
+    let highlighted = text.get(error_start..(span.end as usize).min(line_end)).unwrap_or_default();
+    let caret_count = highlighted.chars().count().clamp(1, MAX_EXCERPT_CHARS - leading_chars);
+    let prefix = format!("line {line_number}: ");
+    let indent = " ".repeat(prefix.len() + leading_chars);
+    format!("\n{prefix}{line}\n{indent}{}", "^".repeat(caret_count))
 }
 
 /// The error for a feature that PostgreSQL has and this engine lacks.

@@ -1,4 +1,5 @@
-//! The identity of values, which is stricter than SQL's equality.
+//! The identity of values, which is stricter than SQL's equality. Code that substitutes one value
+//! for another needs it, because equal values can still print differently.
 
 use crate::Value;
 use alloc::string::ToString;
@@ -14,6 +15,7 @@ impl Value {
         if discriminant(self) != discriminant(other) || self != other {
             return false;
         }
+        // The values are equal, so only their representations are left to compare.
         match (self, other) {
             (Self::Float4(left), Self::Float4(right)) => {
                 left.is_nan() || left.to_bits() == right.to_bits()

@@ -1,4 +1,19 @@
-//! SQL values, their ordering and hashing.
+//! SQL values and types, with their operators, casts and text formats. This is the lowest layer of
+//! the SQL engine, so it also holds the errors and resource limits that the other layers share.
+//!
+//! This file defines [`Value`] with its order and hash. The two must agree even across types,
+//! because the hash of a shard key chooses the shard: a row that was stored under 5 has to be found
+//! by `WHERE id = 5.0`.
+//!
+//! # Terms
+//!
+//! - The *dialect* selects the semantics of PostgreSQL or of SQLite.
+//! - An *affinity* is SQLite's substitute for a column type. A column converts a value to its
+//!   affinity if that loses nothing, and otherwise stores the value as it is.
+//! - The *binder* is the later stage that resolves the names and types in a statement.
+//! - A *composite* value is an array or a record. Its elements or fields are its *members*.
+//!
+//! The `datetime` and `decimal` modules define their own terms.
 #![no_std]
 
 extern crate alloc;
@@ -28,8 +43,7 @@ mod round;
 pub mod sqlstate;
 mod string;
 
-pub use arithmetic::check_float_overflow;
-pub use arithmetic::{binary_op, negate};
+pub use arithmetic::{binary_op, check_float_overflow, negate};
 pub use array::{Array, Dimension};
 pub use cast::{
     apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
@@ -43,8 +57,7 @@ pub use dialect::Dialect;
 pub use enumeration::EnumValue;
 pub use error::{SqlError, SqlResult};
 pub use json::Json;
-pub use like::checked_like;
-pub use like::like;
+pub use like::{checked_like, like};
 pub use record::Record;
 pub use round::rounded;
 pub use sqlstate::SqlState;
@@ -57,17 +70,21 @@ use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 use datetime::calendar::{self, midnight_micros};
 
+/// One SQL value of any type. Cloning is cheap, because longer contents are reference-counted.
 #[derive(Clone, Debug)]
 pub enum Value {
     Null,
     /// Not used by the SQLite dialect.
     Boolean(bool),
     Integer(i64),
+    /// A single-precision number, which PostgreSQL calls REAL.
     Float4(f32),
+    /// A double-precision number, which SQLite calls REAL.
     Real(f64),
     Numeric(Decimal),
     Text(Rc<str>),
-    /// A BPCHAR that ends in spaces. They are printed, but comparisons and casts ignore them.
+    /// A blank-padded string (PostgreSQL's BPCHAR) that ends in spaces. The spaces are printed, but
+    /// comparisons and casts ignore them.
     Padded(Rc<str>),
     Bytes(Rc<[u8]>),
     /// A date: days since 2000-01-01.
@@ -87,6 +104,7 @@ pub enum Value {
     Record(Rc<Record>),
 }
 
+/// The values of one row, in column order.
 pub type Row = Rc<[Value]>;
 
 impl Value {
@@ -143,7 +161,7 @@ impl Value {
         }
     }
 
-    /// Output format. NULL is empty, as in psql and sqlite3.
+    /// The text that a client sees. NULL is empty, as in psql and sqlite3.
     #[must_use]
     pub fn to_text(&self, dialect: Dialect) -> String {
         match self {
@@ -172,7 +190,8 @@ impl Value {
         }
     }
 
-    /// Modeled size on the wire. Text and byte strings include a four-byte length.
+    /// The size that the simulator assumes for sending the value. Text and byte strings include a
+    /// four-byte length.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         match self {
@@ -194,7 +213,8 @@ impl Value {
     }
 }
 
-/// Compares without loss of precision. NaN sorts last.
+/// Compares exactly, which converting the integer to a double would not do above 2^53. NaN sorts
+/// last.
 fn compare_int_real(integer: i64, real: f64) -> Ordering {
     const TWO_POW_63: f64 = 9_223_372_036_854_775_808.0;
     if real.is_nan() || real >= TWO_POW_63 {
@@ -203,6 +223,7 @@ fn compare_int_real(integer: i64, real: f64) -> Ordering {
     if real < -TWO_POW_63 {
         return Ordering::Greater;
     }
+    // The integer parts decide, unless they are equal. Then only the double's fraction differs.
     let truncated = real as i64;
     integer
         .cmp(&truncated)
@@ -217,6 +238,7 @@ fn compare_decimal_real(decimal: &Decimal, real: f64) -> Ordering {
     }
 }
 
+/// As in PostgreSQL, NaN equals NaN and is greater than every number.
 fn compare_reals(left: f64, right: f64) -> Ordering {
     left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
 }

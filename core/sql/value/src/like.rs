@@ -1,7 +1,22 @@
-//! LIKE pattern matching.
+//! LIKE pattern matching, in which `_` stands for one character and `%` for any number of them.
+//!
+//! Trying every length for every `%` would take exponential time. The matcher instead remembers
+//! only the most recent `%`. That wildcard first covers nothing, and after each mismatch it covers
+//! one character more. Earlier wildcards need no second try, since the latest one can absorb
+//! whatever they might have.
+//!
+//! For example, `aab` is matched against `%ab`. The first attempt fails at the second `a`. Then `%`
+//! covers the first `a`, and the rest matches.
 
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
+use core::str::Chars;
+
+/// The point from which matching resumes after a mismatch.
+struct Backtrack<'t> {
+    text: Chars<'t>,
+    pattern: Chars<'t>,
+}
 
 /// PostgreSQL's LIKE, which fails if the match reaches an escape character that ends the pattern.
 pub fn checked_like(
@@ -10,6 +25,8 @@ pub fn checked_like(
     escape: Option<char>,
     ignore_case: bool,
 ) -> SqlResult<bool> {
+    // An odd run of escapes leaves the last one dangling. The match reaches it if the rest of the
+    // pattern matches a prefix of the text and at least one character remains.
     let trailing_escapes = pattern.chars().rev().take_while(|ch| Some(*ch) == escape).count();
     if trailing_escapes % 2 == 1
         && let Some(prefix) = escape.and_then(|escape| pattern.strip_suffix(escape))
@@ -21,11 +38,12 @@ pub fn checked_like(
     Ok(like(text, pattern, escape, ignore_case))
 }
 
-/// Takes O(text length * pattern length) time at worst.
+/// Whether all of `text` matches `pattern`. Takes O(text length * pattern length) time at worst.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {
     let needs_slow_path = |pattern_char: u8| {
-        pattern_char == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == pattern_char)
+        pattern_char == b'_'
+            || escape.is_some_and(|escape| !escape.is_ascii() || escape as u8 == pattern_char)
     };
     if !ignore_case && !pattern.bytes().any(needs_slow_path) {
         return matches_segments(text.as_bytes(), pattern.as_bytes());
@@ -34,8 +52,8 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
         left == right || ignore_case && left.to_lowercase().eq(right.to_lowercase())
     };
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
-    // On a mismatch, retry from the last `%`, one character later.
-    let mut backtrack: Option<(core::str::Chars<'_>, core::str::Chars<'_>)> = None;
+    // The position in the text up to which the last `%` reaches, and the pattern after that `%`.
+    let mut backtrack: Option<Backtrack<'_>> = None;
     loop {
         let mut remaining_pattern = pattern.clone();
         let is_match = match remaining_pattern.next() {
@@ -44,7 +62,8 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
                 literal.zip(ch).is_some_and(|(left, right)| chars_match(left, right))
             }
             Some('%') => {
-                backtrack = Some((text.clone(), remaining_pattern.clone()));
+                backtrack =
+                    Some(Backtrack { text: text.clone(), pattern: remaining_pattern.clone() });
                 true
             }
             Some('_') => text.next().is_some(),
@@ -56,20 +75,21 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
             pattern = remaining_pattern;
             continue;
         }
-        let Some((retry_text, retry_pattern)) = &mut backtrack else { return false };
-        if retry_text.next().is_none() {
+        let Some(retry) = &mut backtrack else { return false };
+        if retry.text.next().is_none() {
             return false;
         }
-        (text, pattern) = (retry_text.clone(), retry_pattern.clone());
+        (text, pattern) = (retry.text.clone(), retry.pattern.clone());
     }
 }
 
-/// Fast path for patterns whose only wildcard is `%`.
+/// A fast path for patterns whose only wildcard is `%`. The first literal part must start the text
+/// and the last must end it. The others must occur in between, in order.
 fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
     let mut parts = pattern.split(|pattern_char| *pattern_char == b'%');
     let first = parts.next().unwrap_or_default();
     let Some(last) = parts.next_back() else { return text == first };
-    let Some(rest) = text.strip_prefix(first).and_then(|it| it.strip_suffix(last)) else {
+    let Some(rest) = text.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else {
         return false;
     };
     text = rest;

@@ -1,9 +1,12 @@
-//! Resource limits. A statement that exceeds one fails with an error that states the limit.
+//! The resource limits of the whole SQL engine. SQL can come from a stranger's link, so no
+//! statement may exhaust the stack, the memory or the time of its host. A statement that exceeds a
+//! limit fails with an error that states the limit.
 
+/// Length of one SQL text, which may hold several statements.
 pub const MAX_SQL_BYTES: usize = 16 << 20;
 
-/// Tokens in one SQL text. The syntax tree and the plan exist before a statement has a memory budget,
-/// and take about 150 bytes for each token, so this limit bounds them instead.
+/// Tokens in one SQL text. The syntax tree and the plan exist before a statement has a memory
+/// budget, and take about 150 bytes for each token, so this limit bounds them instead.
 pub const MAX_TOKENS: usize = 3_000_000;
 
 /// Nesting depth of an expression. Parentheses, calls, subqueries and operators of different
@@ -26,13 +29,13 @@ pub const MAX_JSON_DEPTH: usize = 128;
 
 pub const MAX_JSON_BYTES: u64 = 16 << 20;
 
-/// Per containment test, which is quadratic in the length of arrays.
+/// Comparisons in one test of the `@>` operator, which is quadratic in the length of arrays.
 pub const MAX_JSON_COMPARISONS: u32 = 50_000_000;
 
 /// Length of a format of `to_char`, `to_date` or `to_timestamp`.
 pub const MAX_TEMPLATE_BYTES: usize = 4_096;
 
-/// Per table or result.
+/// Columns of a table or result.
 pub const MAX_COLUMNS: usize = 2_000;
 
 pub const MAX_ARRAY_ELEMENTS: usize = 2_000_000;
@@ -45,12 +48,13 @@ pub const MAX_ENUM_LABELS: usize = 2_000;
 /// Domains that are based on one another.
 pub const MAX_DOMAIN_DEPTH: usize = 16;
 
-/// On each side of the decimal point.
+/// Digits of a NUMERIC on each side of the decimal point.
 pub const MAX_NUMERIC_DIGITS: usize = 1_000;
 
-/// Of a string that a function returns.
+/// Length of a string that a function returns.
 pub const MAX_TEXT_BYTES: usize = 16 << 20;
 
+/// Length of a regular expression, and size of the automaton (NFA) that it compiles to.
 pub const MAX_REGEX_BYTES: usize = 8 << 10;
 pub const MAX_REGEX_NFA_BYTES: usize = 1 << 20;
 /// Groups and changes of greediness in a regular expression. A capturing group counts twice.
@@ -66,7 +70,7 @@ pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
 /// Bytes that a statement may hold on one node. `crate::memory` describes what counts.
 pub const DEFAULT_MEMORY_LIMIT: u64 = 500_000_000;
 
-/// Per table. Each global index adds a participant to most writes.
+/// Global indexes per table. Each adds a participant to most writes.
 pub const MAX_GLOBAL_INDEXES: usize = 20;
 
 /// Applies separately to a table's shard key and to its subpartitioning key.
@@ -76,7 +80,7 @@ pub const MAX_SHARD_KEY_COLUMNS: usize = 8;
 /// comparisons of single columns.
 pub const MAX_ROW_COMPARISONS: usize = 2_000;
 
-/// Per statement; the wire protocol counts them in 16 bits.
+/// Parameters per statement. The wire protocol counts them in 16 bits.
 pub const MAX_PARAMETERS: usize = 65_535;
 /// Applies separately to the prepared statements, portals and custom variables of a session. The
 /// unnamed statement and the unnamed portal are accepted even at the limit.
@@ -87,7 +91,7 @@ pub const MAX_SHARDS: usize = 512;
 /// Writing CTEs and locking subqueries per statement. Each costs a further planning pass.
 pub const MAX_SUBSTATEMENTS: usize = 128;
 
-/// Per GROUP BY clause. Each set aggregates the input separately.
+/// Grouping sets per GROUP BY clause. Each set aggregates the input separately.
 pub const MAX_GROUPING_SETS: usize = 256;
 
 /// Sequence function calls per evaluation of an expression.

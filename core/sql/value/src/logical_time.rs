@@ -1,5 +1,10 @@
 //! Logical timestamps, which order snapshots and commits. They are unrelated to the SQL type
 //! TIMESTAMP, and are defined at this layer because some statements name one.
+//!
+//! A central counter, the *timestamp oracle*, issues them. Asking it costs a round trip, which a
+//! transaction on a single shard can avoid by counting on from a timestamp that is already known.
+//! The third component leaves room for that: 1.42.1 and 1.42.2 lie between the oracle's 1.42 and
+//! 1.43.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -9,6 +14,7 @@ use core::fmt;
 pub struct Timestamp {
     /// The Raft term of the oracle that issued it, so that failover needs no reserved range.
     pub term: u32,
+    /// The oracle's counter.
     pub tick: u32,
     /// Orders one-phase commits between two ticks. Zero in timestamps from the oracle.
     pub logical: u32,
@@ -30,12 +36,14 @@ impl Timestamp {
         self.logical > 0
     }
 
+    /// The timestamp from the oracle that this one counts on from.
     pub fn whole_tick(self) -> Self {
         Self { logical: 0, ..self }
     }
 
-    /// The exclusive upper bound for the one-phase commit of a serializable transaction that was
-    /// certified at this timestamp. It lets the certifier order a commit that is never reported.
+    /// The exclusive upper bound for the one-phase commit of a serializable transaction that passed
+    /// its conflict check (certification) at this timestamp. If the outcome is never reported, the
+    /// certifier still knows that the commit, if any, lies before this bound.
     pub fn commit_deadline(self) -> Self {
         const WINDOW_TICKS: u32 = 1 << 16;
         Self { tick: self.tick.saturating_add(WINDOW_TICKS), ..self }

@@ -98,10 +98,12 @@ pub fn row_bytes(row: &[Value]) -> u64 {
     ROW_BYTES + values_bytes(row)
 }
 
+/// The memory of several values, without the row that holds them.
 pub fn values_bytes(values: &[Value]) -> u64 {
     values.iter().map(value_bytes).sum()
 }
 
+/// The memory of a value, including what it points to.
 #[inline]
 pub fn value_bytes(value: &Value) -> u64 {
     VALUE_BYTES + payload_bytes(value)
@@ -115,6 +117,7 @@ pub fn payload_bytes(value: &Value) -> u64 {
             ALLOCATION_BYTES + text.len() as u64
         }
         Value::Bytes(bytes) => ALLOCATION_BYTES + bytes.len() as u64,
+        // A long decimal has one allocation for its sign and scale, and one for its digits.
         Value::Numeric(crate::Decimal::Long(_)) => 4 * ALLOCATION_BYTES + value.size_bytes(),
         Value::Jsonb(json) => ALLOCATION_BYTES + json_bytes(json),
         // An array has separate allocations for itself, its dimensions and its elements.

@@ -1,7 +1,8 @@
-//! Binary operators.
+//! The binary operators that the syntax tree and the plans share. `crate::binary_op` applies them.
 
 use core::cmp::Ordering;
 
+/// An infix operator whose result is NULL if either operand is. AND and OR are therefore not here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BinaryOp {
     Add,
@@ -17,6 +18,7 @@ pub enum BinaryOp {
     Compare(Comparison),
 }
 
+/// One of SQL's six comparison operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
     Equal,

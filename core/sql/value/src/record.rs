@@ -1,4 +1,7 @@
-//! Anonymous rows.
+//! Records: the values of `ROW(…)` expressions and of references to a whole row.
+//!
+//! The functions that records share with arrays are here too. They speak of *members*, which are
+//! the fields of a record or the elements of an array.
 
 use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, limits};
 use alloc::format;
@@ -8,6 +11,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 
+/// A row that is used as a single value. Its type has no name, so it describes its own columns.
 #[derive(Clone, Debug)]
 pub struct Record {
     /// The name and type of each field. Comparisons ignore both.
@@ -17,10 +21,12 @@ pub struct Record {
 
 /// Orders the members of two records or arrays. NULL sorts last and equals NULL.
 pub(crate) fn compare_members(left: &[Value], right: &[Value]) -> Ordering {
-    left.iter().map(|it| (it.is_null(), it)).cmp(right.iter().map(|it| (it.is_null(), it)))
+    let left_keys = left.iter().map(|member| (member.is_null(), member));
+    let right_keys = right.iter().map(|member| (member.is_null(), member));
+    left_keys.cmp(right_keys)
 }
 
-/// The unquoted text of a member of a record or array.
+/// The unquoted text of a member. A CHAR(n) is held without its padding, which is restored here.
 pub fn member_text(member: &Value, data_type: Type) -> String {
     let text = member.to_text(Dialect::Postgres);
     let Type::Char(Some(length)) = data_type else { return text };
@@ -28,15 +34,16 @@ pub fn member_text(member: &Value, data_type: Type) -> String {
     text + &padding
 }
 
-/// Nested members count double, because each level of quoting can double the length of their text.
-/// The limit on this size therefore also bounds the nesting depth.
+/// The size that counts toward `MAX_COMPOSITE_BYTES`. Nested members count double, because each
+/// level of quoting can double the length of their text. The limit on this size therefore also
+/// bounds the nesting depth.
 fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
     let mut total = 1;
     for (position, member) in members.iter().enumerate() {
         total += match (member, type_at(position)) {
             (Value::Array(array), _) => 2 * weighted_size(&array.elements, &|_| array.element_type),
             (Value::Record(record), _) => {
-                2 * weighted_size(&record.fields, &|it| record.type_at(it))
+                2 * weighted_size(&record.fields, &|field| record.type_at(field))
             }
             (Value::Text(_), Type::Char(Some(length))) => member.size_bytes().max(length.into()),
             _ => member.size_bytes(),
@@ -48,6 +55,8 @@ fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
     total
 }
 
+/// Fails if an array or record of `members` would be too large. `type_at` gives the type of the
+/// member at a position.
 pub fn require_bounded_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> SqlResult<()> {
     if weighted_size(members, type_at) <= limits::MAX_COMPOSITE_BYTES {
         return Ok(());
@@ -56,6 +65,7 @@ pub fn require_bounded_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) 
     Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
 }
 
+/// A field as it appears between the parentheses. NULL is empty, so an empty string needs quotes.
 fn field_text(field: &Value, data_type: Type) -> String {
     let text = member_text(field, data_type);
     let is_special = |ch: char| ch.is_ascii_whitespace() || "(),\"\\\x0b".contains(ch);
@@ -81,6 +91,7 @@ impl Record {
         format!("({})", texts.join(","))
     }
 
+    /// The size that the simulator assumes: a four-byte count and the fields.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         4 + self.fields.iter().map(Value::size_bytes).sum::<u64>()
@@ -109,6 +120,6 @@ impl Eq for Record {}
 
 impl Hash for Record {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.fields.iter().for_each(|it| it.hash(state));
+        self.fields.iter().for_each(|field| field.hash(state));
     }
 }

@@ -54,7 +54,6 @@ pub enum SqlState {
     InvalidSavepointSpecification,
     InvalidCursorName,
     InvalidSqlStatementName,
-
     SerializationFailure,
     /// The statement may or may not have committed.
     StatementCompletionUnknown,
@@ -151,7 +150,6 @@ impl SqlState {
             Self::InvalidSavepointSpecification => "3B001",
             Self::InvalidCursorName => "34000",
             Self::InvalidSqlStatementName => "26000",
-
             Self::SerializationFailure => "40001",
             Self::StatementCompletionUnknown => "40003",
             Self::DeadlockDetected => "40P01",

@@ -1,16 +1,23 @@
-//! Length limits of string types, and the input syntax of BOOLEAN and BYTEA.
+//! Helpers for casts from text: the length limits of string types, the input syntax of BOOLEAN and
+//! BYTEA, and the check that bytes are valid text.
 
 use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast, decode_hex};
 use alloc::format;
 use alloc::vec::Vec;
 
+/// PostgreSQL's limit on the length of an identifier.
 const MAX_NAME_BYTES: usize = 63;
 
-/// Splits `text` after at most `length` characters.
+/// Splits `text` after at most `length` characters. `None` means no limit.
 fn split_at_length(text: &str, length: Option<u32>) -> (&str, &str) {
-    let length = length.map(|it| it as usize).filter(|it| *it < text.len());
-    let end = length.and_then(|it| text.char_indices().nth(it));
-    text.split_at(end.map_or(text.len(), |(offset, _)| offset))
+    let end = match length {
+        // A text has no more characters than bytes, so a short one need not be decoded.
+        Some(length) if (length as usize) < text.len() => {
+            text.char_indices().nth(length as usize).map_or(text.len(), |(offset, _)| offset)
+        }
+        _ => text.len(),
+    };
+    text.split_at(end)
 }
 
 /// Truncates text to the length of `target`, as an explicit cast does.
@@ -20,6 +27,7 @@ pub(crate) fn truncate(value: Value, target: Type) -> Value {
         Type::Varchar(length) => split_at_length(text, length).0,
         Type::Char(None) if text.ends_with(' ') => return Value::Padded(text.clone()),
         Type::Char(length) => split_at_length(text, length).0.trim_end_matches(' '),
+        // `get` fails within a character, so this finds the last boundary up to the limit.
         Type::Name => (0..=MAX_NAME_BYTES).rev().find_map(|end| text.get(..end)).unwrap_or(text),
         _ => text,
     };
@@ -30,27 +38,30 @@ pub(crate) fn truncate(value: Value, target: Type) -> Value {
 pub fn check_length(value: &Value, target: Type) -> SqlResult<()> {
     let (Type::Varchar(Some(length)) | Type::Char(Some(length))) = target else { return Ok(()) };
     let Value::Text(text) = cast(value, Type::Text, Dialect::Postgres)? else { return Ok(()) };
-    if split_at_length(&text, Some(length)).1.bytes().all(|it| it == b' ') {
+    let (_, excess) = split_at_length(&text, Some(length));
+    if excess.bytes().all(|byte| byte == b' ') {
         return Ok(());
     }
     let message = format!("value too long for type {}({length})", target.name());
     Err(SqlError::new(SqlState::StringDataRightTruncation, message))
 }
 
-/// Accepts any unambiguous prefix of the keywords.
+/// Accepts any unambiguous prefix of the keywords, such as `t` or `of`, but not `o`.
 pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
     let text = text.trim().to_ascii_lowercase();
-    let [is_true, is_false] = [["true", "yes", "on", "1"], ["false", "no", "off", "0"]]
-        .map(|keywords| keywords.iter().any(|it| it.starts_with(&text)));
+    let abbreviates =
+        |keywords: [&str; 4]| keywords.iter().any(|keyword| keyword.starts_with(&text));
+    let is_true = abbreviates(["true", "yes", "on", "1"]);
+    let is_false = abbreviates(["false", "no", "off", "0"]);
     (is_true != is_false).then_some(is_true)
 }
 
-/// Parses the hex format or the escape format.
+/// Parses the hex format, as in `\x41ff`, or the escape format with octal codes, as in `A\377`.
 pub(crate) fn parse_bytea(text: &str) -> SqlResult<Vec<u8>> {
     if let Some(digits) = text.strip_prefix("\\x") {
         let groups: Option<Vec<_>> = digits.split_ascii_whitespace().map(decode_hex).collect();
         let invalid = || SqlError::new(SqlState::InvalidParameterValue, "invalid hexadecimal data");
-        return groups.map(|it| it.concat()).ok_or_else(invalid);
+        return groups.map(|groups| groups.concat()).ok_or_else(invalid);
     }
     let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
     loop {
@@ -71,7 +82,7 @@ pub(crate) fn parse_bytea(text: &str) -> SqlResult<Vec<u8>> {
     }
 }
 
-/// TEXT is UTF-8 without NUL characters.
+/// Returns `bytes` as a string if they are valid for TEXT, which is UTF-8 without NUL characters.
 pub fn valid_text(bytes: &[u8]) -> SqlResult<&str> {
     str::from_utf8(bytes).ok().filter(|_| !bytes.contains(&0)).ok_or_else(|| {
         let message = "invalid byte sequence for encoding \"UTF8\"";

@@ -7,6 +7,7 @@ use crate::functions::args::{Args, mismatch};
 use crate::plan::{CompositeOp, ElementTest, Function};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_value::array::SliceBounds;
 use shardlab_sql_value::record::require_bounded_size;
 use shardlab_sql_value::{Array, Record, SqlError, SqlResult, SqlState, Type, Value, checked_like};
 
@@ -71,8 +72,9 @@ fn indexes(subscripts: &[Value]) -> SqlResult<Vec<i64>> {
 
 /// The lower and upper bound of each dimension. An omitted bound is not an integer, and so is
 /// `None`.
-fn bounds(subscripts: &[Value]) -> Vec<(Option<i64>, Option<i64>)> {
-    subscripts.chunks(2).map(|pair| (pair.int(0).ok(), pair.int(1).ok())).collect()
+fn bounds(subscripts: &[Value]) -> Vec<SliceBounds> {
+    let pairs = subscripts.chunks(2);
+    pairs.map(|pair| SliceBounds { lower: pair.int(0).ok(), upper: pair.int(1).ok() }).collect()
 }
 
 /// A copy of the array `target` with an element or slice replaced. A NULL target counts as empty.

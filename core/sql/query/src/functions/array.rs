@@ -13,7 +13,7 @@ use super::{BOOL, Builtin, INT, Param, TEXT, TEXT_ARRAY, column};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_value::array::{Dimension, element_count, subscript_error};
+use shardlab_sql_value::array::{Dimension, SliceBounds, element_count, subscript_error};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::record::member_text;
 use shardlab_sql_value::{Array, SqlError, SqlResult, SqlState, Type, Value, limits};
@@ -271,7 +271,7 @@ fn trim(args: &[Value]) -> SqlResult<Value> {
         let message = format!("number of elements to trim must be between 0 and {}", outer.count());
         return Err(subscript_error(&message));
     }
-    array.slice(&[(None, Some(outer.upper - trimmed))]).map(Value::from)
+    array.slice(&[SliceBounds { lower: None, upper: Some(outer.upper - trimmed) }]).map(Value::from)
 }
 
 /// `width_bucket(value, thresholds)` counts the sorted thresholds that `value` has reached.

@@ -1,7 +1,10 @@
-//! Arrays: rectangular, with up to six dimensions and arbitrary lower bounds, as in PostgreSQL.
+//! Array values. As in PostgreSQL, an array is rectangular, has up to six dimensions, and may start
+//! at any subscript. The submodules implement subscripts and the text format.
 
 mod subscript;
 mod text;
+
+pub use subscript::SliceBounds;
 
 use crate::record::{compare_members, require_bounded_size};
 use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast, limits};
@@ -31,12 +34,15 @@ impl Dimension {
     }
 }
 
+/// An array of any number of dimensions, with its elements in one flat list.
+///
+/// For example, `{{1,2,3},{4,5,6}}` has the dimensions 1 to 2 and 1 to 3, and the elements 1 to 6.
 #[derive(Clone, Debug)]
 pub struct Array {
     pub element_type: Type,
-    /// Outermost first. No dimension is empty, and an empty array has no dimensions.
+    /// The outermost dimension comes first. None is empty, and an empty array has no dimensions.
     pub dimensions: Vec<Dimension>,
-    /// In row-major order.
+    /// The elements in row-major order, in which the last subscript changes fastest.
     pub elements: Vec<Value>,
 }
 
@@ -51,7 +57,8 @@ pub fn too_many_dimensions() -> SqlError {
 
 /// The number of elements of an array with these dimensions. Fails if they exceed a limit.
 pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
-    let count = dimensions.iter().fold(1_usize, |count, it| count.saturating_mul(it.count()));
+    let count =
+        dimensions.iter().fold(1_usize, |count, dimension| count.saturating_mul(dimension.count()));
     if dimensions.len() > MAX_DIMENSIONS {
         return Err(too_many_dimensions());
     }
@@ -59,7 +66,7 @@ pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
         let message = format!("array has more than {} elements", limits::MAX_ARRAY_ELEMENTS);
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
     }
-    if dimensions.iter().any(|it| it.upper >= i64::from(i32::MAX)) {
+    if dimensions.iter().any(|dimension| dimension.upper >= i64::from(i32::MAX)) {
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, "array bound is too large"));
     }
     Ok(if dimensions.is_empty() { 0 } else { count })
@@ -96,9 +103,10 @@ impl Array {
         let Some(element_type) = item_type.element() else {
             return Self::with_dimensions(item_type, dimensions, items);
         };
-        let shape = |item: &Value| item.as_array().map_or(Vec::new(), |it| it.dimensions.clone());
+        let shape =
+            |item: &Value| item.as_array().map_or(Vec::new(), |array| array.dimensions.clone());
         let inner = items.first().map(shape).unwrap_or_default();
-        if items.iter().any(|it| shape(it) != inner) {
+        if items.iter().any(|item| shape(item) != inner) {
             return Err(subscript_error("sub-arrays must have matching dimensions"));
         }
         if inner.is_empty() {
@@ -106,8 +114,9 @@ impl Array {
         }
         dimensions.extend(inner);
         let mut elements = Vec::with_capacity(element_count(&dimensions)?);
-        elements
-            .extend(items.iter().filter_map(Value::as_array).flat_map(|it| it.elements.clone()));
+        for sub_array in items.iter().filter_map(Value::as_array) {
+            elements.extend_from_slice(&sub_array.elements);
+        }
         Self::with_dimensions(element_type, dimensions, elements)
     }
 
@@ -122,9 +131,10 @@ impl Array {
     }
 
     pub(crate) fn cast(&self, element_type: Type) -> SqlResult<Self> {
-        self.try_map(element_type, |it| cast(it, element_type, Dialect::Postgres))
+        self.try_map(element_type, |element| cast(element, element_type, Dialect::Postgres))
     }
 
+    /// The size that the simulator assumes: a four-byte count and the elements.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         4 + self.elements.iter().map(Value::size_bytes).sum::<u64>()
@@ -145,12 +155,16 @@ impl Value {
 }
 
 impl Ord for Array {
+    /// PostgreSQL's order. The elements decide first, then the number of dimensions, then their
+    /// lengths, and finally their lower bounds.
     fn cmp(&self, other: &Self) -> Ordering {
         let (left, right) = (&self.dimensions, &other.dimensions);
+        let count = |dimension: &Dimension| dimension.count();
+        let lower = |dimension: &Dimension| dimension.lower;
         compare_members(&self.elements, &other.elements)
             .then(left.len().cmp(&right.len()))
-            .then_with(|| left.iter().map(|it| it.count()).cmp(right.iter().map(|it| it.count())))
-            .then_with(|| left.iter().map(|it| it.lower).cmp(right.iter().map(|it| it.lower)))
+            .then_with(|| left.iter().map(count).cmp(right.iter().map(count)))
+            .then_with(|| left.iter().map(lower).cmp(right.iter().map(lower)))
     }
 }
 
@@ -170,6 +184,6 @@ impl Eq for Array {}
 
 impl Hash for Array {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.elements.iter().for_each(|it| it.hash(state));
+        self.elements.iter().for_each(|element| element.hash(state));
     }
 }

@@ -1,4 +1,9 @@
-//! The text format of arrays, such as `{{1,2},{3,NULL}}` or `[0:1]={a,"b c"}`.
+//! Parses and prints the text format of arrays, such as `{{1,2},{3,NULL}}` or `[0:1]={a,"b c"}`.
+//!
+//! The parser descends recursively into the braces and appends each element to one flat list. Each
+//! item reports its *shape*, the lengths of its dimensions: `[]` for an element, `[2]` for `{1,2}`
+//! and `[2, 2]` for the first example. An array is rectangular if the items of every list have the
+//! same shape. The elements are cast from text to their type at the end.
 
 use super::{Array, Dimension, MAX_DIMENSIONS, subscript_error, too_many_dimensions};
 use crate::record::member_text;
@@ -7,11 +12,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// C's `isspace`, which unlike Rust includes the vertical tab.
 fn is_space(ch: char) -> bool {
     ch.is_ascii_whitespace() || ch == '\x0b'
 }
 
 struct Reader<'t> {
+    /// The whole literal, for error messages.
     text: &'t str,
     rest: &'t str,
     elements: Vec<Value>,
@@ -26,7 +33,9 @@ impl Reader<'_> {
     /// Skips white space, then `symbol` if it follows.
     fn eat(&mut self, symbol: char) -> bool {
         self.rest = self.rest.trim_start_matches(is_space);
-        self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(symbol) else { return false };
+        self.rest = rest;
+        true
     }
 
     fn expect(&mut self, symbol: char) -> SqlResult<()> {
@@ -60,7 +69,7 @@ impl Reader<'_> {
         Ok(dimensions)
     }
 
-    /// Reads a list after its opening brace, and returns the length of each of its dimensions.
+    /// Reads a list after its opening brace, and returns its shape. The outermost has `depth` 1.
     fn read_list(&mut self, depth: usize) -> SqlResult<Vec<usize>> {
         if depth > MAX_DIMENSIONS {
             return Err(too_many_dimensions());
@@ -78,6 +87,7 @@ impl Reader<'_> {
         Ok(shape)
     }
 
+    /// Reads an element or a nested list, and returns its shape.
     fn read_item(&mut self, depth: usize) -> SqlResult<Vec<usize>> {
         if self.eat('{') {
             return self.read_list(depth + 1);
@@ -110,7 +120,9 @@ impl Reader<'_> {
                 ch => content.push(ch),
             }
         }
-        match &content[..content.trim_end_matches(is_space).len().max(last_escape_end)] {
+        // Trailing white space is dropped, unless it is escaped.
+        let end = content.trim_end_matches(is_space).len().max(last_escape_end);
+        match &content[..end] {
             "" => Err(self.malformed()),
             word if last_escape_end == 0 && word.eq_ignore_ascii_case("null") => Ok(Value::Null),
             content => Ok(Value::text(content)),
@@ -123,25 +135,34 @@ impl Array {
         let mut reader = Reader { text, rest: text, elements: Vec::new() };
         let mut dimensions = reader.read_bounds()?;
         reader.expect('{')?;
-        let shape = if reader.eat('}') { Vec::new() } else { reader.read_list(1)? };
+        let shape = if reader.eat('}') {
+            Vec::new()
+        } else {
+            reader.read_list(/* depth */ 1)?
+        };
         if dimensions.is_empty() {
             dimensions = shape.iter().map(|count| Dimension::new(1, *count)).collect();
         }
-        if !reader.rest.chars().all(is_space) || !dimensions.iter().map(|it| it.count()).eq(shape) {
+        let fits_bounds = dimensions.iter().map(|dimension| dimension.count()).eq(shape);
+        if !fits_bounds || !reader.rest.chars().all(is_space) {
             return Err(reader.malformed());
         }
-        let elements = reader.elements.iter().map(|it| cast(it, element_type, Dialect::Postgres));
+        let elements =
+            reader.elements.iter().map(|element| cast(element, element_type, Dialect::Postgres));
         Self::with_dimensions(element_type, dimensions, elements.collect::<SqlResult<_>>()?)
     }
 
     /// The bounds of all dimensions, such as `[1:2][0:3]`.
     pub fn bounds_text(&self) -> String {
-        self.dimensions.iter().map(|it| format!("[{}:{}]", it.lower, it.upper)).collect()
+        self.dimensions
+            .iter()
+            .map(|bounds| format!("[{}:{}]", bounds.lower, bounds.upper))
+            .collect()
     }
 
     #[must_use]
     pub fn to_text(&self) -> String {
-        let has_default_bounds = self.dimensions.iter().all(|it| it.lower == 1);
+        let has_default_bounds = self.dimensions.iter().all(|dimension| dimension.lower == 1);
         let mut text = if has_default_bounds { String::new() } else { self.bounds_text() + "=" };
         self.write_list(&self.elements, &self.dimensions, &mut text);
         text
@@ -150,8 +171,9 @@ impl Array {
     fn write_list(&self, elements: &[Value], dimensions: &[Dimension], text: &mut String) {
         let inner = dimensions.get(1..).unwrap_or_default();
         text.push('{');
-        for (i, item) in elements.chunks(inner.iter().map(|it| it.count()).product()).enumerate() {
-            if i > 0 {
+        let item_len: usize = inner.iter().map(|dimension| dimension.count()).product();
+        for (index, item) in elements.chunks(item_len).enumerate() {
+            if index > 0 {
                 text.push(',');
             }
             if inner.is_empty() {

@@ -1,8 +1,13 @@
-//! Date, time, timestamp and interval arithmetic.
+//! The operators `+`, `-`, `*` and `/` on dates, times, timestamps and intervals, and `age`.
+//!
+//! Months differ in length, so an interval cannot be added as one number. Its months are added
+//! first, then its days, and then its time. For example, 2024-01-31 plus `1 month 1 day` first
+//! gives February 29, the last day of that month, and then March 1. The parent module defines the
+//! terms.
 
 use super::calendar::{
-    Civil, MICROS_PER_DAY, add_months, checked_date, checked_timestamp, is_finite, midnight_micros,
-    split,
+    Civil, DayAndTime, MICROS_PER_DAY, add_months, checked_date, checked_timestamp, is_finite,
+    midnight_micros, split,
 };
 use super::cast::as_timestamp;
 use super::{Interval, out_of_range};
@@ -11,6 +16,7 @@ use crate::operator::BinaryOp::{self, Add, Divide, Multiply, Subtract};
 use crate::{SqlError, SqlResult, SqlState, Type, Value};
 use alloc::format;
 
+/// The type of `left op right`, or `None` if there is no such operator. The binder calls this.
 #[must_use]
 pub fn temporal_result_type(op: BinaryOp, left: Type, right: Type) -> Option<Type> {
     use Type::{Date, Interval, Time, Timestamp, TimestampTz};
@@ -28,19 +34,22 @@ pub fn temporal_result_type(op: BinaryOp, left: Type, right: Type) -> Option<Typ
             _ => return None,
         })
     };
-    result(left, right).or_else(|| result(right, left).filter(|_| matches!(op, Add | Multiply)))
+    let is_commutative = matches!(op, Add | Multiply);
+    result(left, right).or_else(|| result(right, left).filter(|_| is_commutative))
 }
 
+/// Applies `op` to two values, of which at least one is a date, time, timestamp or interval.
 pub fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Value> {
-    // Commutative operators are evaluated with the operand of higher rank on the left.
+    // A commutative operator is evaluated with the operand of higher rank on the left, so that
+    // `1 + date` needs no case besides `date + 1`.
     let rank = |value: &Value| match value {
         Value::Date(_) | Value::Timestamp(_) | Value::TimestampTz(_) => 3,
         Value::Time(_) => 2,
         Value::Interval(_) => 1,
         _ => 0,
     };
-    let commutes = matches!(op, Add | Multiply) && rank(left) < rank(right);
-    let (left, right) = if commutes { (right, left) } else { (left, right) };
+    let swaps = matches!(op, Add | Multiply) && rank(left) < rank(right);
+    let (left, right) = if swaps { (right, left) } else { (left, right) };
     let result = match op {
         Add | Subtract => add_or_subtract(op, left, right)?,
         Multiply | Divide if right.is_number_or_null() => scale(op, left, as_real(right))?,
@@ -62,13 +71,14 @@ fn as_interval(value: &Value) -> Option<Interval> {
     }
 }
 
-/// Returns `None` on overflow.
+/// Multiplies or divides an interval. Returns `None` on overflow.
 fn scale(op: BinaryOp, value: &Value, factor: f64) -> SqlResult<Option<Value>> {
     let interval = as_interval(value).ok_or_else(|| undefined_operator(op))?;
     if op == Divide && factor == 0.0 {
         return Err(SqlError::new(SqlState::DivisionByZero, "division by zero"));
     }
-    let scaled = interval.scaled(&|it| if op == Divide { it / factor } else { it * factor });
+    let scaled =
+        interval.scaled(&|field| if op == Divide { field / factor } else { field * factor });
     Ok(scaled.map(Value::Interval))
 }
 
@@ -94,7 +104,11 @@ fn add_or_subtract(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Optio
             let interval = interval.ok_or_else(out_of_range)?;
             match left {
                 Value::Interval(left) => left.checked_add(interval).map(Value::Interval),
-                Value::Time(time) => Some(Value::Time(split(time + split(interval.micros).1).1)),
+                Value::Time(time) => {
+                    // A time of day wraps around at midnight.
+                    let sum = time + interval.micros.rem_euclid(MICROS_PER_DAY);
+                    Some(Value::Time(sum.rem_euclid(MICROS_PER_DAY)))
+                }
                 Value::TimestampTz(start) => add_interval(*start, interval).map(Value::TimestampTz),
                 _ => add_interval(timestamp(left)?, interval).map(Value::Timestamp),
             }
@@ -102,34 +116,41 @@ fn add_or_subtract(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Optio
         _ if op == Subtract => {
             let (end, start) = (timestamp(left)?, timestamp(right)?);
             let micros = end.checked_sub(start).filter(|_| is_finite(end) && is_finite(start));
-            micros.map(|it| Value::Interval(Interval::from_micros(it)))
+            micros.map(|micros| Value::Interval(Interval::from_micros(micros)))
         }
         _ => return Err(undefined_operator(op)),
     })
 }
 
-/// Adds months (clamping the day), then days, then microseconds.
+/// Adds the months, then the days, then the microseconds. Returns `None` on overflow.
 fn add_interval(timestamp: i64, interval: Interval) -> Option<i64> {
     if !is_finite(timestamp) {
         return Some(timestamp);
     }
-    let (day, time) = split(timestamp);
+    let DayAndTime { day, micros: time } = split(timestamp);
     let day = if interval.months == 0 { day } else { add_months(day, interval.months)? };
     checked_timestamp(day + i64::from(interval.days), time.checked_add(interval.micros)?)
 }
 
-/// The field-by-field difference. A borrowed month is as long as that of the earlier timestamp.
+/// The difference of two timestamps in years, months, days and time, by subtracting field by field.
+/// A borrowed month is as long as that of the earlier timestamp. Returns `None` if either is
+/// infinite.
 pub fn age(end: i64, start: i64) -> Option<Interval> {
     if end < start {
         return age(start, end)?.checked_neg();
     }
-    let fields = |it| is_finite(it).then(|| (Civil::of(split(it).0), split(it).1));
-    let ((end, end_time), (start, start_time)) = (fields(end)?, fields(start)?);
-    let days = end.day - start.day - i64::from(end_time < start_time);
-    let borrowed = i64::from(days < 0);
+    if !is_finite(end) || !is_finite(start) {
+        return None;
+    }
+    let (end, start) = (split(end), split(start));
+    let (end_date, start_date) = (Civil::of(end.day), Civil::of(start.day));
+    let borrowed_days = i64::from(end.micros < start.micros);
+    let days = end_date.day - start_date.day - borrowed_days;
+    let borrowed_months = i64::from(days < 0);
+    let months = (end_date.year - start_date.year) * 12 + end_date.month - start_date.month;
     Interval::from_parts(
-        (end.year - start.year) * 12 + end.month - start.month - borrowed,
-        days + borrowed * start.days_in_month(),
-        (end_time - start_time).rem_euclid(MICROS_PER_DAY),
+        months - borrowed_months,
+        days + borrowed_months * start_date.days_in_month(),
+        (end.micros - start.micros).rem_euclid(MICROS_PER_DAY),
     )
 }

@@ -1,8 +1,11 @@
-//! Dates are days since 2000-01-01; timestamps are microseconds since then. As in PostgreSQL, the
-//! extreme integers stand for `-infinity` and `infinity`. Year 0 is 1 BC.
+//! Converts between day numbers and the years, months and days of the Gregorian calendar, and
+//! prints dates and times. The parent module defines the terms.
 //!
-//! PostgreSQL's range of years exceeds jiff's, so dates are mapped into one 400-year cycle, after
-//! which both leap years and weekdays repeat.
+//! The `jiff` crate does the calendar arithmetic, but ends at the year 9999, whereas PostgreSQL's
+//! dates reach beyond the year 5 million. Leap years and weekdays both repeat after 400 years. A
+//! date is therefore moved by whole *cycles* of that length into the years 2000 to 2399, and the
+//! cycles are added back afterwards. For example, 12024-02-29 is treated as 2024-02-29 plus 25
+//! cycles.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,6 +17,7 @@ pub const MICROS_PER_SECOND: i64 = 1_000_000;
 pub const MICROS_PER_MINUTE: i64 = 60 * MICROS_PER_SECOND;
 pub(crate) const MICROS_PER_HOUR: i64 = 60 * MICROS_PER_MINUTE;
 pub const MICROS_PER_DAY: i64 = 24 * MICROS_PER_HOUR;
+pub(super) const SECONDS_PER_DAY: i64 = 86_400;
 /// The day number of 1970-01-01.
 pub const UNIX_EPOCH_DAY: i64 = -10_957;
 /// The day number of Julian day 0, in 4714 BC.
@@ -22,9 +26,9 @@ pub(super) const JULIAN_EPOCH_DAY: i64 = -2_451_545;
 const DAY_ZERO: Date = jiff::civil::date(2000, 1, 1);
 const CYCLE_YEARS: i64 = 400;
 const CYCLE_DAYS: i64 = 146_097;
-/// Up to the year 5874897.
+/// The day numbers of valid dates, which end with the year 5874897.
 const DATE_DAYS: Range<i64> = JULIAN_EPOCH_DAY..2_145_031_949;
-/// Up to the year 294276.
+/// The day numbers of valid timestamps, which end with the year 294276.
 const TIMESTAMP_DAYS: Range<i64> = JULIAN_EPOCH_DAY..106_751_983;
 
 pub(super) const MONTHS: [&str; 12] = [
@@ -44,6 +48,13 @@ pub(super) const MONTHS: [&str; 12] = [
 pub(super) const WEEKDAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
+/// A point in time as a day number and the microseconds since that day began.
+#[derive(Clone, Copy, Debug)]
+pub struct DayAndTime {
+    pub day: i64,
+    pub micros: i64,
+}
+
 /// The calendar fields of a day.
 #[derive(Clone, Copy)]
 pub(super) struct Civil {
@@ -55,6 +66,7 @@ pub(super) struct Civil {
 }
 
 impl Civil {
+    /// The fields of the day with this day number.
     pub(super) fn of(day: i64) -> Self {
         let offset = SignedDuration::from_hours(24 * day.rem_euclid(CYCLE_DAYS));
         let in_cycle = DAY_ZERO.saturating_add(offset);
@@ -84,7 +96,8 @@ impl Civil {
     }
 }
 
-/// The number of the year, century or millennium, given its length. BC counts down from -1.
+/// The customary number of the year, century or millennium in which `year` lies, given the length
+/// of that period. There is no period 0: 1 BC is in period -1, and 2000 is in century 20.
 pub(super) fn period_number(year: i64, period_years: i64) -> i64 {
     (year - 1).div_euclid(period_years) + i64::from(year > 0)
 }
@@ -94,7 +107,8 @@ pub fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
     let years = i64::from(i32::try_from(year).ok()?) - i64::from(DAY_ZERO.year());
     let year = DAY_ZERO.year() + years.rem_euclid(CYCLE_YEARS) as i16;
     let date = Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok()?;
-    Some(date.duration_since(DAY_ZERO).as_hours() / 24 + years.div_euclid(CYCLE_YEARS) * CYCLE_DAYS)
+    let day_in_cycle = date.duration_since(DAY_ZERO).as_hours() / 24;
+    Some(day_in_cycle + years.div_euclid(CYCLE_YEARS) * CYCLE_DAYS)
 }
 
 /// Adds months to a day number, clamping to the last day of a shorter month.
@@ -105,19 +119,23 @@ pub(super) fn add_months(day: i64, months: i32) -> Option<i64> {
     Some(first + start.day.min(Civil::of(first).days_in_month()) - 1)
 }
 
+/// The date with this day number, if it is in range.
 pub fn checked_date(day: i64) -> Option<i32> {
     DATE_DAYS.contains(&day).then_some(day as i32)
 }
 
-/// The finite timestamp that lies `micros` after the start of `day`.
+/// The timestamp that lies `micros` after the start of `day`, if it is in range.
 pub fn checked_timestamp(day: i64, micros: i64) -> Option<i64> {
     let timestamp = day.checked_mul(MICROS_PER_DAY)?.checked_add(micros)?;
-    TIMESTAMP_DAYS.contains(&split(timestamp).0).then_some(timestamp)
+    TIMESTAMP_DAYS.contains(&split(timestamp).day).then_some(timestamp)
 }
 
-/// The day number and the time of day.
-pub(crate) fn split(timestamp: i64) -> (i64, i64) {
-    (timestamp.div_euclid(MICROS_PER_DAY), timestamp.rem_euclid(MICROS_PER_DAY))
+/// Splits a timestamp into its day number and its time of day.
+pub(crate) fn split(timestamp: i64) -> DayAndTime {
+    DayAndTime {
+        day: timestamp.div_euclid(MICROS_PER_DAY),
+        micros: timestamp.rem_euclid(MICROS_PER_DAY),
+    }
 }
 
 pub fn is_finite(timestamp: i64) -> bool {
@@ -132,6 +150,7 @@ pub fn midnight_micros(day: i32) -> i64 {
     }
 }
 
+/// Formats a date. The text of any `time` goes before the era, as in `0044-03-15 12:00:00 BC`.
 fn format_day(day: i64, time: &str) -> String {
     let Civil { year, month, day, .. } = Civil::of(day);
     let era = if year > 0 { "" } else { " BC" };
@@ -147,7 +166,7 @@ pub(crate) fn format_date(day: i32) -> String {
 }
 
 pub(crate) fn format_timestamp(timestamp: i64, zone: &str) -> String {
-    let (day, micros) = split(timestamp);
+    let DayAndTime { day, micros } = split(timestamp);
     match timestamp {
         i64::MIN => "-infinity".into(),
         i64::MAX => "infinity".into(),

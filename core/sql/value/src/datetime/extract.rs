@@ -1,23 +1,31 @@
-//! EXTRACT and `date_trunc`.
+//! The functions EXTRACT, which reads one field of a date, time or interval, and `date_trunc`,
+//! which resets all smaller fields. The parent module defines the terms.
 
 use super::calendar::{
-    Civil, JULIAN_EPOCH_DAY, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, UNIX_EPOCH_DAY,
-    checked_timestamp, day_number, is_finite, midnight_micros, period_number, split,
+    Civil, DayAndTime, JULIAN_EPOCH_DAY, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE,
+    SECONDS_PER_DAY, UNIX_EPOCH_DAY, checked_timestamp, day_number, is_finite, midnight_micros,
+    period_number, split,
 };
 use super::{Interval, Unit, out_of_range};
 use crate::operator::BinaryOp;
 use crate::{Decimal, SqlError, SqlResult, SqlState, Value};
 use alloc::format;
 
+/// A field that EXTRACT can read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Field {
     Unit(Unit),
+    /// From 0 for Sunday to 6 for Saturday.
     DayOfWeek,
+    /// From 1 for Monday to 7 for Sunday.
     IsoDayOfWeek,
     DayOfYear,
     IsoYear,
+    /// The Julian day, which counts from 4714 BC.
     Julian,
+    /// Seconds since 1970-01-01, or the length of an interval in seconds.
     Epoch,
+    /// The offset of the session's zone, which is always zero.
     TimeZone,
 }
 
@@ -37,6 +45,7 @@ impl Field {
         })
     }
 
+    /// Whether the field grows with time, as the year does, instead of repeating like the month.
     fn is_monotonic(self) -> bool {
         matches!(self, Self::IsoYear | Self::Julian | Self::Epoch)
             || matches!(self, Self::Unit(unit) if unit >= Unit::Year)
@@ -55,23 +64,36 @@ fn unsupported_unit(name: &str) -> SqlError {
 /// Returns a NUMERIC. A field of an infinite value is an infinite double, or NULL if it is cyclic.
 pub fn extract_field(name: &str, value: &Value) -> SqlResult<Value> {
     let field = Field::from_name(name)?;
-    let (number, position) = match *value {
-        Value::Date(day) => (date_field(field, day.into()).map(Into::into), midnight_micros(day)),
-        Value::TimestampTz(it) if field == Field::TimeZone => (Some(0.into()), it),
-        Value::Timestamp(it) | Value::TimestampTz(it) => (timestamp_field(field, it), it),
-        Value::Time(micros) => (time_field(field, 0, micros), 0),
-        Value::Interval(interval) => (interval_field(field, interval), 0),
-        _ => (None, 0),
+    let number = match *value {
+        Value::Date(day) => date_field(field, day.into()).map(Decimal::from),
+        Value::TimestampTz(_) if field == Field::TimeZone => Some(Decimal::from(0_i64)),
+        Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
+            timestamp_field(field, timestamp)
+        }
+        Value::Time(micros) => time_field(field, /* epoch_seconds */ 0, micros),
+        Value::Interval(interval) => interval_field(field, interval),
+        _ => None,
     };
     let number = number.ok_or_else(|| unsupported_unit(name))?;
-    Ok(match (is_finite(position), field.is_monotonic()) {
-        (true, _) => Value::Numeric(number),
-        (false, true) => Value::Real(position as f64 * f64::INFINITY),
-        (false, false) => Value::Null,
+    Ok(match infinity_of(value) {
+        None => Value::Numeric(number),
+        Some(infinity) if field.is_monotonic() => Value::Real(infinity),
+        Some(_) => Value::Null,
     })
 }
 
-/// `epoch_seconds` is the time that precedes `micros`.
+/// The infinite double with the sign of `value`, if that is an infinite date or timestamp.
+fn infinity_of(value: &Value) -> Option<f64> {
+    let timestamp = match *value {
+        Value::Date(day) => midnight_micros(day),
+        Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => timestamp,
+        _ => return None,
+    };
+    (!is_finite(timestamp)).then_some(timestamp as f64 * f64::INFINITY)
+}
+
+/// A field of the time `micros`, or `None` for a field of dates. For `Field::Epoch`, the seconds of
+/// the days before that time are passed in `epoch_seconds`.
 fn time_field(field: Field, epoch_seconds: i64, micros: i64) -> Option<Decimal> {
     let (mantissa, scale) = match field {
         Field::Unit(Unit::Hour) => (micros / MICROS_PER_HOUR, 0),
@@ -89,6 +111,7 @@ fn time_field(field: Field, epoch_seconds: i64, micros: i64) -> Option<Decimal> 
     Some(Decimal::Short { mantissa, scale })
 }
 
+/// A field of the date with this day number, or `None` if dates have no such field.
 fn date_field(field: Field, day: i64) -> Option<i64> {
     let civil = Civil::of(day);
     Some(match field {
@@ -103,19 +126,20 @@ fn date_field(field: Field, day: i64) -> Option<i64> {
         Field::DayOfYear => civil.day_of_year(),
         Field::IsoYear => period_number(civil.iso_year(), 1),
         Field::Julian => day - JULIAN_EPOCH_DAY,
-        Field::Epoch => (day - UNIX_EPOCH_DAY) * 86_400,
+        Field::Epoch => (day - UNIX_EPOCH_DAY) * SECONDS_PER_DAY,
         Field::Unit(_) | Field::TimeZone => return None,
     })
 }
 
 fn timestamp_field(field: Field, timestamp: i64) -> Option<Decimal> {
-    let (day, micros) = split(timestamp);
-    let of_date = date_field(field, day);
+    let DayAndTime { day, micros } = split(timestamp);
+    let date_part = date_field(field, day);
+    // The Julian day and the epoch are sums of a part from the date and a part from the time.
     if field == Field::Julian {
         let fraction = Decimal::binary_op(BinaryOp::Divide, &micros.into(), &MICROS_PER_DAY.into());
-        return fraction.ok()?.try_add(&of_date?.into()).ok();
+        return fraction.ok()?.try_add(&date_part?.into()).ok();
     }
-    time_field(field, of_date.unwrap_or(0), micros).or(of_date.map(Into::into))
+    time_field(field, date_part.unwrap_or(0), micros).or(date_part.map(Into::into))
 }
 
 fn interval_field(field: Field, interval: Interval) -> Option<Decimal> {
@@ -127,7 +151,9 @@ fn interval_field(field: Field, interval: Interval) -> Option<Decimal> {
         Field::Unit(unit) if unit >= Unit::Year => months / unit.length(),
         _ => {
             // A year counts as 365.25 days, and a month as 30.
-            let seconds = months / 12 * 31_557_600 + (months % 12 * 30 + days) * 86_400;
+            const SECONDS_PER_YEAR: i64 = 31_557_600;
+            let seconds =
+                months / 12 * SECONDS_PER_YEAR + (months % 12 * 30 + days) * SECONDS_PER_DAY;
             return time_field(field, seconds, interval.micros);
         }
     }))
@@ -140,25 +166,31 @@ pub fn date_trunc(name: &str, value: &Value) -> SqlResult<Value> {
         _ => return Err(unknown_unit(name)),
     };
     let truncated = match *value {
-        Value::Timestamp(it) => truncate(it, unit).map(Value::Timestamp),
-        Value::TimestampTz(it) => truncate(it, unit).map(Value::TimestampTz),
-        Value::Time(it) => return date_trunc(name, &Value::Interval(Interval::from_time(it))),
-        Value::Interval(it) if unit != Unit::Week => Some(Value::Interval(it.truncated(unit))),
+        Value::Timestamp(timestamp) => truncate(timestamp, unit).map(Value::Timestamp),
+        Value::TimestampTz(timestamp) => truncate(timestamp, unit).map(Value::TimestampTz),
+        Value::Time(micros) => {
+            return date_trunc(name, &Value::Interval(Interval::from_time(micros)));
+        }
+        Value::Interval(interval) if unit != Unit::Week => {
+            Some(Value::Interval(interval.truncated(unit)))
+        }
         _ => return Err(unsupported_unit(name)),
     };
     truncated.ok_or_else(out_of_range)
 }
 
+/// The start of the `unit` in which `timestamp` lies, if that is in range.
 fn truncate(timestamp: i64, unit: Unit) -> Option<i64> {
     if !is_finite(timestamp) {
         return Some(timestamp);
     }
-    let day = split(timestamp).0;
+    let day = split(timestamp).day;
     let civil @ Civil { year, month, .. } = Civil::of(day);
     let first_day = match unit {
         Unit::Week => day + 1 - civil.iso_weekday(),
         Unit::Month | Unit::Quarter => day_number(year, month - (month - 1) % unit.length(), 1)?,
         Unit::Decade => day_number(year - year.rem_euclid(10), 1, 1)?,
+        // A decade starts in a year such as 2000, but a century or millennium in 2001.
         Unit::Year | Unit::Century | Unit::Millennium => {
             day_number(year - (year - 1).rem_euclid(unit.length() / 12), 1, 1)?
         }

@@ -1,4 +1,12 @@
-//! Date and time input, by the rules in appendix B of PostgreSQL's manual.
+//! Parses dates, times and timestamps, by the rules in appendix B of PostgreSQL's manual.
+//!
+//! PostgreSQL accepts a great many formats, so there is no grammar. The lexer splits the text into
+//! fields. Each field then fills a slot of `Input`, such as the month or the zone, depending on its
+//! form and on the slots that are still empty. A slot that is filled twice makes the text invalid.
+//!
+//! For example, in `Jan 8 99 4:05 pm`, the word fills the month. The 8 is then the day, 99 the
+//! year, and the field with a colon the time. Only at the end are the slots combined, which turns
+//! the year into 1999 and the time into 16:05. The parent module defines the terms.
 
 use super::InputError::{FieldOverflow, InvalidFormat, Unsupported};
 use super::calendar::{
@@ -13,12 +21,14 @@ use super::zone::{parse_offset, parse_zone};
 use super::{InputResult, Zone};
 use crate::{Type, Value};
 
-/// As in PostgreSQL, a type without a time zone ignores the offset.
+/// Parses `text` as a value of `target`. As in PostgreSQL, a type without a time zone ignores any
+/// zone in the text.
 pub(super) fn parse(text: &str, target: Type) -> InputResult<Value> {
     let text = text.to_ascii_lowercase();
     let fields = split_fields(&text)?;
     let mut input = Input { is_time_only: target == Type::Time, ..Input::default() };
     match fields[..] {
+        // A TIME may contain a date, which is ignored, but only directly before the time.
         [Field::Compound(_), Field::Time(_), ..] => input.read(&fields)?,
         [Field::Compound(_), ..] if input.is_time_only => return Err(InvalidFormat),
         _ if input.is_time_only => input.read(&fields)?,
@@ -38,8 +48,10 @@ fn infinity(target: Type, day: i32, timestamp: i64) -> Value {
     }
 }
 
+/// The parts of a date and time that have been read so far.
 #[derive(Default)]
 struct Input {
+    /// The target type is TIME, so no date is required.
     is_time_only: bool,
     year: Option<i64>,
     month: Option<i64>,
@@ -48,16 +60,18 @@ struct Input {
     is_day_of_year: bool,
     /// The date was given as a day number, so its year needs no interpretation.
     is_day_number: bool,
+    /// The year has at most two digits, and so lacks its century.
     has_short_year: bool,
     has_month_name: bool,
     is_bc: Option<bool>,
     is_pm: Option<bool>,
+    /// Microseconds since midnight, before AM or PM is applied.
     time: Option<i64>,
     zone: Option<Zone>,
 }
 
 fn set_once<T>(slot: &mut Option<T>, value: T) -> InputResult<()> {
-    slot.replace(value).map_or(Ok(()), |_| Err(InvalidFormat))
+    if slot.replace(value).is_some() { Err(InvalidFormat) } else { Ok(()) }
 }
 
 impl Input {
@@ -66,13 +80,16 @@ impl Input {
         while let Some(field) = fields.next() {
             match field {
                 Field::Word("j" | "jd" | "julian") => self.read_julian(fields.next())?,
+                // ISO 8601 puts a `T` between the date and the time.
                 Field::Word("t") => match fields.peek() {
                     Some(Field::Number(_) | Field::Time(_) | Field::Compound(_))
                         if self.expects_time() => {}
                     _ => return Err(InvalidFormat),
                 },
                 Field::Word(word) => self.read_word(word)?,
-                Field::Time(text) => set_once(&mut self.time, parse_time(text, false)?)?,
+                Field::Time(text) => {
+                    set_once(&mut self.time, parse_time(text, /* prefers_minutes */ false)?)?;
+                }
                 Field::Signed(sign, text) => {
                     set_once(&mut self.zone, Zone::Fixed(sign * parse_offset(text)?))?;
                 }
@@ -110,6 +127,7 @@ impl Input {
         Ok(rest)
     }
 
+    /// Reads the Julian day after `J`. Its fraction is the time of day.
     fn read_julian(&mut self, field: Option<Field<'_>>) -> InputResult<()> {
         let (day, fraction) = split_fraction(match field {
             Some(Field::Number(text)) => text,
@@ -126,7 +144,7 @@ impl Input {
         if let Some(month) = month_number(word) {
             // In `8 Jan`, the number was taken for the month.
             if !self.has_month_name && self.day.is_none() {
-                self.day = self.month.take_if(|it| (1..=31).contains(it));
+                self.day = self.month.take_if(|number| (1..=31).contains(number));
             }
             self.has_month_name = true;
             return set_once(&mut self.month, month);
@@ -134,6 +152,7 @@ impl Input {
         match word {
             "am" | "pm" => set_once(&mut self.is_pm, word == "pm"),
             "ad" | "bc" => set_once(&mut self.is_bc, word == "bc"),
+            // PostgreSQL accepts this military slang for 00:00:00.
             "allballs" => set_once(&mut self.time, 0),
             "now" | "today" | "tomorrow" | "yesterday" => {
                 Err(Unsupported("date/time strings relative to the current time"))
@@ -149,11 +168,14 @@ impl Input {
         }
     }
 
+    /// Reads a field with separators. Before the date is known, it is the date. Afterwards it is a
+    /// time with an offset, such as `040506-08`, or a zone such as `america/new_york`.
     fn read_compound(&mut self, text: &str) -> InputResult<()> {
         let follows_date = self.month.is_some() && self.day.is_some();
-        if !(follows_date || self.is_time_only && self.time.is_some()) {
+        let follows_bare_time = self.is_time_only && self.time.is_some();
+        if !follows_date && !follows_bare_time {
             self.read_date(text)
-        } else if text.starts_with(|it: char| it.is_ascii_digit()) {
+        } else if text.starts_with(|ch: char| ch.is_ascii_digit()) {
             let time = self.strip_offset(text)?;
             self.read_compact_time(time)
         } else {
@@ -164,31 +186,31 @@ impl Input {
     /// Reads a date with separators. A month name is unambiguous, so it is read first.
     fn read_date(&mut self, text: &str) -> InputResult<()> {
         let runs = |class: fn(&char) -> bool| {
-            text.split(move |it| !class(&it)).filter(|it| !it.is_empty())
+            text.split(move |ch| !class(&ch)).filter(|run| !run.is_empty())
         };
         let mut has_month_name = false;
         for word in runs(char::is_ascii_alphabetic) {
             set_once(&mut self.month, month_number(word).ok_or(InvalidFormat)?)?;
             has_month_name = true;
         }
-        runs(char::is_ascii_digit).try_for_each(|it| self.read_date_field(it, has_month_name))?;
-        if self.date_field_count() == 3
-            && self.time.is_none()
-            && self.is_bc.or(self.is_pm).is_none()
-        {
-            Ok(())
-        } else {
-            Err(InvalidFormat)
+        for digits in runs(char::is_ascii_digit) {
+            self.read_date_field(digits, has_month_name)?;
         }
+        // Such a date must be complete, and must precede the time, the era and AM or PM.
+        let is_misplaced = self.time.is_some() || self.is_bc.is_some() || self.is_pm.is_some();
+        if self.date_field_count() == 3 && !is_misplaced { Ok(()) } else { Err(InvalidFormat) }
     }
 
+    /// Reads a number, which may be a time, a whole date or one field of a date.
     fn read_number(&mut self, text: &str) -> InputResult<()> {
         let is_first = self.date_field_count() == 0;
         if self.expects_time() || text.contains('.') && !is_first {
             self.read_compact_time(text)
         } else if text.contains('.') {
+            // A year and a day of that year, as in `1999.008`.
             self.read_date(text)
         } else if text.len() >= 6 && (is_first || self.time.is_none()) {
+            // `yymmdd` or `yyyymmdd`.
             let digits = parse_integer(text)?;
             self.has_short_year = text.len() == 6;
             self.set_fields(digits / 10_000, digits / 100 % 100, digits % 100)
@@ -209,10 +231,12 @@ impl Input {
         set_once(&mut self.time, seconds * MICROS_PER_SECOND + to_micros(fraction))
     }
 
-    /// The order is month, day, year, unless the date starts with a year of three or more digits.
+    /// Reads a number as the next field of the date. The order is month, day, year, unless the date
+    /// starts with a year of three or more digits.
     fn read_date_field(&mut self, text: &str, has_month_name: bool) -> InputResult<()> {
         let (number, is_long) = (parse_integer(text)?, text.len() >= 3);
         match (self.year, self.month, self.day) {
+            // Three digits after the year are the day of that year.
             (Some(_), None, None) if text.len() == 3 && (1..=366).contains(&number) => {
                 (self.month, self.day, self.is_day_of_year) = (Some(1), Some(number), true);
             }
@@ -228,23 +252,27 @@ impl Input {
     }
 
     fn day_number(&self) -> InputResult<i64> {
-        if self.month.is_some_and(|it| !(1..=12).contains(&it)) {
+        if self.month.is_some_and(|month| !(1..=12).contains(&month)) {
             return Err(FieldOverflow);
         }
         let (Some(year), Some(month), Some(day)) = (self.year, self.month, self.day) else {
             return Err(InvalidFormat);
         };
-        let year = match (year, self.is_bc == Some(true)) {
+        let is_bc = self.is_bc == Some(true);
+        let year = match year {
             _ if self.is_day_number => year,
-            (1.., true) => 1 - year,
-            (_, false) if self.has_short_year => year + if year < 70 { 2_000 } else { 1_900 },
-            (1.., false) => year,
-            _ => return Err(FieldOverflow),
+            // As in PostgreSQL, two digits mean a year from 1970 to 2069.
+            ..70 if self.has_short_year && !is_bc => year + 2_000,
+            _ if self.has_short_year && !is_bc => year + 1_900,
+            ..=0 => return Err(FieldOverflow),
+            _ if is_bc => 1 - year,
+            _ => year,
         };
         let (day, extra_days) = if self.is_day_of_year { (1, day - 1) } else { (day, 0) };
         Ok(day_number(year, month, day).ok_or(FieldOverflow)? + extra_days)
     }
 
+    /// The microseconds since midnight. `24:00` is valid, and with AM or PM the hour is at most 12.
     fn time_of_day(&self) -> InputResult<i64> {
         const NOON: i64 = 12 * MICROS_PER_HOUR;
         match (self.time.unwrap_or(0), self.is_pm) {
@@ -268,7 +296,7 @@ impl Input {
             Type::Date => checked_date(day).map(Value::Date),
             Type::TimestampTz => {
                 let local = day.saturating_mul(MICROS_PER_DAY).saturating_add(time);
-                let offset = self.zone.as_ref().map_or(0, |it| it.offset_at_local(local));
+                let offset = self.zone.as_ref().map_or(0, |zone| zone.offset_at_local(local));
                 checked_timestamp(day, time - offset).map(Value::TimestampTz)
             }
             _ => checked_timestamp(day, time).map(Value::Timestamp),

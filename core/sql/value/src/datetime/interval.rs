@@ -1,11 +1,29 @@
-//! PostgreSQL intervals: independent months, days and microseconds.
+//! The INTERVAL type, with its arithmetic, order and output format.
+//!
+//! As in PostgreSQL, months, days and microseconds are kept apart, because the length of a month
+//! depends on the date to which it is added. Where one unit has to be converted to another, a month
+//! counts as 30 days and a day as 24 hours. For example, `1 month` equals `30 days`, and half of it
+//! is `15 days`.
 
 use super::Unit;
-use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, format_time};
+use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, SECONDS_PER_DAY, format_time};
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
 
+/// The fields to which an interval literal is restricted, as in `INTERVAL '1 2:03' DAY TO MINUTE`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IntervalQualifier {
+    pub largest: Unit,
+    pub smallest: Unit,
+}
+
+impl IntervalQualifier {
+    /// The meaning of a literal without a qualifier.
+    pub const ALL_FIELDS: Self = Self { largest: Unit::Year, smallest: Unit::Second };
+}
+
+/// A length of time. Each field has its own sign, as in `1 month -2 days`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Interval {
     pub months: i32,
@@ -21,6 +39,7 @@ impl Interval {
         days * i128::from(MICROS_PER_DAY) + i128::from(self.micros)
     }
 
+    /// Returns `None` if the months or days overflow.
     pub fn from_parts(months: i64, days: i64, micros: i64) -> Option<Self> {
         Some(Self { months: i32::try_from(months).ok()?, days: i32::try_from(days).ok()?, micros })
     }
@@ -39,12 +58,14 @@ impl Interval {
         Self::from_parts(-i64::from(self.months), -i64::from(self.days), self.micros.checked_neg()?)
     }
 
+    /// The interval of this length, with whole days in `days`. Compare `from_time`.
     #[must_use]
     pub fn from_micros(micros: i64) -> Self {
         Self { months: 0, days: (micros / MICROS_PER_DAY) as i32, micros: micros % MICROS_PER_DAY }
     }
 
-    /// Scales each field; fractional months and days spill into the next smaller unit.
+    /// Applies `scale`, a multiplication or division, to each field. Fractions of months and days
+    /// spill into the next smaller unit. Returns `None` on overflow.
     #[must_use]
     pub fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Option<Self> {
         let (months, days) = (scale(f64::from(self.months)), scale(f64::from(self.days)));
@@ -53,15 +74,18 @@ impl Interval {
         if !fits(months) || !fits(days) {
             return None;
         }
+        // A cast to `i64` drops the fraction.
         let spilled_days = round_to_six_decimals((months - (months as i64) as f64) * 30.0);
         let day_fraction =
             days - (days as i64) as f64 + spilled_days - (spilled_days as i64) as f64;
-        let mut seconds = round_to_six_decimals(day_fraction * 86_400.0);
+        let seconds_per_day = SECONDS_PER_DAY as f64;
+        let mut seconds = round_to_six_decimals(day_fraction * seconds_per_day);
         let mut whole_days = days as i64 + spilled_days as i64;
-        if seconds.abs() >= 86_400.0 {
-            let carry_days = (seconds / 86_400.0) as i64;
+        // The two fractions can add up to a whole day.
+        if seconds.abs() >= seconds_per_day {
+            let carry_days = (seconds / seconds_per_day) as i64;
             whole_days += carry_days;
-            seconds -= carry_days as f64 * 86_400.0;
+            seconds -= carry_days as f64 * seconds_per_day;
         }
         let micros = libm::rint(scale(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
         if !micros.is_finite() || micros.abs() >= i64::MAX as f64 {
@@ -70,6 +94,7 @@ impl Interval {
         Self::from_parts(months as i64, whole_days, micros as i64)
     }
 
+    /// The interval of this length, without any days.
     pub fn from_time(micros: i64) -> Self {
         Self { months: 0, days: 0, micros }
     }
@@ -89,8 +114,9 @@ impl Interval {
 
     /// Turns 24 hours into a day.
     pub fn justify_hours(self) -> Option<Self> {
-        let (days, micros) = Self { months: 0, ..self }.total_days();
-        Self::from_parts(self.months.into(), days, micros)
+        let micros = Self { months: 0, ..self }.total_micros();
+        let day = i128::from(MICROS_PER_DAY);
+        Self::from_parts(self.months.into(), (micros / day) as i64, (micros % day) as i64)
     }
 
     /// Turns 30 days into a month.
@@ -98,18 +124,15 @@ impl Interval {
         Some(Self { micros: self.micros, ..Self { micros: 0, ..self }.justify()? })
     }
 
+    /// Turns 24 hours into a day and 30 days into a month, and gives all fields the same sign.
     pub fn justify(self) -> Option<Self> {
-        let (days, micros) = self.total_days();
-        Self::from_parts(days / 30, days % 30, micros)
+        let (micros, day) = (self.total_micros(), i128::from(MICROS_PER_DAY));
+        let days = (micros / day) as i64;
+        Self::from_parts(days / 30, days % 30, (micros % day) as i64)
     }
 
-    /// Whole days and the remaining microseconds, which have the same sign.
-    fn total_days(self) -> (i64, i64) {
-        let (total, day) = (self.total_micros(), i128::from(MICROS_PER_DAY));
-        ((total / day) as i64, (total % day) as i64)
-    }
-
-    /// PostgreSQL's output format.
+    /// PostgreSQL's output format, such as `1 year -2 days +04:05:06`. A positive part shows its
+    /// sign only after a negative one.
     #[must_use]
     pub fn to_text(self) -> String {
         let mut text = String::new();

@@ -1,10 +1,23 @@
-//! Interval input in PostgreSQL's, the SQL standard's and ISO 8601's formats.
+//! Parses intervals in the three formats that PostgreSQL accepts:
+//!
+//! ```text
+//! PostgreSQL      1 year 2 months 3 days 04:05:06
+//! SQL standard    1-2 3 04:05:06
+//! ISO 8601        P1Y2M3DT4H5M6S, or P0001-02-03T04:05:06
+//! ```
+//!
+//! Each format is a list of quantities, which are added to a `Sum`. The first two formats are read
+//! from right to left, because the unit of a number is decided by what follows it. In `3 04:05:06`,
+//! for example, the 3 counts days because a time comes next.
 
 use super::InputError::{FieldOverflow, InvalidFormat};
 use super::calendar::MICROS_PER_DAY;
 use super::lexer::{Field, parse_integer, parse_time, skip, split_fields, split_fraction};
-use super::{InputResult, Interval, Unit};
+use super::{InputResult, Interval, IntervalQualifier, Unit};
 use core::ops::RangeInclusive;
+
+const MINUTE_TO_SECOND: IntervalQualifier =
+    IntervalQualifier { largest: Unit::Minute, smallest: Unit::Second };
 
 /// The sum of the quantities read so far.
 #[derive(Default)]
@@ -17,20 +30,20 @@ pub(super) struct Sum {
     seen_units: u16,
 }
 
-/// `fields` holds the largest and the smallest unit of a qualifier such as DAY TO MINUTE.
-pub(super) fn parse(text: &str, fields: (Unit, Unit)) -> InputResult<Sum> {
+pub(super) fn parse(text: &str, qualifier: IntervalQualifier) -> InputResult<Sum> {
     let mut sum = Sum::default();
-    match text.strip_prefix('P').filter(|it| !it.is_empty()) {
+    match text.strip_prefix('P').filter(|rest| !rest.is_empty()) {
         Some(text) => {
             let (date, time) = text.split_once('T').unwrap_or((text, ""));
             sum.read_iso(date, [Unit::Year, Unit::Month, Unit::Day])?;
             sum.read_iso(time, [Unit::Hour, Unit::Minute, Unit::Second])?;
         }
-        None => sum.read_fields(&split_fields(&text.to_ascii_lowercase())?, fields)?,
+        None => sum.read_fields(&split_fields(&text.to_ascii_lowercase())?, qualifier)?,
     }
     Ok(sum)
 }
 
+/// Adds `amount` to `total`. As in PostgreSQL, both the amount and the sum must fit the field.
 fn add_to<T: Copy + Into<i128> + TryFrom<i128>>(total: &mut T, amount: i128) -> InputResult<()> {
     T::try_from(amount).map_err(|_| FieldOverflow)?;
     *total = T::try_from((*total).into() + amount).map_err(|_| FieldOverflow)?;
@@ -44,8 +57,13 @@ impl Sum {
     }
 
     /// Reads from right to left, so that each unit precedes its number.
-    fn read_fields(&mut self, fields: &[Field<'_>], qualifier: (Unit, Unit)) -> InputResult<()> {
-        let mut unit = Some(qualifier.1);
+    fn read_fields(
+        &mut self,
+        fields: &[Field<'_>],
+        qualifier: IntervalQualifier,
+    ) -> InputResult<()> {
+        // The unit of the next number, or `None` where no number may stand.
+        let mut unit = Some(qualifier.smallest);
         for field in fields.iter().rev() {
             let (sign, text) = match *field {
                 Field::Word("ago") => {
@@ -61,7 +79,8 @@ impl Sum {
             };
             unit = Some(if text.contains(':') {
                 self.claim(Unit::Microsecond..=Unit::Hour)?;
-                self.micros = sign * parse_time(text, qualifier == (Unit::Minute, Unit::Second))?;
+                let prefers_minutes = qualifier == MINUTE_TO_SECOND;
+                self.micros = sign * parse_time(text, prefers_minutes)?;
                 Unit::Day
             } else {
                 self.read_number(sign, text, unit.ok_or(InvalidFormat)?)?
@@ -73,7 +92,8 @@ impl Sum {
         if self.seen_units == 0 { Err(InvalidFormat) } else { Ok(()) }
     }
 
-    /// Returns the unit of a bare number to the left of this one.
+    /// Adds a number of `unit`, or the SQL standard's `years-months`. Returns the unit of a bare
+    /// number to the left of this one.
     fn read_number(&mut self, sign: i64, text: &str, unit: Unit) -> InputResult<Unit> {
         let (whole, fraction, unit) = if let Some((years, months)) = text.split_once('-') {
             let months @ 0..12 = parse_integer(months)? else { return Err(FieldOverflow) };
@@ -90,7 +110,9 @@ impl Sum {
         Ok(if unit == Unit::Hour { Unit::Day } else { unit })
     }
 
+    /// Marks `units` as seen, and fails if one of them already was.
     fn claim(&mut self, units: RangeInclusive<Unit>) -> InputResult<()> {
+        // All bits from the first unit through the last.
         let bits = (2 << *units.end() as u16) - (1 << *units.start() as u16);
         let is_repeated = self.seen_units & bits != 0;
         self.seen_units |= bits;
@@ -105,7 +127,8 @@ impl Sum {
         Some(())
     }
 
-    /// Fractional years round to months; other fractions spill into smaller units.
+    /// Adds `whole + fraction` of `unit`. Fractional years round to months, and other fractions
+    /// spill into smaller units.
     fn add(&mut self, whole: i128, fraction: f64, unit: Unit) -> InputResult<()> {
         let length = i128::from(unit.length());
         match unit {
@@ -133,7 +156,7 @@ impl Sum {
         }
     }
 
-    /// Rounds ties toward zero, as PostgreSQL does here.
+    /// Rounds to whole microseconds, with ties toward zero as in PostgreSQL.
     fn add_micros(&mut self, micros: f64) -> InputResult<()> {
         add_to(&mut self.micros, micros as i128 + libm::rint(micros % 1.0) as i128)
     }
@@ -142,9 +165,10 @@ impl Sum {
         self.add(number as i128, number % 1.0, unit)
     }
 
-    /// Reads the date or the time of an ISO 8601 duration, such as `1Y2M` or `04:05:06`.
+    /// Reads the date or the time of an ISO 8601 duration, such as `1Y2M` or `04:05:06`. `units`
+    /// are the three units of that half, of which the largest comes first.
     fn read_iso(&mut self, mut text: &str, units: [Unit; 3]) -> InputResult<()> {
-        if text.ends_with(|it: char| !it.is_ascii_alphabetic()) {
+        if text.ends_with(|ch: char| !ch.is_ascii_alphabetic()) {
             return self.read_iso_positional(text, units);
         }
         while !text.is_empty() {
@@ -162,16 +186,24 @@ impl Sum {
         Ok(())
     }
 
+    /// Reads a half without unit letters: `0001-02-03` or `04:05:06`, or the same without
+    /// separators.
     fn read_iso_positional(&mut self, mut text: &str, units: [Unit; 3]) -> InputResult<()> {
-        let (separator, compact_width, fraction_unit) =
-            if units[0] == Unit::Year { ('-', 8, Unit::Day) } else { (':', 6, Unit::Microsecond) };
+        let is_date = units[0] == Unit::Year;
+        let (separator, compact_width, fraction_unit) = if is_date {
+            ('-', "yyyymmdd".len(), Unit::Day)
+        } else {
+            (':', "hhmmss".len(), Unit::Microsecond)
+        };
         if let (number, "") = split_iso_number(text)?
             && skip(text.trim_start_matches('-'), 0, u8::is_ascii_digit, "") == compact_width
         {
             let digits = number as i128;
             let parts = [digits / 10_000, digits / 100 % 100, digits % 100];
-            parts.into_iter().zip(units).try_for_each(|(it, unit)| self.add(it, 0.0, unit))?;
-            return self.add(0, number % 1.0, fraction_unit);
+            for (part, unit) in parts.into_iter().zip(units) {
+                self.add(part, /* fraction */ 0.0, unit)?;
+            }
+            return self.add(/* whole */ 0, number % 1.0, fraction_unit);
         }
         for unit in units {
             let (number, rest) = split_iso_number(text)?;
@@ -185,6 +217,7 @@ impl Sum {
     }
 }
 
+/// Splits `text` into its leading number and the rest.
 fn split_iso_number(text: &str) -> InputResult<(f64, &str)> {
     let mut end = skip(text, usize::from(text.starts_with('-')), u8::is_ascii_digit, ".");
     if text[end..].starts_with(['e', 'E']) {

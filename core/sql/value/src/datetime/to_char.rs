@@ -1,9 +1,13 @@
-//! `to_char` for timestamps and intervals.
+//! The function `to_char` for timestamps and intervals.
+//!
+//! The value is broken into its fields once, and each pattern of the template prints one of them as
+//! a number or a word. For example, `FMDDth Mon YYYY` gives `31st Jan 2024`. The parent module
+//! defines the terms.
 
 use super::Interval;
 use super::calendar::{
-    Civil, JULIAN_EPOCH_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, MONTHS,
-    WEEKDAYS, is_finite, period_number, split,
+    Civil, DayAndTime, JULIAN_EPOCH_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND,
+    MONTHS, WEEKDAYS, is_finite, period_number, split,
 };
 use super::template::{Case, Item, Pattern, ROMAN_MONTHS, parse_template};
 use crate::error::unsupported;
@@ -11,6 +15,13 @@ use crate::{SqlResult, Value};
 use alloc::format;
 use alloc::string::String;
 
+/// The value of a pattern, and the width to which it is padded.
+struct Padded<T> {
+    value: T,
+    width: usize,
+}
+
+/// The parts of the timestamp or interval that is being printed.
 struct Fields {
     year: i64,
     month: i64,
@@ -21,11 +32,14 @@ struct Fields {
     zone: &'static str,
 }
 
+/// As in PostgreSQL, the result is NULL for an empty template or an infinite timestamp.
 pub fn to_char(value: &Value, template: &str) -> SqlResult<Value> {
     let fields = match *value {
         _ if template.is_empty() => return Ok(Value::Null),
-        Value::Timestamp(it) if is_finite(it) => Fields::of_timestamp(it, ""),
-        Value::TimestampTz(it) if is_finite(it) => Fields::of_timestamp(it, "UTC"),
+        Value::Timestamp(timestamp) if is_finite(timestamp) => Fields::of_timestamp(timestamp, ""),
+        Value::TimestampTz(timestamp) if is_finite(timestamp) => {
+            Fields::of_timestamp(timestamp, "UTC")
+        }
         Value::Interval(interval) => Fields::of_interval(interval),
         Value::Time(micros) => Fields::of_interval(Interval::from_time(micros)),
         _ => return Ok(Value::Null),
@@ -49,11 +63,12 @@ fn in_case(text: &str, case: Case) -> String {
 }
 
 fn ordinal_suffix(number: i64) -> &'static str {
-    match (number.abs() / 10 % 10, number.abs() % 10) {
-        (1, _) => "th",
-        (_, 1) => "st",
-        (_, 2) => "nd",
-        (_, 3) => "rd",
+    let (tens, units) = (number.abs() / 10 % 10, number.abs() % 10);
+    match units {
+        _ if tens == 1 => "th",
+        1 => "st",
+        2 => "nd",
+        3 => "rd",
         _ => "th",
     }
 }
@@ -61,25 +76,29 @@ fn ordinal_suffix(number: i64) -> &'static str {
 fn format_number(number: i64, width: usize, pattern: Pattern) -> String {
     let digits = match pattern.name {
         "Y,YYY" => format!("{},{:03}", number / 1_000, number % 1_000),
+        // The leading zeros of a fraction are significant, so they stay even without padding.
         name if name.starts_with("FF") || matches!(name, "MS" | "US") => {
             format!("{number:0width$}")
         }
         _ if !pattern.is_padded => format!("{number}"),
         name => {
-            format!("{number:0width$}", width = width + usize::from(number < 0 && name != "DD"))
+            // As in PostgreSQL, a minus sign widens every field but DD.
+            let width = width + usize::from(number < 0 && name != "DD");
+            format!("{number:0width$}")
         }
     };
-    digits + &pattern.ordinal.map(|it| in_case(ordinal_suffix(number), it)).unwrap_or_default()
+    let suffix = pattern.ordinal.map(|case| in_case(ordinal_suffix(number), case));
+    digits + &suffix.unwrap_or_default()
 }
 
 /// `YYYY` shows the whole year, and shorter patterns its last digits.
-fn year_digits(year: i64, width: usize) -> (i64, usize) {
-    (if width < 4 { year % 10_i64.pow(width as u32) } else { year }, width)
+fn year_digits(year: i64, width: usize) -> i64 {
+    if width < 4 { year % 10_i64.pow(width as u32) } else { year }
 }
 
 impl Fields {
     fn of_timestamp(timestamp: i64, zone: &'static str) -> Self {
-        let (number, micros) = split(timestamp);
+        let DayAndTime { day: number, micros } = split(timestamp);
         let Civil { year, month, day, .. } = Civil::of(number);
         Self {
             year: period_number(year, 1).abs(),
@@ -97,24 +116,24 @@ impl Fields {
     }
 
     fn format(&self, pattern: Pattern) -> SqlResult<String> {
-        if let Some((number, width)) = self.number(pattern.name) {
+        if let Some(Padded { value: number, width }) = self.number(pattern.name) {
             return Ok(format_number(number, width, pattern));
         }
-        let (word, width) = self.word(pattern).ok_or_else(|| {
+        let Padded { value: word, width } = self.word(pattern).ok_or_else(|| {
             unsupported(format_args!("format pattern {} for an interval", pattern.name))
         })?;
         let width = if pattern.is_padded { width } else { 0 };
         Ok(format!("{:width$}", in_case(word, pattern.case)))
     }
 
-    /// The value and the padded width of a numeric pattern.
-    fn number(&self, name: &str) -> Option<(i64, usize)> {
+    /// Returns `None` if the pattern is not numeric, or needs a date that an interval lacks.
+    fn number(&self, name: &str) -> Option<Padded<i64>> {
         let hour = self.micros / MICROS_PER_HOUR;
         let fraction = |digits: usize| {
             (self.micros % MICROS_PER_SECOND / 10_i64.pow(6 - digits as u32), digits)
         };
         let civil = self.day_number.map(Civil::of);
-        Some(match name {
+        let (value, width) = match name {
             "HH" | "HH12" => (if hour % 12 == 0 { 12 } else { hour % 12 }, 2),
             "HH24" => (hour, 2),
             "MI" => (self.micros / MICROS_PER_MINUTE % 60, 2),
@@ -122,12 +141,15 @@ impl Fields {
             "SSSS" | "SSSSS" => (self.micros / MICROS_PER_SECOND, 0),
             "MS" => fraction(3),
             "US" => fraction(6),
-            "Y,YYY" | "YYYY" | "YYY" | "YY" | "Y" => year_digits(self.year, name.len()),
+            "Y,YYY" | "YYYY" | "YYY" | "YY" | "Y" => {
+                (year_digits(self.year, name.len()), name.len())
+            }
             "MM" => (self.month, 2),
             "DD" => (self.day, 2),
             "W" => ((self.day - 1) / 7 + 1, 0),
             "IYYY" | "IYY" | "IY" | "I" => {
-                year_digits(period_number(civil?.iso_year(), 1).abs(), name.len())
+                let iso_year = period_number(civil?.iso_year(), 1).abs();
+                (year_digits(iso_year, name.len()), name.len())
             }
             "CC" => (period_number(civil?.year, 100), 2),
             "Q" => ((civil?.month + 2) / 3, 0),
@@ -139,14 +161,16 @@ impl Fields {
             "ID" => (civil?.iso_weekday(), 0),
             "J" => (self.day_number? - JULIAN_EPOCH_DAY, 0),
             _ => fraction(name.strip_prefix("FF")?.parse().ok()?),
-        })
+        };
+        Some(Padded { value, width })
     }
 
-    /// The text and the padded width of any other pattern.
-    fn word(&self, pattern: Pattern) -> Option<(&'static str, usize)> {
+    /// The text of any other pattern. Returns `None` if it needs a date that an interval lacks.
+    fn word(&self, pattern: Pattern) -> Option<Padded<&'static str>> {
         let is_pm = self.micros / MICROS_PER_HOUR % 24 >= 12;
         let civil = self.day_number.map(Civil::of);
-        Some(match pattern.name {
+        // Names are padded to the longest of their kind: September, VIII and Wednesday.
+        let (value, width) = match pattern.name {
             "FX" => ("", 0),
             "AM" | "PM" => (if is_pm { "PM" } else { "AM" }, 0),
             "A.M." | "P.M." => (if is_pm { "P.M." } else { "A.M." }, 0),
@@ -157,11 +181,13 @@ impl Fields {
             "RM" => (ROMAN_MONTHS[civil?.month as usize - 1], 4),
             "DAY" => (WEEKDAYS[civil?.iso_weekday() as usize % 7], 9),
             "DY" => (&WEEKDAYS[civil?.iso_weekday() as usize % 7][..3], 0),
+            // The remaining patterns show the zone, which is always UTC.
             _ if civil.is_none() => return None,
             "OF" if !pattern.is_padded => ("+0", 0),
             "OF" | "TZH" => ("+00", 0),
             "TZM" => ("00", 0),
             _ => (self.zone, 0),
-        })
+        };
+        Some(Padded { value, width })
     }
 }

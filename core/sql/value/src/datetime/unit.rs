@@ -2,6 +2,7 @@
 
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 
+/// A unit of time. The variants are ordered by length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unit {
     Microsecond,
@@ -40,7 +41,8 @@ impl Unit {
         })
     }
 
-    /// The length in microseconds up to `Week`, and in months from `Month`.
+    /// The length in microseconds up to `Week`. From `Month` on, a unit has no fixed duration, so
+    /// the result counts months instead.
     pub(super) fn length(self) -> i64 {
         match self {
             Self::Microsecond | Self::Month => 1,

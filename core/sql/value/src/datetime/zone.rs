@@ -1,4 +1,8 @@
-//! Parses time zone names, abbreviations and offsets, the latter in microseconds east of UTC.
+//! Parses time zones: abbreviations such as `cet`, IANA names such as `europe/paris`, and offsets.
+//!
+//! Offsets follow two opposite conventions. ISO 8601 counts eastward, so `+03` is three hours ahead
+//! of UTC. POSIX counts westward, so `utc+3` is three hours behind. The results here are always in
+//! microseconds east of UTC.
 
 use super::InputError::{InvalidFormat, OffsetOverflow, Unsupported};
 use super::calendar::{MICROS_PER_MINUTE, MICROS_PER_SECOND};
@@ -44,6 +48,7 @@ pub(super) fn parse_offset(text: &str) -> InputResult<i64> {
         [hours, minutes, seconds] => (hours, minutes, seconds),
         _ => return Err(InvalidFormat),
     };
+    // PostgreSQL accepts offsets of less than 16 hours.
     let (hours @ 0..16, minutes @ 0..60, seconds @ 0..60) = parts else {
         return Err(OffsetOverflow);
     };
@@ -52,7 +57,7 @@ pub(super) fn parse_offset(text: &str) -> InputResult<i64> {
 
 /// Resolves a lower-case abbreviation, name or POSIX offset, which counts westward as in `utc+3`.
 pub(super) fn parse_zone(name: &str) -> InputResult<Zone> {
-    let known = ABBREVIATIONS.iter().find(|(_, names)| names.split(' ').any(|it| it == name));
+    let known = ABBREVIATIONS.iter().find(|(_, names)| names.split(' ').any(|known| known == name));
     if let Some((minutes, _)) = known {
         return Ok(Zone::Fixed(minutes * MICROS_PER_MINUTE));
     }
@@ -60,6 +65,7 @@ pub(super) fn parse_zone(name: &str) -> InputResult<Zone> {
         return Ok(zone);
     }
 
+    // A POSIX offset is any letters, an optional sign, and hours of one or two digits.
     let offset = &name[skip(name, 0, u8::is_ascii_alphabetic, "")..];
     let digits = offset.strip_prefix(['+', '-']).unwrap_or(offset);
     match (skip(digits, 0, u8::is_ascii_digit, ""), parse_offset(digits)) {
@@ -70,15 +76,16 @@ pub(super) fn parse_zone(name: &str) -> InputResult<Zone> {
     }
 }
 
+/// Resolves the zone of `AT TIME ZONE` or a similar argument. A bare offset counts westward.
 pub fn resolve_zone(name: &str) -> SqlResult<Zone> {
-    parse_zone(&name.to_ascii_lowercase()).map_err(|it| it.describe(name, Type::TimestampTz))
+    parse_zone(&name.to_ascii_lowercase()).map_err(|error| error.describe(name, Type::TimestampTz))
 }
 
 /// Like `resolve_zone`, except that a bare offset needs a sign and counts eastward.
 pub fn resolve_iso_zone(name: &str) -> SqlResult<Zone> {
     let offset = match name.split_at_checked(1) {
         Some(("+", digits)) => parse_offset(digits),
-        Some(("-", digits)) => parse_offset(digits).map(|it| -it),
+        Some(("-", digits)) => parse_offset(digits).map(|offset| -offset),
         _ if name.starts_with(char::is_numeric) => Err(InvalidFormat),
         _ => return resolve_zone(name),
     };

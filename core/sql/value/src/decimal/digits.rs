@@ -1,14 +1,25 @@
-//! Unsigned big integers: little-endian limbs in base 10^9, without leading zeros.
+//! Unsigned big integers, which hold the magnitudes of decimals.
 //!
-//! `Digits` and variables named `digits` hold limbs, of nine decimal digits each. Zero has no
-//! limbs.
+//! A number is a list of *limbs* in base 10^9, with the least significant first. For example,
+//! 123,456,789,012 is `[456_789_012, 123]`. A decimal base makes printing and scaling by powers of
+//! ten cheap, and the product of two limbs still fits in 64 bits. The operations are those taught
+//! at school, with a limb in place of a digit.
+//!
+//! Invariant: the last limb is not zero, so zero has no limbs.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cmp::Ordering;
 
+/// The limbs of one number.
 pub(super) type Digits = Vec<u32>;
+
+/// The result of a division of big integers.
+pub(super) struct Division {
+    pub(super) quotient: Digits,
+    pub(super) remainder: Digits,
+}
 
 const LIMB_DIGITS: usize = 9;
 const BASE: u64 = 1_000_000_000;
@@ -35,10 +46,11 @@ pub(super) fn to_u128(digits: &[u32]) -> Option<u128> {
     (digits.len() <= 4).then(|| digits.iter().rev().fold(0, append_limb))
 }
 
+/// `text` must consist of decimal digits.
 pub(super) fn parse(text: &str) -> Digits {
     let groups = text.as_bytes().rchunks(LIMB_DIGITS);
     let value =
-        |group: &[u8]| group.iter().fold(0, |result, it| result * 10 + u32::from(it - b'0'));
+        |group: &[u8]| group.iter().fold(0, |result, digit| result * 10 + u32::from(digit - b'0'));
     trimmed(groups.map(value).collect())
 }
 
@@ -46,14 +58,14 @@ pub(super) fn parse(text: &str) -> Digits {
 pub(super) fn to_text(digits: &[u32]) -> String {
     let mut groups = digits.iter().rev();
     let mut text = groups.next().map_or_else(String::new, ToString::to_string);
-    groups.for_each(|it| text += &format!("{it:09}"));
+    groups.for_each(|limb| text += &format!("{limb:09}"));
     text
 }
 
 /// The number of decimal digits, not of limbs.
 pub(super) fn digit_count(digits: &[u32]) -> usize {
     let top_limb_digits =
-        digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);
+        digits.last().map_or(0, |limb| limb.checked_ilog10().unwrap_or(0) as usize + 1);
     digits.len().saturating_sub(1) * LIMB_DIGITS + top_limb_digits
 }
 
@@ -74,7 +86,7 @@ pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
     trimmed(result)
 }
 
-/// Subtracts `right`, which must not exceed `minuend`.
+/// The number to subtract must not exceed `minuend`.
 pub(super) fn difference(minuend: &[u32], subtrahend_limbs: &[u32]) -> Digits {
     let mut result = minuend.to_vec();
     let mut borrow = 0;
@@ -108,19 +120,22 @@ pub(super) fn mul_pow10(digits: &[u32], exponent: usize) -> Digits {
 
 pub(super) fn div_pow10(digits: &[u32], exponent: usize) -> Digits {
     let high_limbs = digits.get(exponent / LIMB_DIGITS..).unwrap_or_default();
-    div_rem_limb(high_limbs, 10_u32.pow((exponent % LIMB_DIGITS) as u32)).0
+    div_rem_limb(high_limbs, 10_u32.pow((exponent % LIMB_DIGITS) as u32)).quotient
 }
 
-/// A zero divisor yields quotient 0.
-pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
+/// Long division, by Knuth's Algorithm D (TAOCP 4.3.1). A zero divisor yields the quotient 0.
+///
+/// As on paper, each step guesses one limb of the quotient from the leading limbs, and subtracts
+/// that multiple of the divisor from the remainder.
+pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> Division {
     if let [divisor] = divisor {
         return div_rem_limb(digits, *divisor);
     }
     if divisor.is_empty() || compare(digits, divisor).is_lt() {
-        return (Digits::new(), digits.to_vec());
+        return Division { quotient: Digits::new(), remainder: digits.to_vec() };
     }
-    // Knuth's Algorithm D (TAOCP 4.3.1). Scale both operands so that the divisor's top limb is at
-    // least `BASE / 2`. A quotient limb estimated from the top limbs is then at most 2 too high.
+    // Scale both operands so that the divisor's top limb is at least `BASE / 2`. A quotient limb
+    // that is estimated from the top limbs is then at most 2 too high.
     let normalizer = (BASE / (u64::from(divisor[divisor.len() - 1]) + 1)) as u32;
     let (mut remainder, divisor) =
         (product(digits, &[normalizer]), product(divisor, &[normalizer]));
@@ -134,6 +149,7 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
             u64::from(remainder[pos + width]) * BASE + u64::from(remainder[pos + width - 1]);
         let (mut estimate, mut estimate_remainder) =
             (partial_dividend / divisor_top, partial_dividend % divisor_top);
+        // The divisor's second limb exposes almost every estimate that is too high.
         while estimate >= BASE
             || estimate * divisor_second
                 > estimate_remainder * BASE + u64::from(remainder[pos + width - 2])
@@ -145,21 +161,24 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
             }
         }
         if !sub_mul(&mut remainder[pos..=pos + width], &divisor, estimate) {
-            // Still one too high: add the divisor back.
+            // The estimate was still one too high.
             estimate -= 1;
-            let mut carry = 0;
-            for (limb, divisor_limb) in
-                remainder[pos..=pos + width].iter_mut().zip(divisor.iter().chain(&[0]))
-            {
-                carry += u64::from(*limb) + u64::from(*divisor_limb);
-                *limb = (carry % BASE) as u32;
-                carry /= BASE;
-            }
+            add_back(&mut remainder[pos..=pos + width], &divisor);
         }
         quotient[pos] = estimate as u32;
     }
-    let (unscaled_remainder, _) = div_rem_limb(&trimmed(remainder), normalizer);
-    (trimmed(quotient), unscaled_remainder)
+    let remainder = div_rem_limb(&trimmed(remainder), normalizer).quotient;
+    Division { quotient: trimmed(quotient), remainder }
+}
+
+/// Adds `divisor` in place after `sub_mul` has underflowed. The final carry cancels that borrow.
+fn add_back(remainder: &mut [u32], divisor: &[u32]) {
+    let mut carry = 0;
+    for (limb, divisor_limb) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
+        carry += u64::from(*limb) + u64::from(*divisor_limb);
+        *limb = (carry % BASE) as u32;
+        carry /= BASE;
+    }
 }
 
 /// Subtracts `divisor * quotient` in place; returns false on underflow.
@@ -178,21 +197,21 @@ fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
     borrow == 0
 }
 
-fn div_rem_limb(digits: &[u32], divisor: u32) -> (Digits, Digits) {
+fn div_rem_limb(digits: &[u32], divisor: u32) -> Division {
     let (mut quotient, mut remainder) = (digits.to_vec(), 0);
     for limb in quotient.iter_mut().rev() {
         let partial_dividend = remainder * BASE + u64::from(*limb);
         *limb = (partial_dividend / u64::from(divisor)) as u32;
         remainder = partial_dividend % u64::from(divisor);
     }
-    (trimmed(quotient), from_u128(remainder.into()))
+    Division { quotient: trimmed(quotient), remainder: from_u128(remainder.into()) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::{
-        Digits, compare, difference, digit_count, div_rem, from_u128, mul_pow10, parse, product,
-        sum, to_text,
+        Digits, Division, compare, difference, digit_count, div_rem, from_u128, mul_pow10, parse,
+        product, sum, to_text,
     };
     use shardlab_base::Rng;
 
@@ -215,7 +234,7 @@ mod tests {
             if divisor.is_empty() {
                 continue;
             }
-            let (quotient, remainder) = div_rem(&number, &divisor);
+            let Division { quotient, remainder } = div_rem(&number, &divisor);
             assert!(compare(&remainder, &divisor).is_lt(), "{number:?} / {divisor:?}");
             assert_eq!(
                 sum(&product(&quotient, &divisor), &remainder),

@@ -1,7 +1,13 @@
 //! Arbitrary-precision decimals with the semantics of PostgreSQL's NUMERIC.
 //!
-//! A value is `mantissa / 10^scale`. Mantissas beyond 64 bits are heap-allocated; `limits` bounds
-//! the number of digits.
+//! A double cannot hold 0.1 exactly, which rules it out for money. A decimal is instead an integer,
+//! the *mantissa*, divided by a power of ten, whose exponent is the *scale*. For example, 1.50 has
+//! the mantissa 150 and the scale 2. To add 0.125 to it, both are brought to scale 3, and then the
+//! integers 1500 and 125 are added. A product multiplies the mantissas and adds the scales.
+//!
+//! Most mantissas fit in 64 bits, so the basic operations first try machine integers. They fall
+//! back on the big integers of the `digits` module, which consist of *limbs* of nine decimal digits
+//! each. The *magnitude* is the mantissa without its sign.
 
 mod digits;
 mod divide;
@@ -19,6 +25,7 @@ use alloc::rc::Rc;
 use core::cmp::Ordering;
 use digits::Digits;
 
+/// An exact decimal number, `mantissa / 10^scale`. Numbers that differ only in scale are equal.
 #[derive(Clone, Debug)]
 pub enum Decimal {
     /// The mantissa fits in 64 bits.
@@ -29,12 +36,20 @@ pub enum Decimal {
     Long(Rc<BigDecimal>),
 }
 
+/// The heap-allocated form of a [`Decimal`], for a mantissa beyond 64 bits.
 #[derive(Debug)]
 pub struct BigDecimal {
     negative: bool,
     /// The mantissa's magnitude, as little-endian limbs in base 10^9.
     digits: Digits,
     scale: u16,
+}
+
+/// Two mantissas or magnitudes that have been brought to the larger of their scales.
+struct Aligned<T> {
+    left: T,
+    right: T,
+    scale: usize,
 }
 
 fn pow10(power: usize) -> Option<i128> {
@@ -59,6 +74,7 @@ impl From<i64> for Decimal {
 }
 
 impl Decimal {
+    /// The number `mantissa / 10^scale`. Fails if it has too many digits.
     pub fn new(mantissa: i128, scale: usize) -> SqlResult<Self> {
         match (i64::try_from(mantissa), u16::try_from(scale)) {
             (Ok(mantissa), Ok(scale)) if usize::from(scale) <= limits::MAX_NUMERIC_DIGITS => {
@@ -68,13 +84,15 @@ impl Decimal {
         }
     }
 
+    /// Builds a number from its sign and magnitude, in the short form if it fits.
     fn from_digits(negative: bool, digits: Digits, scale: usize) -> SqlResult<Self> {
         let integer_digits = digits::digit_count(&digits).saturating_sub(scale);
         if scale > limits::MAX_NUMERIC_DIGITS || integer_digits > limits::MAX_NUMERIC_DIGITS {
             return Err(overflow_error());
         }
-        let magnitude = digits::to_u128(&digits).and_then(|it| i128::try_from(it).ok());
-        let mantissa = magnitude.and_then(|it| i64::try_from(if negative { -it } else { it }).ok());
+        let magnitude = digits::to_u128(&digits).and_then(|wide| i128::try_from(wide).ok());
+        let signed = magnitude.map(|magnitude| if negative { -magnitude } else { magnitude });
+        let mantissa = signed.and_then(|wide| i64::try_from(wide).ok());
         Ok(match mantissa {
             Some(mantissa) => Self::Short { mantissa, scale: scale as u16 },
             None => Self::Long(Rc::new(BigDecimal { negative, digits, scale: scale as u16 })),
@@ -102,6 +120,7 @@ impl Decimal {
         matches!(self, Self::Short { mantissa: 0, .. })
     }
 
+    /// The magnitude as limbs.
     fn digits(&self) -> Cow<'_, [u32]> {
         match self {
             Self::Short { mantissa, .. } => {
@@ -116,7 +135,7 @@ impl Decimal {
     pub fn size_bytes(&self) -> u64 {
         let count = match self {
             Self::Short { mantissa, .. } => {
-                mantissa.unsigned_abs().checked_ilog10().map_or(0, |it| it + 1)
+                mantissa.unsigned_abs().checked_ilog10().map_or(0, |exponent| exponent + 1)
             }
             Self::Long(long) => digits::digit_count(&long.digits) as u32,
         };
@@ -151,9 +170,8 @@ impl Decimal {
         }
     }
 
-    /// Both mantissas at the larger scale, and that scale. `None` unless both values are `Short`
-    /// and the rescaled mantissas fit in 128 bits.
-    fn mantissas_at_common_scale(&self, other: &Self) -> Option<(i128, i128, usize)> {
+    /// Returns `None` unless both values are `Short` and the rescaled mantissas fit in 128 bits.
+    fn mantissas_at_common_scale(&self, other: &Self) -> Option<Aligned<i128>> {
         let (
             Self::Short { mantissa: left, scale },
             Self::Short { mantissa: right, scale: right_scale },
@@ -164,39 +182,36 @@ impl Decimal {
         let (left, right) = (i128::from(*left), i128::from(*right));
         let max_scale = usize::from(*scale.max(right_scale));
         if scale == right_scale {
-            return Some((left, right, max_scale));
+            return Some(Aligned { left, right, scale: max_scale });
         }
         let rescale = |mantissa: i128, scale: u16| {
             mantissa.checked_mul(pow10(max_scale - usize::from(scale))?)
         };
-        Some((rescale(left, *scale)?, rescale(right, *right_scale)?, max_scale))
+        let (left, right) = (rescale(left, *scale)?, rescale(right, *right_scale)?);
+        Some(Aligned { left, right, scale: max_scale })
     }
 
-    fn digits_at_common_scale(&self, other: &Self) -> (Digits, Digits, usize) {
-        let max_scale = self.scale().max(other.scale());
-        let rescale = |it: &Self| digits::mul_pow10(&it.digits(), max_scale - it.scale());
-        (rescale(self), rescale(other), max_scale)
+    fn digits_at_common_scale(&self, other: &Self) -> Aligned<Digits> {
+        let scale = self.scale().max(other.scale());
+        let rescale = |number: &Self| digits::mul_pow10(&number.digits(), scale - number.scale());
+        Aligned { left: rescale(self), right: rescale(other), scale }
     }
 
     pub fn try_add(&self, other: &Self) -> SqlResult<Self> {
-        if let Some((left, right, scale)) = self.mantissas_at_common_scale(other)
+        if let Some(Aligned { left, right, scale }) = self.mantissas_at_common_scale(other)
             && let Some(sum) = left.checked_add(right)
         {
             return Self::new(sum, scale);
         }
-        let (magnitude, other_magnitude, scale) = self.digits_at_common_scale(other);
-        let (negative, other_negative) = (self.is_negative(), other.is_negative());
-        if negative == other_negative {
-            return Self::from_digits(negative, digits::sum(&magnitude, &other_magnitude), scale);
+        let Aligned { left, right, scale } = self.digits_at_common_scale(other);
+        // With opposite signs, the smaller magnitude is subtracted and the larger decides the sign.
+        if self.is_negative() == other.is_negative() {
+            Self::from_digits(self.is_negative(), digits::sum(&left, &right), scale)
+        } else if digits::compare(&left, &right).is_lt() {
+            Self::from_digits(other.is_negative(), digits::difference(&right, &left), scale)
+        } else {
+            Self::from_digits(self.is_negative(), digits::difference(&left, &right), scale)
         }
-        if digits::compare(&magnitude, &other_magnitude).is_lt() {
-            return Self::from_digits(
-                other_negative,
-                digits::difference(&other_magnitude, &magnitude),
-                scale,
-            );
-        }
-        Self::from_digits(negative, digits::difference(&magnitude, &other_magnitude), scale)
     }
 
     fn try_mul(&self, other: &Self) -> SqlResult<Self> {
@@ -214,18 +229,15 @@ impl Decimal {
 impl Ord for Decimal {
     /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((left, right, _)) = self.mantissas_at_common_scale(other) {
+        if let Some(Aligned { left, right, .. }) = self.mantissas_at_common_scale(other) {
             return left.cmp(&right);
         }
-        match (self.is_negative(), other.is_negative()) {
-            (true, false) => Ordering::Less,
-            (false, true) => Ordering::Greater,
-            (negative, _) => {
-                let (left, right, _) = self.digits_at_common_scale(other);
-                let order = digits::compare(&left, &right);
-                if negative { order.reverse() } else { order }
-            }
+        if self.is_negative() != other.is_negative() {
+            return if self.is_negative() { Ordering::Less } else { Ordering::Greater };
         }
+        let Aligned { left, right, .. } = self.digits_at_common_scale(other);
+        let order = digits::compare(&left, &right);
+        if self.is_negative() { order.reverse() } else { order }
     }
 }
 

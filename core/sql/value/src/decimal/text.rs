@@ -1,7 +1,8 @@
-//! Conversions between decimals, strings and doubles.
+//! Converts decimals to and from strings and doubles.
 //!
-//! A decimal is an integer mantissa divided by `10^scale`. `Decimal::Short` has a 64-bit mantissa.
-//! The `digits` module and method represent its magnitude as a big integer with base-10^9 limbs.
+//! The parser joins the digits on both sides of the point into the mantissa, and derives the scale
+//! from the length of the fraction and the exponent. For example, `1.50e-1` has the mantissa 150
+//! and the scale 3. The parent module defines the terms.
 
 use super::{Decimal, digits, overflow_error};
 use crate::error::unsupported;
@@ -21,6 +22,8 @@ impl fmt::Display for Decimal {
     }
 }
 
+/// PostgreSQL's limits, which exceed this engine's. A number between the two is reported as
+/// unsupported instead of as an overflow.
 const POSTGRES_MAX_INTEGER_DIGITS: i64 = 131_072;
 const POSTGRES_MAX_SCALE: i64 = 16_383;
 
@@ -28,17 +31,14 @@ impl Decimal {
     /// Returns `None` for invalid syntax and an error on overflow.
     pub fn parse(text: &str) -> SqlResult<Option<Self>> {
         let text = text.trim();
-        let (negative, unsigned_text) = match text.as_bytes().first() {
-            Some(b'-') => (true, &text[1..]),
-            Some(b'+') => (false, &text[1..]),
-            _ => (false, text),
-        };
+        let negative = text.starts_with('-');
+        let unsigned_text = text.strip_prefix(['+', '-']).unwrap_or(text);
         let (mantissa, exponent) = match unsigned_text.split_once(['e', 'E']) {
             Some((mantissa, exponent)) => (mantissa, Some(exponent)),
             None => (unsigned_text, None),
         };
         let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let is_digits = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
+        let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         if integer_part.len() + fraction.len() == 0
             || !is_digits(integer_part)
             || !is_digits(fraction)

@@ -1,4 +1,5 @@
-//! Conversions between JSON and other SQL values.
+//! Conversions between JSON and other SQL values: the casts from and to `json` and `jsonb`, and the
+//! text that `to_json` and the JSON constructors build.
 
 use super::parse::validate;
 use super::{Json, check_size, quote};
@@ -66,6 +67,7 @@ pub fn json_key(value: &Value) -> SqlResult<String> {
     Err(SqlError::new(SqlState::InvalidParameterValue, message))
 }
 
+/// The unquoted text of a value. Timestamps take the ISO 8601 form `2024-01-31T12:30:00+00:00`.
 fn scalar_text(value: &Value) -> String {
     let text = value.to_text(Dialect::Postgres);
     match value {
@@ -77,6 +79,7 @@ fn scalar_text(value: &Value) -> String {
     }
 }
 
+/// The JSON text of an array element or record field. A CHAR(n) gets its padding back.
 fn member_json(member: &Value, data_type: Type) -> SqlResult<String> {
     match member {
         Value::Text(_) => Ok(quote(&member_text(member, data_type))),
@@ -84,6 +87,7 @@ fn member_json(member: &Value, data_type: Type) -> SqlResult<String> {
     }
 }
 
+/// Turns the flat `elements` of an SQL array into JSON arrays, with one level for each dimension.
 fn array_text(
     elements: &[Value],
     dimensions: &[Dimension],
@@ -91,10 +95,10 @@ fn array_text(
     separator: &str,
 ) -> SqlResult<String> {
     let items: SqlResult<Vec<_>> = match dimensions {
-        [] | [_] => elements.iter().map(|it| member_json(it, element_type)).collect(),
+        [] | [_] => elements.iter().map(|element| member_json(element, element_type)).collect(),
         [outer, inner @ ..] => {
             let rows = elements.chunks(elements.len() / outer.count());
-            rows.map(|it| array_text(it, inner, element_type, ",")).collect()
+            rows.map(|row| array_text(row, inner, element_type, ",")).collect()
         }
     };
     Ok(format!("[{}]", items?.join(separator)))

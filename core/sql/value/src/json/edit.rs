@@ -1,4 +1,9 @@
-//! Changes to a `jsonb` document at a path of keys and array indexes.
+//! Changes a `jsonb` document at a path, for `jsonb_set`, `jsonb_insert`, `#-` and assignments.
+//!
+//! Documents are immutable and share their subtrees. An edit therefore descends along the path, and
+//! copies only the containers that it passes. Each *step* of the path is a key if it meets an
+//! object, and an index if it meets an array. For example, setting the path `{a,1}` in
+//! `{"a": [1, 2], "b": [3]}` copies the object and the array under `a`, but shares that under `b`.
 
 use super::{Json, check_depth, check_size};
 use crate::{SqlError, SqlResult, SqlState, Value};
@@ -6,6 +11,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// The change to make at the end of a path. The variants differ in how they treat a missing step.
 #[derive(Clone, Copy)]
 pub enum Edit<'j> {
     Delete,
@@ -15,12 +21,14 @@ pub enum Edit<'j> {
     Set(&'j Json),
     /// Subscript assignment: creates the whole path and pads arrays with nulls.
     Assign(&'j Json),
+    /// Adds an element before or after an existing one, or adds a key that must not exist yet.
     Insert {
         value: &'j Json,
         after: bool,
     },
 }
 
+/// The array index that a step spells, if it is an integer.
 pub fn parse_index(step: &str) -> Option<i64> {
     step.trim_start().parse::<i32>().ok().map(i64::from)
 }
@@ -28,7 +36,7 @@ pub fn parse_index(step: &str) -> Option<i64> {
 /// The position of an existing element. A negative index counts from the end.
 pub fn resolve_index(index: i64, length: usize) -> Option<usize> {
     let index = if index < 0 { index + length as i64 } else { index };
-    usize::try_from(index).ok().filter(|it| *it < length)
+    usize::try_from(index).ok().filter(|position| *position < length)
 }
 
 fn existing_key_error() -> SqlError {
@@ -36,7 +44,7 @@ fn existing_key_error() -> SqlError {
 }
 
 impl Edit<'_> {
-    /// `path` consists of text values.
+    /// Returns the edited document. `path` consists of text values.
     pub fn apply(self, json: &Json, path: &[Value]) -> SqlResult<Json> {
         let Some((step, rest)) = path.split_first() else { return Ok(json.clone()) };
         let Value::Text(step) = step else {
@@ -62,16 +70,16 @@ impl Edit<'_> {
         key: &Rc<str>,
         rest: &[Value],
     ) -> SqlResult<Json> {
-        match (members.iter().position(|it| it.0 == *key), self) {
-            (None, _) => members.extend(self.create(rest)?.map(|it| (key.clone(), it))),
-            (Some(pos), _) if !rest.is_empty() => {
-                members[pos].1 = self.apply(&members[pos].1, rest)?;
-            }
-            (Some(pos), Self::Delete) => drop(members.remove(pos)),
-            (Some(_), Self::Insert { .. }) => return Err(existing_key_error()),
-            (Some(pos), Self::Replace(value) | Self::Set(value) | Self::Assign(value)) => {
-                members[pos].1 = value.clone();
-            }
+        let Some(pos) = members.iter().position(|(other, _)| other == key) else {
+            members.extend(self.create(rest)?.map(|value| (key.clone(), value)));
+            return Ok(Json::object(members));
+        };
+        let (_, child) = &mut members[pos];
+        match self {
+            _ if !rest.is_empty() => *child = self.apply(child, rest)?,
+            Self::Delete => drop(members.remove(pos)),
+            Self::Insert { .. } => return Err(existing_key_error()),
+            Self::Replace(value) | Self::Set(value) | Self::Assign(value) => *child = value.clone(),
         }
         Ok(Json::object(members))
     }
@@ -82,6 +90,7 @@ impl Edit<'_> {
                 pad(&mut items, index)?;
                 items.extend(self.create(rest)?);
             }
+            // An index beyond either end adds the value at that end.
             (None, _) if index < 0 => drop(items.splice(..0, self.create(rest)?)),
             (None, _) => items.extend(self.create(rest)?),
             (Some(pos), _) if !rest.is_empty() => items[pos] = self.apply(&items[pos], rest)?,
@@ -96,7 +105,8 @@ impl Edit<'_> {
         Ok(Json::Array(items.into()))
     }
 
-    /// The value to add for a missing step that `rest` follows.
+    /// The value to add for a missing step that `rest` follows, or `None` if this edit adds
+    /// nothing.
     fn create(self, rest: &[Value]) -> SqlResult<Option<Json>> {
         match (self, rest.first()) {
             (Self::Set(value) | Self::Assign(value) | Self::Insert { value, .. }, None) => {
@@ -104,7 +114,7 @@ impl Edit<'_> {
             }
             (Self::Assign(_), Some(step)) => {
                 check_depth(rest.len())?;
-                let is_index = matches!(step, Value::Text(it) if parse_index(it).is_some());
+                let is_index = matches!(step, Value::Text(text) if parse_index(text).is_some());
                 let empty = if is_index { Json::Array([].into()) } else { Json::Object([].into()) };
                 self.apply(&empty, rest).map(Some)
             }
@@ -113,6 +123,7 @@ impl Edit<'_> {
     }
 }
 
+/// Extends `items` with nulls to `length`, which is negative for an index before the first item.
 fn pad(items: &mut Vec<Json>, length: i64) -> SqlResult<()> {
     let length = usize::try_from(length).map_err(|_| {
         let message = format!("path element is out of range: {length}");

@@ -1,4 +1,4 @@
-//! `jsonb` output.
+//! Prints `jsonb` documents exactly as PostgreSQL does, either on one line or indented.
 
 use super::Json;
 use alloc::string::String;
@@ -25,7 +25,7 @@ fn write_json(out: &mut Formatter<'_>, json: &Json, depth: usize) -> fmt::Result
         Json::Number(number) => write!(out, "{number}"),
         Json::Boolean(truth) => write!(out, "{truth}"),
         Json::Array(items) => {
-            write_container(out, ["[", "]"], &mut items.iter().map(|it| (None, it)), depth)
+            write_container(out, ["[", "]"], &mut items.iter().map(|item| (None, item)), depth)
         }
         Json::Object(members) => {
             let mut children = members.iter().map(|(key, value)| (Some(&**key), value));
@@ -34,6 +34,7 @@ fn write_json(out: &mut Formatter<'_>, json: &Json, depth: usize) -> fmt::Result
     }
 }
 
+/// Writes an array or object. Each child is a value, with its key if it has one.
 fn write_container(
     out: &mut Formatter<'_>,
     [open, close]: [&str; 2],
@@ -55,6 +56,7 @@ fn write_container(
     out.write_str(close)
 }
 
+/// Starts an indented line, but only in the layout of `jsonb_pretty`.
 fn break_line(out: &mut Formatter<'_>, depth: usize) -> fmt::Result {
     if out.alternate() { write!(out, "\n{:1$}", "", depth * INDENT) } else { Ok(()) }
 }

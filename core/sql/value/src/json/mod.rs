@@ -1,5 +1,8 @@
-//! JSON values. `jsonb` is a normalized tree, [`Json`]. `json` is validated text, `Value::Json`,
-//! which keeps whitespace, key order and duplicate keys and is read through [`RawNode`].
+//! PostgreSQL's two JSON types.
+//!
+//! A `jsonb` value is a normalized tree, [`Json`], which this file defines together with its order,
+//! hash and containment test. A `json` value is validated text, `Value::Json`, which keeps white
+//! space, key order and duplicate keys. It is read through [`RawNode`].
 
 mod convert;
 mod edit;
@@ -27,7 +30,7 @@ pub enum Json {
     Number(Decimal),
     Boolean(bool),
     Array(Rc<[Self]>),
-    /// Invariant: keys are unique and sorted by `key_order`.
+    /// The members as keys and values. Invariant: the keys are unique and sorted by `key_order`.
     Object(Rc<[(Rc<str>, Self)]>),
 }
 
@@ -36,6 +39,7 @@ fn key_order(left: &str, right: &str) -> Ordering {
     (left.len(), left).cmp(&(right.len(), right))
 }
 
+/// Fails if a document is nested too deeply for the recursive functions that process it.
 pub fn check_depth(depth: usize) -> SqlResult<()> {
     if depth <= limits::MAX_JSON_DEPTH {
         return Ok(());
@@ -55,9 +59,10 @@ pub fn check_size(bytes: u64) -> SqlResult<()> {
 impl Json {
     /// Builds an object. The last of several equal keys wins.
     pub fn object(mut members: Vec<(Rc<str>, Self)>) -> Self {
+        // The sort is stable and `dedup_by` keeps the first, which after reversing is the last.
         members.reverse();
-        members.sort_by(|left, right| key_order(&left.0, &right.0));
-        members.dedup_by(|left, right| left.0 == right.0);
+        members.sort_by(|(left, _), (right, _)| key_order(left, right));
+        members.dedup_by(|(left, _), (right, _)| left == right);
         Self::Object(members.into())
     }
 
@@ -71,13 +76,14 @@ impl Json {
     pub fn depth(&self) -> usize {
         let deepest_child = match self {
             Self::Array(items) => items.iter().map(Self::depth).max(),
-            Self::Object(members) => members.iter().map(|it| it.1.depth()).max(),
+            Self::Object(members) => members.iter().map(|(_, value)| value.depth()).max(),
             _ => None,
         };
         deepest_child.map_or(0, |depth| depth + 1)
     }
 
-    /// Modeled size: as in PostgreSQL, each key and value has a four-byte header.
+    /// The size that the simulator assumes. As in PostgreSQL, each key and value has a four-byte
+    /// header.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         4 + match self {
@@ -99,6 +105,7 @@ impl Json {
         ["null", "string", "number", "boolean", "array", "object"][usize::from(self.rank())]
     }
 
+    /// The position of the value's type in PostgreSQL's sort order.
     fn rank(&self) -> u8 {
         match self {
             Self::Null => 0,
@@ -112,7 +119,9 @@ impl Json {
 
     pub fn field(&self, key: &str) -> Option<&Self> {
         let Self::Object(members) = self else { return None };
-        members.binary_search_by(|it| key_order(&it.0, key)).ok().map(|pos| &members[pos].1)
+        let position = members.binary_search_by(|(other, _)| key_order(other, key)).ok()?;
+        let (_, value) = &members[position];
+        Some(value)
     }
 
     /// The elements of an array; any other value is its own only element.
@@ -123,7 +132,7 @@ impl Json {
     /// The top-level keys or string elements, which the `?` operators search.
     pub fn keys(&self) -> BTreeSet<&str> {
         match self {
-            Self::Object(members) => members.iter().map(|it| &*it.0).collect(),
+            Self::Object(members) => members.iter().map(|(key, _)| &**key).collect(),
             _ => self.as_elements().iter().filter_map(Self::as_str).collect(),
         }
     }
@@ -132,7 +141,9 @@ impl Json {
         if let Self::String(text) = self { Some(text) } else { None }
     }
 
-    /// The `@>` operator. Only a top-level array contains a bare scalar.
+    /// The `@>` operator, which tests whether `other` is a part of this document with the same
+    /// structure. For example, `{"a": [1, 2], "b": 3}` contains `{"a": [2]}`, but not `{"a": 2}`.
+    /// Only a top-level array contains a bare scalar.
     pub fn contains(&self, other: &Self) -> SqlResult<bool> {
         if other.is_scalar() {
             return Ok(self.as_elements().contains(other));
@@ -146,24 +157,29 @@ impl Json {
         Ok(is_contained)
     }
 
+    /// The recursive part of `contains`. Each call spends one unit of `budget`.
     fn covers(&self, other: &Self, budget: &mut u32) -> bool {
         *budget = budget.saturating_sub(1);
         match (self, other) {
             _ if *budget == 0 => false,
-            (Self::Object(_), Self::Object(wanted)) => wanted
-                .iter()
-                .all(|(key, value)| self.field(key).is_some_and(|it| it.covers(value, budget))),
+            (Self::Object(_), Self::Object(wanted)) => wanted.iter().all(|(key, value)| {
+                self.field(key).is_some_and(|field| field.covers(value, budget))
+            }),
             (Self::Array(items), Self::Array(wanted)) => {
-                wanted.iter().all(|value| items.iter().any(|it| it.covers(value, budget)))
+                wanted.iter().all(|value| items.iter().any(|item| item.covers(value, budget)))
             }
             _ => self == other,
         }
     }
 
+    /// Compares by type first. Of two containers, the shorter is the smaller, and only equal
+    /// lengths make their contents matter.
     fn cmp_nested(&self, other: &Self) -> Ordering {
         fn by_length<T>(left: &[T], right: &[T], cmp: fn(&T, &T) -> Ordering) -> Ordering {
-            let by_length = left.len().cmp(&right.len());
-            left.iter().zip(right).fold(by_length, |order, (a, b)| order.then_with(|| cmp(a, b)))
+            left.len().cmp(&right.len()).then_with(|| {
+                let mut orders = left.iter().zip(right).map(|(left, right)| cmp(left, right));
+                orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+            })
         }
         match (self, other) {
             (Self::String(left), Self::String(right)) => left.cmp(right),
@@ -171,7 +187,9 @@ impl Json {
             (Self::Boolean(left), Self::Boolean(right)) => left.cmp(right),
             (Self::Array(left), Self::Array(right)) => by_length(left, right, Self::cmp_nested),
             (Self::Object(left), Self::Object(right)) => {
-                by_length(left, right, |a, b| a.0.cmp(&b.0).then_with(|| a.1.cmp_nested(&b.1)))
+                by_length(left, right, |(left_key, left_value), (right_key, right_value)| {
+                    left_key.cmp(right_key).then_with(|| left_value.cmp_nested(right_value))
+                })
             }
             _ => self.rank().cmp(&other.rank()),
         }
@@ -200,7 +218,7 @@ impl Hash for Json {
             Self::String(text) => state.write(text.as_bytes()),
             Self::Number(number) => Value::Numeric(number.clone()).hash(state),
             Self::Boolean(truth) => state.write_u8((*truth).into()),
-            Self::Array(items) => items.iter().for_each(|it| it.hash(state)),
+            Self::Array(items) => items.iter().for_each(|item| item.hash(state)),
             Self::Object(members) => members.iter().for_each(|(key, value)| {
                 state.write(key.as_bytes());
                 value.hash(state);

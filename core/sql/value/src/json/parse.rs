@@ -1,5 +1,9 @@
-//! JSON input. Documents are parsed one level at a time, which keeps the exact text of numbers
-//! and of the parts of a `json` value.
+//! Parses JSON text.
+//!
+//! The tree of `serde_json` would round numbers to doubles and forget the spelling of the text.
+//! Both matter here: `jsonb` keeps every digit, and a part of a `json` value keeps its white space.
+//! So `serde_json` only splits one level at a time, and leaves the children as slices of the text.
+//! For example, `[1.10, {"a" : 2}]` becomes a `RawNode::Array` of `1.10` and `{"a" : 2}`.
 
 use super::{Json, check_depth, quote};
 use crate::{Decimal, SqlError, SqlResult, SqlState};
@@ -69,7 +73,8 @@ impl<'t> RawNode<'t> {
             Some(b'{') => {
                 let mut reader = serde_json::Deserializer::from_str(text);
                 let members = reader.deserialize_map(MemberVisitor).map_err(syntax_error)?;
-                let members = members.iter().map(|(key, it)| Ok((unquote(key.get())?, it.get())));
+                let members =
+                    members.iter().map(|(key, value)| Ok((unquote(key.get())?, value.get())));
                 Self::Object(members.collect::<SqlResult<_>>()?)
             }
             _ => Self::Number(text),
@@ -87,7 +92,8 @@ impl<'t> RawNode<'t> {
         }
     }
 
-    /// Removes whitespace and the object members that are null.
+    /// Removes white space and the object members that are null. `depth` is the nesting of `text`
+    /// within its document.
     pub fn strip_nulls(text: &str, depth: usize) -> SqlResult<String> {
         check_depth(depth)?;
         let strip = |child| RawNode::strip_nulls(child, depth + 1);
@@ -97,8 +103,9 @@ impl<'t> RawNode<'t> {
                 format!("[{}]", items?.join(","))
             }
             RawNode::Object(members) => {
-                let kept = members.into_iter().filter(|it| it.1 != "null");
-                let kept = kept.map(|(key, it)| Ok(format!("{}:{}", quote(&key), strip(it)?)));
+                let kept = members.into_iter().filter(|(_, value)| *value != "null");
+                let kept =
+                    kept.map(|(key, value)| Ok(format!("{}:{}", quote(&key), strip(value)?)));
                 format!("{{{}}}", kept.collect::<SqlResult<Vec<_>>>()?.join(","))
             }
             RawNode::String(text) => quote(&text),
@@ -109,7 +116,7 @@ impl<'t> RawNode<'t> {
 
 impl Json {
     pub fn parse(text: &str) -> SqlResult<Self> {
-        Self::parse_nested(validate(text)?, 0)
+        Self::parse_nested(validate(text)?, /* depth */ 0)
     }
 
     fn parse_nested(text: &str, depth: usize) -> SqlResult<Self> {
@@ -126,7 +133,8 @@ impl Json {
                 Self::Array(items.into_iter().map(parse).collect::<SqlResult<_>>()?)
             }
             RawNode::Object(members) => {
-                let members = members.into_iter().map(|(key, it)| Ok((key.into(), parse(it)?)));
+                let members =
+                    members.into_iter().map(|(key, value)| Ok((key.into(), parse(value)?)));
                 Self::object(members.collect::<SqlResult<_>>()?)
             }
         })

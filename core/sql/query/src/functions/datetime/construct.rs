@@ -7,7 +7,8 @@ use super::{DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ};
 use crate::functions::args::Args;
 use crate::functions::{Builtin, FLOAT8, INT, TEXT};
 use shardlab_sql_value::datetime::calendar::{
-    MICROS_PER_DAY, MICROS_PER_MINUTE, UNIX_EPOCH_DAY, checked_date, checked_timestamp, day_number,
+    DayAndTime, MICROS_PER_DAY, MICROS_PER_MINUTE, UNIX_EPOCH_DAY, checked_date, checked_timestamp,
+    day_number,
 };
 use shardlab_sql_value::datetime::{Interval, from_char, out_of_range, resolve_iso_zone};
 use shardlab_sql_value::{SqlResult, Value};
@@ -42,8 +43,7 @@ pub(crate) static BUILTINS: &[Builtin] = &[
         make_interval,
     ),
     Builtin::scalar("to_date", &[TEXT, TEXT], DATE, |args| {
-        let (day, _) = from_char(args.text(0)?, args.text(1)?)?;
-        date(day)
+        date(from_char(args.text(0)?, args.text(1)?)?.day)
     }),
     Builtin::scalar("to_timestamp", &[TEXT, TEXT], TIMESTAMPTZ, from_template),
     Builtin::scalar("to_timestamp", &[FLOAT8], TIMESTAMPTZ, from_epoch),
@@ -104,7 +104,7 @@ fn make_interval(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn from_template(args: &[Value]) -> SqlResult<Value> {
-    let (day, micros) = from_char(args.text(0)?, args.text(1)?)?;
+    let DayAndTime { day, micros } = from_char(args.text(0)?, args.text(1)?)?;
     timestamp(day, micros).map(Value::TimestampTz)
 }
 

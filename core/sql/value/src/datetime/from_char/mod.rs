@@ -1,8 +1,16 @@
-//! Template-driven input for `to_date` and `to_timestamp`.
+//! Parses a date and time by a template, for `to_date` and `to_timestamp`.
+//!
+//! The reader steps through the template and the text together. Each pattern consumes a number or a
+//! word, and stores its value in `Fields`, which combines the values at the end. For example,
+//! `DD Mon YYYY` reads `5 Dec 2000` as DD = 5, MM = 12 and YYYY = 2000.
+//!
+//! PostgreSQL is lenient here, and so is this reader. Extra spaces are skipped, any separator
+//! matches any other, and a number has as many digits as it likes unless another number follows
+//! directly, as in `YYYYMMDD`. The `datetime` module defines the terms.
 
 mod fields;
 
-use super::calendar::{MONTHS, WEEKDAYS};
+use super::calendar::{DayAndTime, MONTHS, WEEKDAYS};
 use super::lexer::skip;
 use super::out_of_range;
 use super::template::{Item, Pattern, ROMAN_MONTHS, is_separator, parse_template};
@@ -11,8 +19,8 @@ use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
 use fields::Fields;
 
-/// Returns the day number and the time of day, shifted to UTC.
-pub fn from_char(text: &str, template: &str) -> SqlResult<(i64, i64)> {
+/// Returns the time in UTC. After the shift from another zone, `micros` may lie outside the day.
+pub fn from_char(text: &str, template: &str) -> SqlResult<DayAndTime> {
     let items = parse_template(template)?;
     let mut reader = Reader { text, rest: text, ..Reader::default() };
     for (pos, item) in items.iter().enumerate() {
@@ -22,7 +30,12 @@ pub fn from_char(text: &str, template: &str) -> SqlResult<(i64, i64)> {
         match *item {
             Item::Pattern(Pattern { name: "FX", .. }) => reader.is_exact = true,
             Item::Pattern(pattern) => reader.read_pattern(pattern, items.get(pos + 1))?,
-            _ => reader.skip_literal(matches!(item, Item::Separator(_)), pos == 0),
+            Item::Separator(_) | Item::Literal(_) => {
+                if pos == 0 {
+                    reader.skip_spaces();
+                }
+                reader.skip_literal(*item);
+            }
         }
     }
     reader.fields.resolve()
@@ -36,7 +49,7 @@ fn invalid_value(name: &str) -> SqlError {
     invalid(&format!("invalid value for \"{name}\""))
 }
 
-/// The number of digits of a numeric pattern.
+/// The number of digits of a numeric pattern, or `None` for any other pattern.
 fn digit_count(name: &str) -> Option<usize> {
     Some(match name {
         "D" | "ID" | "I" | "J" | "Q" | "W" | "Y" => 1,
@@ -56,7 +69,8 @@ struct Reader<'t> {
     rest: &'t str,
     /// `FX` turns off the skipping of spaces.
     is_exact: bool,
-    /// Characters skipped since the last pattern beyond those in the template.
+    /// How many more characters the text has supplied than the template since the last pattern.
+    /// Skipped spaces raise it, and each character of the template that consumes nothing lowers it.
     extra_skipped: isize,
     fields: Fields,
 }
@@ -74,11 +88,10 @@ impl Reader<'_> {
         }
     }
 
-    fn skip_literal(&mut self, expects_separator: bool, is_first: bool) {
-        if is_first {
-            self.skip_spaces();
-        }
-        let consumes = if expects_separator {
+    /// Consumes the character, if any, that corresponds to a separator or literal of the template.
+    /// A literal matches any character, or else a space that has already been skipped.
+    fn skip_literal(&mut self, item: Item) {
+        let consumes = if matches!(item, Item::Separator(_)) {
             self.rest.starts_with(is_separator)
         } else {
             self.extra_skipped <= 0
@@ -97,11 +110,12 @@ impl Reader<'_> {
             Some(Item::Literal(ch)) => ch.is_ascii_digit(),
             _ => false,
         };
-        let is_fixed = digits_follow && pattern.is_padded && pattern.ordinal.is_none();
+        let is_fixed_width = digits_follow && pattern.is_padded && pattern.ordinal.is_none();
         let unread = self.rest.len();
-        let value = self.read_value(pattern.name, is_fixed)?;
+        let value = self.read_value(pattern.name, is_fixed_width)?;
         self.fields.set(pattern.name, value, unread - self.rest.len())?;
         if pattern.ordinal.is_some() {
+            // Skip the two letters of a suffix such as `nd`.
             self.skip_char();
             self.skip_char();
         }
@@ -110,7 +124,9 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn read_value(&mut self, name: &str, is_fixed: bool) -> SqlResult<i64> {
+    /// Reads the number of the pattern `name`, or the one-based position of its word. For example,
+    /// both PM and February give 2.
+    fn read_value(&mut self, name: &str, is_fixed_width: bool) -> SqlResult<i64> {
         let position = match name {
             "TZ" | "OF" => return Err(unsupported(format_args!("format pattern {name} in input"))),
             "AM" | "PM" => self.read_word(&["AM", "PM"]),
@@ -118,10 +134,10 @@ impl Reader<'_> {
             "AD" | "BC" => self.read_word(&["AD", "BC"]),
             "A.D." | "B.C." => self.read_word(&["A.D.", "B.C."]),
             "MONTH" => self.read_word(&MONTHS),
-            "MON" => self.read_word(&MONTHS.map(|it| &it[..3])),
+            "MON" => self.read_word(&MONTHS.map(|month| &month[..3])),
             "RM" => self.read_word(&ROMAN_MONTHS),
             "DAY" => self.read_word(&WEEKDAYS),
-            "DY" => self.read_word(&WEEKDAYS.map(|it| &it[..3])),
+            "DY" => self.read_word(&WEEKDAYS.map(|weekday| &weekday[..3])),
             "Y,YYY" => {
                 let thousands = self.read_number(name, None)?;
                 self.rest = self.rest.strip_prefix(',').ok_or_else(|| invalid_value(name))?;
@@ -129,14 +145,14 @@ impl Reader<'_> {
             }
             "TZH" => {
                 self.fields.is_west = self.read_minus();
-                return self.read_number(name, is_fixed.then_some(2));
+                return self.read_number(name, is_fixed_width.then_some(2));
             }
-            _ => return self.read_number(name, digit_count(name).filter(|_| is_fixed)),
+            _ => return self.read_number(name, digit_count(name).filter(|_| is_fixed_width)),
         };
         position.ok_or_else(|| invalid_value(name))
     }
 
-    /// Reads a sign, which may already have been skipped as a separator.
+    /// Reads a sign, which may already have been skipped as a separator. Returns whether it is `-`.
     fn read_minus(&mut self) -> bool {
         let has_sign = self.rest.starts_with(['+', '-', ' ']);
         if has_sign {
@@ -146,17 +162,18 @@ impl Reader<'_> {
         (has_sign || self.extra_skipped > 0) && consumed.ends_with('-')
     }
 
-    /// The one-based position of the longest word that matches.
+    /// Consumes the longest of `words` that matches, and returns its one-based position.
     fn read_word(&mut self, words: &[&str]) -> Option<i64> {
         let matches = |word: &str| {
-            self.rest.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word))
+            self.rest.get(..word.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(word))
         };
-        let (word, position) =
-            words.iter().zip(1..).filter(|it| matches(it.0)).max_by_key(|it| it.0.len())?;
+        let candidates = words.iter().zip(1..).filter(|(word, _)| matches(word));
+        let (word, position) = candidates.max_by_key(|(word, _)| word.len())?;
         self.rest = &self.rest[word.len()..];
         Some(position)
     }
 
+    /// Reads a signed number of exactly `width` characters, or of any length if that is `None`.
     fn read_number(&mut self, name: &str, width: Option<usize>) -> SqlResult<i64> {
         let text = self.rest.trim_ascii_start();
         let start = usize::from(text.starts_with(['+', '-']));
