@@ -1,4 +1,7 @@
-//! ALTER TABLE, and the forms that it shares with ALTER INDEX, VIEW and SEQUENCE.
+//! Parses ALTER TABLE, and the forms that it shares with ALTER INDEX, VIEW and SEQUENCE.
+//!
+//! Actions that change only ownership or physical storage are accepted and become `NoOp`, so that
+//! existing scripts run. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::Ident;
@@ -37,12 +40,12 @@ impl Parser<'_> {
         let if_exists = self.eat_keywords(&["if", "exists"]);
         let is_only = self.eat_keyword("only");
         let name = self.parse_table_name()?;
-        if is_sequence && !["rename", "owner", "set"].iter().any(|it| self.at_keyword(it)) {
+        if is_sequence && !self.at_any_keyword(&["rename", "owner", "set"]) {
             return self
                 .parse_sequence_definition(name, /* is_new */ false, if_exists)
                 .map(Statement::DefineSequence);
         }
-        if ["shard", "split", "isolate"].iter().any(|it| self.at_keyword(it)) {
+        if self.at_any_keyword(&["shard", "split", "isolate"]) {
             return self.parse_table_resharding(name).map(Statement::Reshard);
         }
         let actions = self.parse_comma_separated(|parser| {
@@ -59,8 +62,8 @@ impl Parser<'_> {
         self.refuse_clauses("ALTER TABLE", &UNSUPPORTED_ACTIONS)?;
         if let Some(action) = self.parse_partition_action()? {
             Ok(action)
-        } else if let Some(reserves) = self.eat_choice(&[("add", false), ("reserve", true)]) {
-            self.parse_add_element(table, reserves)
+        } else if let Some(verb) = self.eat_any_keyword(&["add", "reserve"]) {
+            self.parse_add_element(table, /* reserves */ verb == "reserve")
         } else if self.eat_keywords(&["drop", "constraint"]) {
             self.parse_drop_element("a constraint", Action::DropConstraint)
         } else if self.eat_any_phrase(&["drop column", "drop"]) {
@@ -80,6 +83,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Skips an action that no query can observe, such as OWNER TO or SET STATISTICS.
     fn parse_storage_action(&mut self) -> SqlResult<()> {
         if self.eat_any_phrase(&[
             "set logged",
@@ -108,6 +112,8 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses the column or constraint after ADD, or after RESERVE if `reserves` is set. See
+    /// `AlterTableAction::Reserve` for this engine's own action.
     fn parse_add_element(&mut self, table: &Ident, reserves: bool) -> SqlResult<Action> {
         self.eat_keyword("column");
         let if_not_exists = self.parse_if_not_exists()?;
@@ -146,13 +152,14 @@ impl Parser<'_> {
     fn parse_alter_column(&mut self) -> SqlResult<Action> {
         let column = self.parse_ident("a column")?;
         self.refuse_clauses("ALTER COLUMN", &["drop expression"])?;
-        let action = if let Some(not_null) =
-            self.eat_choice(&[("set not null", true), ("drop not null", false)])
-        {
-            ColumnAction::SetNotNull(not_null)
+        let action = if self.eat_keywords(&["set", "not", "null"]) {
+            ColumnAction::SetNotNull(true)
+        } else if self.eat_keywords(&["drop", "not", "null"]) {
+            ColumnAction::SetNotNull(false)
         } else if self.eat_keywords(&["drop", "default"]) {
             ColumnAction::SetDefault(None)
         } else if self.eat_any_phrase(&["set default", "add generated"]) {
+            // Step back, because the clause begins with DEFAULT or GENERATED, as in CREATE TABLE.
             self.pos -= 1;
             ColumnAction::SetDefault(Some(self.parse_column_default()?))
         } else if self.eat_keywords(&["drop", "identity"]) {
@@ -160,12 +167,10 @@ impl Parser<'_> {
         } else if self.eat_any_phrase(&["type", "set data type"]) {
             let data_type = self.parse_data_type()?;
             self.skip_bytewise_collation()?;
-            ColumnAction::SetType(
-                data_type,
-                self.eat_keyword("using").then(|| self.parse_expr()).transpose()?,
-            )
+            let using = if self.eat_keyword("using") { Some(self.parse_expr()?) } else { None };
+            ColumnAction::SetType(data_type, using)
         } else if self.peek_nth(1).kind == TokenKind::Symbol("(")
-            || ["statistics", "storage", "compression"].iter().any(|it| self.is_keyword_at(1, it))
+            || self.is_any_keyword_at(1, &["statistics", "storage", "compression"])
         {
             return self.parse_storage_action().map(|()| Action::NoOp);
         } else {
@@ -174,6 +179,7 @@ impl Parser<'_> {
         Ok(Action::AlterColumn(column, action))
     }
 
+    /// Parses any number of `SET GENERATED …`, `SET sequence_option` and `RESTART`.
     fn parse_alter_identity(&mut self) -> SqlResult<ColumnAction> {
         let (mut identity, mut options) = (None, SequenceOptions::default());
         loop {

@@ -1,9 +1,12 @@
-//! Array constructors, subscripts, field selection, and ANY, SOME and ALL.
+//! Parses the expressions on arrays and records: constructors, subscripts, field selection, and
+//! comparisons with ANY, SOME and ALL. The crate's documentation defines *height*.
 
 use crate::Parser;
 use crate::ast::{CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Subscript};
+use crate::expression::max_height;
 use crate::lexer::TokenKind;
-use crate::primary::ROW_EXPANSION_HEIGHT;
+use crate::primary::{ROW_EXPANSION_HEIGHT, Subquery};
+use crate::statement::Assignment;
 use alloc::vec::Vec;
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::error::{Span, unsupported};
@@ -27,9 +30,7 @@ impl Subscript {
     fn height(&self) -> u16 {
         match self {
             Self::Index(index) => index.height,
-            Self::Slice(lower, upper) => {
-                lower.iter().chain(upper).fold(0, |max, it| max.max(it.height))
-            }
+            Self::Slice(lower, upper) => max_height(lower.iter().chain(upper)),
         }
     }
 }
@@ -44,6 +45,7 @@ impl Parser<'_> {
         self.make_expr(ExprKind::Composite(expr.into()), start, child_height)
     }
 
+    /// Whether the next word, ARRAY, starts a constructor instead of naming a column.
     pub(crate) fn at_array_constructor(&self) -> bool {
         !self.dialect.is_sqlite() && matches!(self.peek_nth(1).kind, TokenKind::Symbol("[" | "("))
     }
@@ -56,11 +58,12 @@ impl Parser<'_> {
             let array = self.parse_array_elements()?;
             return Ok(Expr { span: start.through(array.span), ..array });
         }
-        let (query, height) = self.parse_subquery()?;
+        let Subquery { query, height } = self.parse_subquery()?;
         self.expect_symbol(")")?;
         self.make_composite(CompositeExpr::ArraySubquery(query), start, height)
     }
 
+    /// Parses a list in square brackets. Nested lists need not repeat the keyword ARRAY.
     fn parse_array_elements(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         self.enter_nested()?;
@@ -72,7 +75,7 @@ impl Parser<'_> {
         };
         self.expect_symbol("]")?;
         self.depth -= 1;
-        let height = elements.iter().fold(0, |height, it| height.max(it.height));
+        let height = max_height(&elements);
         self.make_composite(CompositeExpr::Array(elements), start, height)
     }
 
@@ -85,7 +88,7 @@ impl Parser<'_> {
         }
         let fields = self.parse_comma_separated(Self::parse_expr)?;
         self.expect_symbol(")")?;
-        let height = fields.iter().fold(0, |height, it| height.max(it.height));
+        let height = max_height(&fields);
         self.make_expr(ExprKind::Row(fields), start, height + ROW_EXPANSION_HEIGHT)
     }
 
@@ -93,6 +96,7 @@ impl Parser<'_> {
     pub(crate) fn parse_indirection(&mut self, mut operand: Expr) -> SqlResult<Expr> {
         loop {
             let (start, mut height) = (operand.span, operand.height);
+            // A dot selects a field only after a bracket. After a name, it qualifies a column.
             let expr = if self.at_symbol("[") {
                 let subscripts = self.parse_subscripts(&mut height)?;
                 CompositeExpr::Subscript(operand, subscripts)
@@ -109,15 +113,17 @@ impl Parser<'_> {
         }
     }
 
-    /// Raises `height` to that of the tallest subscript.
+    /// Parses any number of `[index]` and `[lower:upper]`, and raises `height` to that of the
+    /// tallest.
     fn parse_subscripts(&mut self, height: &mut u16) -> SqlResult<Vec<Subscript>> {
         let mut subscripts = Vec::new();
         while self.eat_symbol("[") {
             let lower = if self.at_symbol(":") { None } else { Some(self.parse_expr()?) };
-            let subscript = match (lower, self.eat_symbol(":")) {
-                (Some(index), false) => Subscript::Index(index),
-                (lower, _) if self.at_symbol("]") => Subscript::Slice(lower, None),
-                (lower, _) => Subscript::Slice(lower, Some(self.parse_expr()?)),
+            let is_slice = self.eat_symbol(":");
+            let subscript = match lower {
+                Some(index) if !is_slice => Subscript::Index(index),
+                lower if self.at_symbol("]") => Subscript::Slice(lower, None),
+                lower => Subscript::Slice(lower, Some(self.parse_expr()?)),
             };
             self.expect_symbol("]")?;
             *height = subscript.height().max(*height);
@@ -127,18 +133,19 @@ impl Parser<'_> {
     }
 
     /// Parses the `[…] = value` of `SET column[…] = value`, and returns the column's new value.
-    /// That value replaces any `earlier` assignment to other elements of the same column.
+    /// In `SET a[1] = x, a[2] = y`, the second value must build on the first. It therefore takes
+    /// any assignment to the same column out of `earlier`, and contains it.
     pub(crate) fn parse_element_assignment(
         &mut self,
         column: &Ident,
-        earlier: &mut Vec<(Ident, Expr)>,
+        earlier: &mut Vec<Assignment>,
     ) -> SqlResult<Expr> {
-        let is_previous = |(name, value): &mut (Ident, Expr)| {
+        let is_previous = |(name, value): &mut Assignment| {
             name.text == column.text
                 && matches!(value.as_composite(), Some(CompositeExpr::Assign { .. }))
         };
         let previous = earlier.extract_if(.., is_previous).next().map(|(_, value)| value);
-        let mut height = previous.as_ref().map_or(0, |it| it.height);
+        let mut height = max_height(&previous);
         let subscripts = self.parse_subscripts(&mut height)?;
         self.expect_symbol("=")?;
         let value = self.parse_expr()?;
@@ -148,6 +155,7 @@ impl Parser<'_> {
         self.make_composite(assignment, column.span, height)
     }
 
+    /// Parses the column list of INSERT, with a clear error for a subscript such as `(a[1])`.
     pub(crate) fn parse_insert_columns(&mut self) -> SqlResult<Vec<Ident>> {
         let columns = self.parse_ident_list("a column");
         if columns.is_err() && self.at_symbol("[") {
@@ -160,10 +168,11 @@ impl Parser<'_> {
 
     pub(crate) fn at_quantifier(&self) -> bool {
         matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
-            && ["any", "some", "all"].iter().any(|it| self.at_keyword(it))
+            && self.at_any_keyword(&["any", "some", "all"])
     }
 
-    /// Over a subquery, `= ANY` becomes IN and `<> ALL` becomes NOT IN.
+    /// Parses the `ANY (…)` or `ALL (…)` after `left` and an operator. Over a subquery, `= ANY`
+    /// becomes IN and `<> ALL` becomes NOT IN.
     pub(crate) fn parse_quantified(
         &mut self,
         left: Expr,

@@ -1,4 +1,5 @@
-//! Syntax tree for expressions and queries.
+//! The syntax tree of expressions and queries, which the parser builds and the binder reads. Names
+//! in it are not yet resolved. The crate's documentation defines *binder*, *height* and *span*.
 //!
 //! A run of operators of equal precedence, including AND and OR, is one node, so `1+1+1…` is wide
 //! rather than deep. The parser bounds each expression's height, which lets later passes recurse
@@ -23,18 +24,21 @@ pub struct Ident {
     pub span: Span,
 }
 
+/// An expression, with its place in the text.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expr {
     pub kind: ExprKind,
     pub span: Span,
-    /// Height of this subtree, at most `MAX_EXPR_DEPTH`.
+    /// The number of levels in this subtree, which is at most `MAX_EXPR_DEPTH`.
     pub height: u16,
 }
 
+/// The forms of an expression. Operators that have no variant become a `Call` of their symbol.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExprKind {
     Literal(Value),
-    Parameter(alloc::rc::Rc<Parameter>),
+    /// `$1` or `?`.
+    Parameter(Rc<Parameter>),
     Column {
         table: Option<Ident>,
         name: Ident,
@@ -72,8 +76,9 @@ pub enum ExprKind {
         list: Vec<Expr>,
         negated: bool,
     },
-    /// `(operands) IN (keys)` in a generated statement. The keys are concatenated and have no NULL.
-    InKeys(Vec<Expr>, alloc::rc::Rc<[Value]>),
+    /// `(operands) IN (keys)`, which the gateway generates to check foreign keys. The values of all
+    /// keys follow one another in one list, and none is NULL.
+    InKeys(Vec<Expr>, Rc<[Value]>),
     InSubquery {
         operand: Box<Expr>,
         query: Box<Query>,
@@ -106,6 +111,7 @@ pub enum ExprKind {
     Default,
 }
 
+/// Distinguishes LIKE, NOT LIKE, ILIKE and NOT ILIKE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LikeOptions {
     pub negated: bool,
@@ -113,6 +119,7 @@ pub struct LikeOptions {
     pub case_insensitive: bool,
 }
 
+/// A call of a scalar, aggregate or window function. Only the binder knows which it is.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FunctionCall {
     pub name: Ident,
@@ -130,6 +137,7 @@ pub struct FunctionCall {
 }
 
 impl FunctionCall {
+    /// A call without any of the clauses of aggregates and window functions.
     #[must_use]
     pub fn new(name: Ident, arguments: Vec<Expr>) -> Self {
         Self {
@@ -172,30 +180,41 @@ pub enum CompositeExpr {
     WholeRow(Ident),
 }
 
+/// The content of one pair of square brackets after an array.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Subscript {
     Index(Expr),
+    /// `lower:upper`, of which either may be omitted.
     Slice(Option<Expr>, Option<Expr>),
 }
 
+/// The operator in `x operator ANY (…)` or `x operator ALL (…)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuantifiedOperator {
     Compare(Comparison),
     Like(LikeOptions),
+    /// Any other operator, which the binder looks up by its symbol.
     Builtin(&'static str),
 }
 
+/// The window after OVER, or a definition in the WINDOW clause.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct WindowSpec {
-    /// The referenced named window, and whether it is used as is (`OVER w`) rather than copied and
-    /// possibly extended (`OVER (w ORDER BY x)`).
-    pub base: Option<(Ident, bool)>,
+    pub base: Option<WindowReference>,
     pub partition_by: Vec<Expr>,
     pub order_by: Vec<OrderByExpr>,
     pub frame: Option<Frame>,
 }
 
-/// A window frame clause.
+/// The use of a window from the WINDOW clause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WindowReference {
+    pub name: Ident,
+    /// `OVER w` uses the window as it is, whereas `OVER (w ORDER BY x)` copies and extends it.
+    pub is_bare: bool,
+}
+
+/// The rows of a partition that a window function sees, as in `ROWS 2 PRECEDING`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Frame {
     pub span: Span,
@@ -205,15 +224,17 @@ pub struct Frame {
     pub exclusion: FrameExclusion,
 }
 
+/// The unit in which the offsets of a frame are measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameUnit {
     Rows,
     /// Offsets are differences in the ORDER BY value.
     Range,
-    /// Offsets count peer groups.
+    /// Offsets count groups of peers, which are rows that are equal under ORDER BY.
     Groups,
 }
 
+/// One end of a frame. `T` is the type of an offset, which in the syntax tree is an expression.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FrameBound<T> {
     UnboundedPreceding,
@@ -234,6 +255,8 @@ pub enum FrameExclusion {
     Ties,
 }
 
+/// A complete query: one or more terms joined by set operators, and the clauses that apply to the
+/// combined result.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {
     pub with: Vec<Cte>,
@@ -249,6 +272,7 @@ pub struct Query {
 }
 
 impl Query {
+    /// Whether the WITH clause contains an INSERT, UPDATE or DELETE.
     #[must_use]
     pub fn has_writing_cte(&self) -> bool {
         self.with.iter().any(|cte| matches!(cte.body, CteBody::Write(_)))
@@ -324,6 +348,7 @@ pub struct Cte {
     pub recursive: bool,
 }
 
+/// The statement between the parentheses of a common table expression.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CteBody {
     Query(Rc<Query>),
@@ -331,6 +356,7 @@ pub enum CteBody {
     Write(Rc<Statement>),
 }
 
+/// A set operator with its treatment of duplicates, such as UNION ALL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SetOperator {
     pub kind: SetKind,
@@ -338,6 +364,7 @@ pub struct SetOperator {
     pub all: bool,
 }
 
+/// The three operations that combine the rows of two queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SetKind {
     Union,
@@ -357,6 +384,7 @@ pub enum QueryTerm {
 /// A SELECT without ORDER BY and LIMIT, which belong to `Query`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Select {
+    /// Plain DISTINCT. This is false for DISTINCT ON.
     pub distinct: bool,
     pub distinct_on: Vec<Expr>,
     pub items: Vec<SelectItem>,
@@ -372,6 +400,7 @@ pub struct Select {
     pub span: Span,
 }
 
+/// One entry in the list after SELECT or RETURNING.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SelectItem {
     /// `*` or `table.*`.
@@ -380,12 +409,14 @@ pub enum SelectItem {
     Expr(Expr, Option<Ident>),
 }
 
+/// One comma-separated entry of FROM, such as `a JOIN b ON … JOIN c ON …`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TableWithJoins {
     pub first: TableRef,
     pub joins: Vec<Join>,
 }
 
+/// Joins `source`, as the right side, to everything that precedes it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Join {
     pub kind: JoinKind,
@@ -393,6 +424,7 @@ pub struct Join {
     pub on: JoinConstraint,
 }
 
+/// Says which sides of a join keep their unmatched rows. CROSS JOIN counts as an inner join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinKind {
     Inner,
@@ -401,6 +433,7 @@ pub enum JoinKind {
     Full,
 }
 
+/// The condition under which two rows of a join match.
 #[derive(Clone, Debug, PartialEq)]
 pub enum JoinConstraint {
     Cross,
@@ -420,11 +453,13 @@ pub struct TableRef {
     pub span: Span,
 }
 
+/// The source of the rows of a FROM item.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TableRefKind {
     /// A table, view or CTE.
     Named(Ident),
     Subquery(Box<Query>),
+    /// A join in parentheses, or one that is the right side of another.
     NestedJoin(Box<TableWithJoins>),
     /// A function call, or the calls of ROWS FROM.
     Functions {
@@ -438,12 +473,15 @@ pub enum TableRefKind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct JsonRecords {
     pub document: Expr,
-    pub document_type: shardlab_sql_value::Type,
+    /// JSON or JSONB.
+    pub document_type: Type,
+    /// Whether the function is a `…_to_recordset`, which makes a row of each element of an array.
     pub is_set: bool,
     pub alias: Ident,
     pub columns: Vec<(Ident, TypeName)>,
 }
 
+/// One sort key of ORDER BY.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OrderByExpr {
     pub expr: Expr,

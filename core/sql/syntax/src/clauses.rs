@@ -1,15 +1,15 @@
-//! Small clauses that DDL statements share, and the refusal of those that are not supported.
-//!
-//! A *phrase* is a sequence of keywords, separated by spaces.
+//! Parses the small clauses that DDL statements share, and reports those that are not supported.
+//! The crate's documentation defines *phrase*, and explains why refusals differ from syntax errors.
 
 use crate::Parser;
 use crate::ast::Ident;
 use crate::lexer::TokenKind;
+use crate::schema::QualifiedColumn;
 use alloc::{format, vec::Vec};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-/// The objects of PostgreSQL's CREATE, ALTER and DROP statements.
+/// The objects that PostgreSQL's CREATE, ALTER and DROP accept besides relations.
 const OBJECT_TYPES: &str = "access method,aggregate,cast,collation,constraint trigger,conversion,\
     database,default conversion,default privileges,domain,event trigger,extension,\
     foreign data wrapper,foreign table,function,group,language,large object,materialized view,\
@@ -26,30 +26,37 @@ impl Parser<'_> {
         phrase.split(' ').enumerate().all(|(offset, word)| self.is_keyword_at(offset, word))
     }
 
+    /// Consumes the first phrase of `choices` that is next, and returns the value that goes with
+    /// it.
     pub(crate) fn eat_choice<T: Copy>(&mut self, choices: &[(&str, T)]) -> Option<T> {
         let (phrase, value) = choices.iter().find(|(phrase, _)| self.at_phrase(phrase))?;
         self.pos += phrase.split(' ').count();
         Some(*value)
     }
 
+    /// Consumes the first of `phrases` that is next. A phrase must precede its own prefixes.
     pub(crate) fn eat_any_phrase(&mut self, phrases: &[&str]) -> bool {
         phrases.iter().any(|phrase| self.eat_choice(&[(phrase, ())]).is_some())
     }
 
+    /// The error that says that `feature`, at the next token, is not supported.
     pub(crate) fn refusal(&self, feature: &str) -> SqlError {
         unsupported(feature).with_span(self.peek().span)
     }
 
+    /// Fails if one of `phrases` is next. The message names it after `prefix`.
     fn refuse<'p>(
         &self,
         prefix: &str,
         mut phrases: impl Iterator<Item = &'p str>,
     ) -> SqlResult<()> {
-        let found = phrases.find(|it| self.at_phrase(it));
-        found.map_or(Ok(()), |it| Err(self.refusal(&format!("{prefix}{}", it.to_uppercase()))))
+        match phrases.find(|phrase| self.at_phrase(phrase)) {
+            Some(phrase) => Err(self.refusal(&format!("{prefix}{}", phrase.to_uppercase()))),
+            None => Ok(()),
+        }
     }
 
-    /// Fails if one of `phrases` is next.
+    /// Fails if one of `phrases` is next. `context` names the statement, such as `CREATE VIEW`.
     pub(crate) fn refuse_clauses(&self, context: &str, phrases: &[&str]) -> SqlResult<()> {
         self.refuse(&format!("{context} ... "), phrases.iter().copied())
     }
@@ -64,7 +71,7 @@ impl Parser<'_> {
 
     /// Skips the qualifier `schema.`, if it is next.
     pub(crate) fn skip_schema(&mut self, schema: &str) {
-        let is_quoted = matches!(&self.peek().kind, TokenKind::QuotedIdent(it) if it == schema);
+        let is_quoted = matches!(&self.peek().kind, TokenKind::QuotedIdent(name) if name == schema);
         if (is_quoted || self.at_keyword(schema)) && self.peek_nth(1).kind == TokenKind::Symbol(".")
         {
             self.pos += 2;
@@ -72,11 +79,11 @@ impl Parser<'_> {
     }
 
     /// Parses `table.column`.
-    pub(crate) fn parse_qualified_column(&mut self) -> SqlResult<(Ident, Ident)> {
+    pub(crate) fn parse_qualified_column(&mut self) -> SqlResult<QualifiedColumn> {
         self.skip_schema("public");
         let table = self.parse_ident("a table")?;
         self.expect_symbol(".")?;
-        Ok((table, self.parse_ident("a column")?))
+        Ok(QualifiedColumn { table, column: self.parse_ident("a column")? })
     }
 
     pub(crate) fn parse_optional_columns(&mut self) -> SqlResult<Vec<Ident>> {
@@ -92,6 +99,7 @@ impl Parser<'_> {
         self.expect_symbol(")")
     }
 
+    /// Skips a COLLATE clause. Text is always compared bytewise, so other collations are refused.
     pub(crate) fn skip_bytewise_collation(&mut self) -> SqlResult<()> {
         if !self.eat_keyword("collate") {
             return Ok(());
@@ -103,12 +111,14 @@ impl Parser<'_> {
         }
     }
 
-    /// Returns whether the relation is temporary. UNLOGGED permits data loss but does not require it.
+    /// Parses the words between CREATE and TABLE, and returns whether the relation is temporary.
+    /// UNLOGGED permits data loss but does not require it, and so can be ignored.
     pub(crate) fn parse_persistence(&mut self) -> bool {
         self.eat_any_phrase(&["global", "local", "unlogged"]);
         self.eat_any_phrase(&["temp", "temporary"])
     }
 
+    /// Parses an optional RESTRICT or CASCADE, and returns whether it is CASCADE.
     pub(crate) fn parse_cascade(&mut self) -> bool {
         !self.eat_keyword("restrict") && self.eat_keyword("cascade")
     }

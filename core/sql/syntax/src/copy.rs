@@ -1,4 +1,5 @@
-//! COPY FROM, with inline CSV or with data from the client.
+//! Parses COPY FROM. The rows either follow from the client (`FROM STDIN`), or stand in the
+//! statement as CSV. The second form is this engine's own, since a scenario has no files to read.
 
 use crate::Parser;
 use crate::ast::Ident;
@@ -13,18 +14,20 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 #[derive(Clone, Debug, PartialEq)]
 pub struct CopyIn {
     pub table: Ident,
-    /// Empty means all.
+    /// The target columns. An empty list means all of them.
     pub columns: Vec<Ident>,
     pub options: CopyOptions,
 }
 
+/// The format of the rows that the client will send.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CopyOptions {
+    /// Whether the format is CSV instead of PostgreSQL's text format.
     pub is_csv: bool,
     pub has_header: bool,
-    /// Only for the text format.
+    /// The separator of fields, if it was given. Only the text format can change it.
     pub delimiter: Option<u8>,
-    /// Only for the text format.
+    /// The text that stands for NULL, if it was given. Only the text format can change it.
     pub null: Option<String>,
 }
 
@@ -59,6 +62,7 @@ impl Parser<'_> {
         Ok(Statement::Insert(Insert::from_copy(table, columns, CopyData { text, has_header })))
     }
 
+    /// Parses both the current syntax, `(FORMAT csv, HEADER)`, and the older one, `CSV HEADER`.
     fn parse_copy_options(&mut self) -> SqlResult<CopyOptions> {
         let mut options = CopyOptions::default();
         self.eat_keyword("with");
@@ -73,7 +77,7 @@ impl Parser<'_> {
             let has_value = self.at_keyword("delimiter") || self.at_keyword("null");
             self.parse_copy_option(&mut options, has_value)?;
         }
-        let is_standard_csv = options.delimiter.is_none_or(|it| it == b',')
+        let is_standard_csv = options.delimiter.is_none_or(|delimiter| delimiter == b',')
             && options.null.as_ref().is_none_or(String::is_empty);
         if options.is_csv && !is_standard_csv {
             return Err(self.unsupported_copy("CSV with a custom DELIMITER or NULL"));

@@ -1,4 +1,7 @@
-//! CREATE TABLE and SELECT INTO, with their columns and constraints.
+//! Parses CREATE TABLE and SELECT INTO, with their columns and constraints.
+//!
+//! A constraint that is written on a column is recorded as a constraint of the table on that
+//! column, so later stages see only one form. The crate's documentation explains the conventions.
 
 use crate::Parser;
 use crate::ast::{Expr, Ident};
@@ -39,6 +42,7 @@ impl Parser<'_> {
         let name = self.parse_table_name()?;
         let mut table = CreateTable { if_not_exists, is_temporary, ..CreateTable::named(name) };
         self.refuse_clauses("CREATE TABLE", &["of"])?;
+        // In `CREATE TABLE t (a, b) AS …`, the columns have names but no types.
         let is_name_list = matches!(self.peek_nth(2).kind, TokenKind::Symbol("," | ")"));
         if self.eat_keywords(&["partition", "of"]) {
             table.partition_of = Some((self.parse_table_name()?, self.parse_partition_bound()?));
@@ -87,12 +91,14 @@ impl Parser<'_> {
 
     /// Parses a SELECT statement, which creates a table if it has an INTO clause.
     pub(crate) fn parse_select_statement(&mut self) -> SqlResult<Statement> {
+        // INTO stands in the middle of the query, so look ahead for it. After AS it is an alias,
+        // and after INSERT it belongs to a CTE.
         let is_inside = |offset: &usize| {
             !matches!(self.peek_nth(*offset).kind, TokenKind::Eof | TokenKind::Symbol(";"))
         };
         let is_into = |offset: &usize| {
             self.is_keyword_at(*offset, "into")
-                && !["as", "insert"].iter().any(|it| self.is_keyword_at(offset - 1, it))
+                && !self.is_any_keyword_at(offset - 1, &["as", "insert"])
         };
         let Some(offset) = (1..).take_while(is_inside).find(is_into) else {
             return self.parse_query().map(Statement::Query);
@@ -116,7 +122,7 @@ impl Parser<'_> {
         if self.at_keyword("like") && !self.dialect.is_sqlite() {
             return self.parse_like_clause(table);
         }
-        if self.parse_constraint(table, None)? {
+        if self.parse_constraint(table, /* column */ None)? {
             return Ok(());
         }
         if self.at_keyword("exclude")
@@ -133,38 +139,37 @@ impl Parser<'_> {
         }
         self.expect_keyword("like")?;
         let mut like = LikeClause { table: self.parse_table_name()?, including: Vec::new() };
-        while let Some(verb) =
-            ["including", "excluding"].into_iter().find(|it| self.eat_keyword(it))
-        {
+        while let Some(verb) = self.eat_any_keyword(&["including", "excluding"]) {
             let is_named = |option: &&str| self.at_keyword(option) || self.at_keyword("all");
             if !LIKE_OPTIONS.iter().any(is_named) {
                 return Err(self.unexpected("ALL, CONSTRAINTS, DEFAULTS or INDEXES"));
             }
-            like.including.retain(|it| !is_named(it));
-            like.including
-                .extend(LIKE_OPTIONS.into_iter().filter(|it| verb == "including" && is_named(it)));
+            // A later mention of an option overrides an earlier one.
+            like.including.retain(|option| !is_named(option));
+            if verb == "including" {
+                like.including.extend(LIKE_OPTIONS.into_iter().filter(is_named));
+            }
             self.pos += 1;
         }
         table.like = Some(like);
         Ok(())
     }
 
-    /// Parses a key or CHECK constraint of the table or of `column`. Returns false if there is none.
+    /// Parses a key or CHECK constraint of the table or of `column`, and adds it to `table`.
+    /// Returns false if there is none.
     fn parse_constraint(
         &mut self,
         table: &mut CreateTable,
         column: Option<&Ident>,
     ) -> SqlResult<bool> {
-        let name = self
-            .eat_keyword("constraint")
-            .then(|| self.parse_ident("the constraint"))
-            .transpose()?;
+        let is_named = self.eat_keyword("constraint");
+        let name = if is_named { Some(self.parse_ident("the constraint")?) } else { None };
         let primary = self.eat_keywords(&["primary", "key"]);
         if primary || self.eat_keyword("unique") {
             self.refuse_clauses("UNIQUE", &["nulls not distinct", "using index"])?;
             self.eat_keywords(&["nulls", "distinct"]);
-            let (columns, included) =
-                (self.parse_key_columns(column)?, self.parse_index_parameters()?);
+            let columns = self.parse_key_columns(column)?;
+            let included = self.parse_index_parameters()?;
             table.unique_constraints.push(UniqueConstraint { name, columns, included, primary });
             self.eat_any_phrase(&["asc", "desc"]);
             if self.dialect.is_sqlite() {
@@ -180,26 +185,34 @@ impl Parser<'_> {
             let columns = self.parse_key_columns(column)?;
             table.foreign_keys.push(self.parse_references(name, columns)?);
         } else {
+            // On a column, the name may belong to NOT NULL or DEFAULT, which the caller parses
+            // next.
             return Ok(name.is_some() && column.is_some());
         }
         table.skips_validation = self.eat_keywords(&["not", "valid"]);
         Ok(true)
     }
 
+    /// The columns of a key: `column` if the constraint is written on one, or else the next list.
     fn parse_key_columns(&mut self, column: Option<&Ident>) -> SqlResult<Vec<Ident>> {
-        column.map_or_else(|| self.parse_ident_list("a column"), |it| Ok(vec![it.clone()]))
+        match column {
+            Some(column) => Ok(vec![column.clone()]),
+            None => self.parse_ident_list("a column"),
+        }
     }
 
+    /// Parses `[NOT] DEFERRABLE` and `INITIALLY …`, which may come in either order.
     fn parse_deferral(&mut self) -> Deferral {
         let is_deferrable = self.eat_keyword("deferrable");
         while self.eat_any_phrase(&["not deferrable", "initially immediate"]) {}
-        match (
-            self.eat_keywords(&["initially", "deferred"]),
-            is_deferrable || self.eat_keyword("deferrable"),
-        ) {
-            (true, _) => Deferral::InitiallyDeferred,
-            (_, true) => Deferral::InitiallyImmediate,
-            _ => Deferral::NotDeferrable,
+        let is_deferred = self.eat_keywords(&["initially", "deferred"]);
+        let is_deferrable = is_deferrable || self.eat_keyword("deferrable");
+        if is_deferred {
+            Deferral::InitiallyDeferred
+        } else if is_deferrable {
+            Deferral::InitiallyImmediate
+        } else {
+            Deferral::NotDeferrable
         }
     }
 
@@ -209,8 +222,8 @@ impl Parser<'_> {
         columns: Vec<Ident>,
     ) -> SqlResult<ForeignKey> {
         self.expect_keyword("references")?;
-        let (referenced_table, referenced_columns) =
-            (self.parse_table_name()?, self.parse_optional_columns()?);
+        let referenced_table = self.parse_table_name()?;
+        let referenced_columns = self.parse_optional_columns()?;
         // The two match types differ only for composite keys.
         if !self.eat_keywords(&["match", "simple"]) && columns.len() == 1 {
             self.eat_keywords(&["match", "full"]);
@@ -251,6 +264,7 @@ impl Parser<'_> {
         .ok_or_else(|| self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
     }
 
+    /// Parses an expression in parentheses, as CHECK and generated columns have.
     pub(crate) fn parse_check(&mut self) -> SqlResult<Expr> {
         self.expect_symbol("(")?;
         let check = self.parse_expr()?;

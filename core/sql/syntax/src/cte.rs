@@ -1,4 +1,7 @@
-//! The WITH clause.
+//! Parses the WITH clause, whose entries are common table expressions (CTEs).
+//!
+//! A CTE may be an INSERT, UPDATE or DELETE. As in PostgreSQL, that is allowed only in the WITH
+//! clause of the statement itself, which `is_top_level` marks, and not in that of a subquery.
 
 use crate::Parser;
 use crate::ast::{Cte, CteBody};
@@ -26,10 +29,12 @@ impl Parser<'_> {
             }
             _ => return self.parse_query_body(with, earlier_locks).map(Statement::Query),
         };
+        // Undo `enter_query`. For a query, `parse_query_body` does that.
         self.query_depth -= 1;
         Ok(statement.under_ctes(&with))
     }
 
+    /// Parses an optional WITH clause.
     pub(crate) fn parse_ctes(&mut self, is_top_level: bool) -> SqlResult<Vec<Cte>> {
         if !self.eat_keyword("with") {
             return Ok(Vec::new());
@@ -41,7 +46,7 @@ impl Parser<'_> {
                 let message = format!("WITH clause has more than {position} queries");
                 return Err(SqlError::at(SqlState::StatementTooComplex, name.span, message));
             }
-            if ctes[..position].iter().any(|it| it.name.text == name.text) {
+            if ctes[..position].iter().any(|earlier| earlier.name.text == name.text) {
                 let message = format!("WITH query name \"{}\" specified more than once", name.text);
                 return Err(SqlError::at(SqlState::DuplicateAlias, name.span, message));
             }

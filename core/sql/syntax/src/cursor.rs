@@ -1,4 +1,4 @@
-//! DECLARE, FETCH, MOVE and CLOSE.
+//! The syntax of the cursor statements DECLARE, FETCH, MOVE and CLOSE.
 
 use crate::Parser;
 use crate::ast::Ident;
@@ -7,19 +7,23 @@ use crate::statement::{SessionCommand, Statement};
 use alloc::rc::Rc;
 use shardlab_sql_value::SqlResult;
 
+/// A statement that opens, advances or closes the named cursor.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CursorCommand {
     Declare {
         name: Ident,
+        /// Whether the cursor may move backward, which only NO SCROLL forbids.
         can_scroll: bool,
         query: Rc<Statement>,
     },
     Fetch(Ident, FetchDirection),
+    /// Like `Fetch`, but returns no rows.
     Move(Ident, FetchDirection),
     /// `None` stands for ALL.
     Close(Option<Ident>),
 }
 
+/// The rows that FETCH or MOVE passes. Keywords such as NEXT and LAST are reduced to these forms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchDirection {
     /// This many rows; backward if negative.
@@ -90,6 +94,7 @@ impl Parser<'_> {
         } else {
             1
         };
+        // A count of zero fetches the current row again.
         Ok(if count == 0 { Relative(0) } else { Forward(count.saturating_mul(sign)) })
     }
 }

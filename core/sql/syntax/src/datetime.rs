@@ -1,4 +1,6 @@
-//! Date and time syntax: literals, clock functions and calls with special arguments.
+//! Parses the special syntax for dates and times: typed literals, clock functions, and calls whose
+//! arguments are not a plain list. Those calls are rewritten to plain ones, so that the binder
+//! needs no special cases. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{ClockFunction, Expr, ExprKind};
@@ -6,7 +8,7 @@ use crate::lexer::TokenKind;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_value::datetime::{Unit, parse_interval};
+use shardlab_sql_value::datetime::{IntervalQualifier, Unit, parse_interval};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, cast};
 
@@ -14,37 +16,48 @@ pub(crate) const INTERVAL_FIELDS: [&str; 6] = ["year", "month", "day", "hour", "
 const MAKE_INTERVAL_PARAMS: [&str; 7] =
     ["years", "months", "weeks", "days", "hours", "mins", "secs"];
 
+/// An argument of a call, with the name of its parameter if it is written as `name => value`.
+struct Argument {
+    name: Option<String>,
+    value: Expr,
+}
+
 impl Parser<'_> {
     /// Parses `DATE '2024-01-31'` or `INTERVAL '3' MONTH`.
     pub(crate) fn parse_temporal_literal(&mut self, start: Span) -> SqlResult<Expr> {
         let data_type = self.parse_data_type()?.builtin().unwrap_or(Type::Interval);
         let text = self.parse_string_constant()?;
-        let fields = if data_type == Type::Interval { self.parse_interval_fields()? } else { None };
-        let value = match fields {
-            Some(fields) => parse_interval(&text, fields).map(Value::Interval),
+        let qualifier =
+            if data_type == Type::Interval { self.parse_interval_qualifier()? } else { None };
+        let value = match qualifier {
+            Some(qualifier) => parse_interval(&text, qualifier).map(Value::Interval),
             None => cast(&Value::text(&text), data_type, self.dialect),
         };
-        let value = value.map_err(|it| it.with_span(start.through(self.prev_span())))?;
-        let literal = self.make_expr(ExprKind::Literal(value), start, 0)?;
-        match fields {
-            Some((_, Unit::Second)) => self.parse_precision_of(literal, data_type),
-            _ => Ok(literal),
+        let value = value.map_err(|error| error.with_span(start.through(self.prev_span())))?;
+        let literal = self.make_leaf(ExprKind::Literal(value), start)?;
+        if qualifier.is_some_and(|qualifier| qualifier.smallest == Unit::Second) {
+            self.parse_precision_of(literal, data_type)
+        } else {
+            Ok(literal)
         }
     }
 
     fn eat_interval_field(&mut self) -> Option<Unit> {
-        INTERVAL_FIELDS.into_iter().find(|it| self.eat_keyword(it)).and_then(Unit::from_name)
+        self.eat_any_keyword(&INTERVAL_FIELDS).and_then(Unit::from_name)
     }
 
-    /// The largest and the smallest unit of a qualifier such as DAY TO MINUTE.
-    fn parse_interval_fields(&mut self) -> SqlResult<Option<(Unit, Unit)>> {
-        let Some(first) = self.eat_interval_field() else { return Ok(None) };
+    /// Parses an optional qualifier, such as MONTH or DAY TO MINUTE.
+    fn parse_interval_qualifier(&mut self) -> SqlResult<Option<IntervalQualifier>> {
+        let Some(largest) = self.eat_interval_field() else { return Ok(None) };
         if !self.eat_keyword("to") {
-            return Ok(Some((first, first)));
+            return Ok(Some(IntervalQualifier { largest, smallest: largest }));
         }
         match self.eat_interval_field() {
-            Some(last) if last < first && (first <= Unit::Day || last == Unit::Month) => {
-                Ok(Some((first, last)))
+            // A range cannot reach from months to days, so only YEAR TO MONTH starts above DAY.
+            Some(smallest)
+                if smallest < largest && (largest <= Unit::Day || smallest == Unit::Month) =>
+            {
+                Ok(Some(IntervalQualifier { largest, smallest }))
             }
             _ => Err(SqlError::at(
                 SqlState::SyntaxError,
@@ -65,6 +78,7 @@ impl Parser<'_> {
         self.make_expr(ExprKind::Cast(expr.into(), type_name), start, height)
     }
 
+    /// Parses a form such as `now()`, `current_date` or `current_timestamp(3)`.
     pub(crate) fn parse_clock(&mut self, function: ClockFunction) -> SqlResult<Expr> {
         let start = self.peek().span;
         self.pos += 1;
@@ -72,17 +86,15 @@ impl Parser<'_> {
         if !has_precision && self.eat_symbol("(") {
             self.expect_symbol(")")?;
         }
-        let clock = self.make_expr(ExprKind::Clock(function), start, 0)?;
+        let clock = self.make_leaf(ExprKind::Clock(function), start)?;
         if has_precision { self.parse_precision_of(clock, function.result) } else { Ok(clock) }
     }
 
     /// Rewrites `EXTRACT(field FROM x)` to `extract('field', x)`.
     pub(crate) fn parse_extract(&mut self, start: Span) -> SqlResult<Expr> {
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let field = match self.eat_ident() {
-            Some(name) => {
-                self.make_expr(ExprKind::Literal(Value::text(&name.text)), name.span, 0)?
-            }
+            Some(name) => self.make_leaf(ExprKind::Literal(Value::text(&name.text)), name.span)?,
             // `pg_stat_statements` shows the field as a parameter.
             None => self.parse_primary()?,
         };
@@ -94,18 +106,19 @@ impl Parser<'_> {
 
     /// Rewrites `age(x)` to `age(current_date, x)`.
     pub(crate) fn parse_age(&mut self, start: Span) -> SqlResult<Expr> {
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let mut arguments = self.parse_comma_separated(Self::parse_expr)?;
         self.expect_symbol(")")?;
         if let ([_], Some(today)) = (&arguments[..], ClockFunction::from_name("current_date")) {
-            arguments.insert(0, self.make_expr(ExprKind::Clock(today), start, 0)?);
+            arguments.insert(0, self.make_leaf(ExprKind::Clock(today), start)?);
         }
         self.make_call("age", arguments, start)
     }
 
-    /// Puts named arguments, as in `make_interval(days => 2)`, in order, and zero for the others.
+    /// Rewrites `make_interval(days => 2)` to a call with all arguments in order, and with zero for
+    /// those that are missing.
     pub(crate) fn parse_make_interval(&mut self, start: Span) -> SqlResult<Expr> {
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let given = if self.at_symbol(")") {
             Vec::new()
         } else {
@@ -113,33 +126,31 @@ impl Parser<'_> {
         };
         self.expect_symbol(")")?;
         let mut slots = MAKE_INTERVAL_PARAMS.map(|_| None);
-        for (pos, (name, value)) in given.into_iter().enumerate() {
-            let by_name = |name: String| MAKE_INTERVAL_PARAMS.iter().position(|it| name == *it);
-            let Some(slot @ None) =
-                name.map_or(Some(pos), by_name).and_then(|it| slots.get_mut(it))
-            else {
+        for (position, Argument { name, value }) in given.into_iter().enumerate() {
+            let index = match name {
+                Some(name) => MAKE_INTERVAL_PARAMS.iter().position(|param| name == *param),
+                None => Some(position),
+            };
+            let Some(slot @ None) = index.and_then(|index| slots.get_mut(index)) else {
                 let message = "unknown or repeated argument of make_interval";
                 return Err(SqlError::at(SqlState::UndefinedFunction, value.span, message));
             };
             *slot = Some(value);
         }
-        let zero = self.make_expr(ExprKind::Literal(Value::Integer(0)), start, 0)?;
-        self.make_call(
-            "make_interval",
-            slots.map(|it| it.unwrap_or_else(|| zero.clone())).into(),
-            start,
-        )
+        let zero = self.make_leaf(ExprKind::Literal(Value::Integer(0)), start)?;
+        let arguments = slots.map(|slot| slot.unwrap_or_else(|| zero.clone()));
+        self.make_call("make_interval", arguments.into(), start)
     }
 
-    fn parse_named_argument(&mut self) -> SqlResult<(Option<String>, Expr)> {
+    fn parse_named_argument(&mut self) -> SqlResult<Argument> {
         let arrow_tokens = match (&self.peek_nth(1).kind, &self.peek_nth(2).kind) {
             (TokenKind::Symbol("=>" | ":="), _) => 1,
             (TokenKind::Symbol(":"), TokenKind::Symbol("=")) => 2,
-            _ => return Ok((None, self.parse_expr()?)),
+            _ => return Ok(Argument { name: None, value: self.parse_expr()? }),
         };
         let name = self.parse_ident("a parameter")?.text;
         self.pos += arrow_tokens;
-        Ok((Some(name), self.parse_expr()?))
+        Ok(Argument { name: Some(name), value: self.parse_expr()? })
     }
 
     /// Parses the rest of `(a, b) OVERLAPS (c, d)`.

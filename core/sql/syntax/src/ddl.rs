@@ -1,4 +1,5 @@
-//! CREATE and DROP, views, indexes and SHARD BY.
+//! Parses CREATE VIEW, CREATE INDEX, DROP and this engine's own clause SHARD BY. The other forms of
+//! CREATE are passed on to their modules. The crate's documentation explains the conventions.
 
 use crate::Parser;
 use crate::ast::{Expr, Ident};
@@ -61,7 +62,8 @@ impl Parser<'_> {
         }))
     }
 
-    /// Order and operator class are ignored: indexes can be scanned both ways, and compare bytewise.
+    /// Parses a key of an index. Its order and operator class are skipped, because indexes can be
+    /// scanned both ways and always compare bytewise.
     fn parse_index_key(&mut self) -> SqlResult<Expr> {
         let key = self.parse_expr()?;
         self.skip_schema("public");
@@ -79,7 +81,7 @@ impl Parser<'_> {
         self.expect_symbol(")").map(|()| keys)
     }
 
-    /// Returns the INCLUDE columns.
+    /// Parses the clauses after the keys of an index, and returns the INCLUDE columns.
     pub(crate) fn parse_index_parameters(&mut self) -> SqlResult<Vec<Ident>> {
         let included = if self.eat_keyword("include") {
             self.parse_ident_list("a column")?
@@ -97,7 +99,7 @@ impl Parser<'_> {
         Ok(included)
     }
 
-    /// Returns whether the access method supports lookups by key.
+    /// Parses an optional `USING method`, and returns whether that method supports lookups by key.
     fn parse_index_method(&mut self, unique: bool) -> SqlResult<bool> {
         if !self.eat_keyword("using") {
             return Ok(true);
@@ -111,10 +113,12 @@ impl Parser<'_> {
 
     fn parse_create_index(&mut self, unique: bool) -> SqlResult<Statement> {
         self.eat_keyword("concurrently");
-        let (if_not_exists, name) = (self.parse_if_not_exists()?, self.eat_ident());
+        let if_not_exists = self.parse_if_not_exists()?;
+        let name = self.eat_ident();
         self.expect_keyword("on")?;
         self.eat_keyword("only");
-        let (table, is_searchable) = (self.parse_table_name()?, self.parse_index_method(unique)?);
+        let table = self.parse_table_name()?;
+        let is_searchable = self.parse_index_method(unique)?;
         let keys = self.parse_index_keys()?;
         let included = self.parse_index_parameters()?;
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
@@ -151,20 +155,18 @@ impl Parser<'_> {
         Ok(clause)
     }
 
-    /// Parses SHARD BY or SUBPARTITION BY and one of: `HASH (a, b)`, `HASH (c) USING citus`, `RING
-    /// (c)`, `RANGE (c) AT (10, 20)`, `RANGE (a, b) AT ((1, 5), (2))`, `LIST (c) IN (('a', 'b'),
-    /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`, `NONE`.
+    /// Parses SHARD BY or SUBPARTITION BY with one of these methods, which `ShardMethod` explains:
     ///
-    /// USING emulates another database's hash function, RING is consistent hashing, AT lists split
-    /// points, COLOCATE places rows as table `t` does, and REFERENCE copies the table to every
-    /// shard. NONE keeps it on the first shard.
+    /// ```text
+    /// HASH (a, b)              HASH (c) USING citus             RING (c)
+    /// RANGE (c) AT (10, 20)    RANGE (a, b) AT ((1, 5), (2))    LIST (c) IN (('a', 'b'), ('c'))
+    /// (c) COLOCATE WITH t      REFERENCE                        NONE
+    /// ```
     fn parse_shard_level(&mut self) -> SqlResult<ShardBy> {
         let start = self.peek().span;
         self.pos += 1; // The caller has checked that this token is SHARD or SUBPARTITION.
         self.expect_keyword("by")?;
-        let keyword = ["none", "reference", "hash", "ring", "range", "list"]
-            .into_iter()
-            .find(|it| self.eat_keyword(it));
+        let keyword = self.eat_any_keyword(&["none", "reference", "hash", "ring", "range", "list"]);
         if keyword.is_none() && !self.at_symbol("(") {
             return Err(self.unexpected("HASH, RING, RANGE, LIST, REFERENCE or NONE"));
         }
@@ -181,9 +183,8 @@ impl Parser<'_> {
             Some("ring") => ShardMethod::Ring,
             Some("range") if columns.len() == 1 => {
                 self.expect_keyword("at")?;
-                ShardMethod::Range(
-                    self.parse_value_list()?.into_iter().map(|it| vec![it]).collect(),
-                )
+                let split_points = self.parse_value_list()?;
+                ShardMethod::Range(split_points.into_iter().map(|point| vec![point]).collect())
             }
             Some("range") => ShardMethod::Range(self.parse_value_lists("at")?),
             Some("list") => ShardMethod::List(self.parse_value_lists("in")?),
@@ -210,6 +211,7 @@ impl Parser<'_> {
         Ok(lists)
     }
 
+    /// Parses `(a, b, …)`, where each item is an expression.
     pub(crate) fn parse_value_list(&mut self) -> SqlResult<Vec<Expr>> {
         self.expect_symbol("(")?;
         let values = self.parse_comma_separated(Self::parse_expr)?;
@@ -220,9 +222,7 @@ impl Parser<'_> {
     pub(crate) fn parse_drop(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("drop")?;
         self.refuse_other_objects("DROP")?;
-        let kind = ["table", "view", "index", "sequence", "changefeed"]
-            .into_iter()
-            .find(|it| self.eat_keyword(it));
+        let kind = self.eat_any_keyword(&["table", "view", "index", "sequence", "changefeed"]);
         let kind =
             kind.ok_or_else(|| self.unexpected("TABLE, VIEW, INDEX, SEQUENCE or CHANGEFEED"))?;
         self.eat_keyword("concurrently");

@@ -1,11 +1,11 @@
 //! Parses INSERT, UPDATE and DELETE.
 //!
-//! Each statement's `with` list is left empty; the caller fills it from a leading WITH clause. The
-//! string passed to `parse_ident`, `parse_ident_list` or `unexpected` tells the user what was
-//! expected.
+//! Each statement's `with` list is left empty, and the caller fills it from a leading WITH clause.
+//! The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind, Ident, SelectItem};
+use crate::primary::Subquery;
 use crate::schema::Overriding;
 use crate::statement::{
     Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
@@ -17,7 +17,7 @@ use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 impl Parser<'_> {
-    /// INSERT or REPLACE.
+    /// Parses INSERT, or the REPLACE of MySQL and SQLite.
     pub(crate) fn parse_insert(&mut self) -> SqlResult<Statement> {
         let mut default_resolution = ConflictResolution::Fail;
         if self.eat_keyword("replace") {
@@ -136,51 +136,59 @@ impl Parser<'_> {
         ))
     }
 
-    /// Parses a list of `a = 1` or `(a, b) = (1, 2)`.
+    /// Parses the list after SET, whose items are `a = 1`, `a[2] = 1` or `(a, b) = (1, 2)`.
     pub(crate) fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
+        let mut assignments = Vec::new();
+        // Assignments to array elements are kept apart, to be merged into one for each column.
         let mut element_assignments = Vec::new();
-        let parts = self.parse_comma_separated(|parser| {
-            if !parser.at_symbol("(") {
-                let column = parser.parse_ident("a column")?;
-                if parser.at_symbol("[") {
-                    let value =
-                        parser.parse_element_assignment(&column, &mut element_assignments)?;
+        loop {
+            if self.at_symbol("(") {
+                assignments.extend(self.parse_row_assignment()?);
+            } else {
+                let column = self.parse_ident("a column")?;
+                if self.at_symbol("[") {
+                    let value = self.parse_element_assignment(&column, &mut element_assignments)?;
                     element_assignments.push((column, value));
-                    return Ok(Vec::new());
+                } else {
+                    self.expect_symbol("=")?;
+                    assignments.push((column, self.parse_expr_or_default()?));
                 }
-                parser.expect_symbol("=")?;
-                return Ok([(column, parser.parse_expr_or_default()?)].into());
             }
-            let columns = parser.parse_ident_list("a column")?;
-            parser.expect_symbol("=")?;
-            parser.eat_keyword("row");
-            let start = parser.peek().span;
-            if parser.at_parenthesized_query() {
-                return parser.parse_subquery_assignment(columns);
+            if !self.eat_symbol(",") {
+                assignments.append(&mut element_assignments);
+                return Ok(assignments);
             }
-            parser.expect_symbol("(")?;
-            let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
-            parser.expect_symbol(")")?;
-            if values.iter().any(Expr::is_star) {
-                return Err(parser.refusal("\"*\" in a multiple-column assignment"));
-            }
-            if columns.len() != values.len() {
-                let message = "number of columns does not match number of values";
-                return Err(SqlError::at(
-                    SqlState::SyntaxError,
-                    start.through(parser.prev_span()),
-                    message,
-                ));
-            }
-            Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
-        })?;
-        Ok(parts.into_iter().flatten().chain(element_assignments).collect())
+        }
     }
 
+    /// Parses `(a, b) = (1, 2)` or `(a, b) = (query)` into one assignment for each column.
+    fn parse_row_assignment(&mut self) -> SqlResult<Vec<Assignment>> {
+        let columns = self.parse_ident_list("a column")?;
+        self.expect_symbol("=")?;
+        self.eat_keyword("row");
+        let start = self.peek().span;
+        if self.at_parenthesized_query() {
+            return self.parse_subquery_assignment(columns);
+        }
+        self.expect_symbol("(")?;
+        let values = self.parse_comma_separated(Self::parse_expr_or_default)?;
+        self.expect_symbol(")")?;
+        if values.iter().any(Expr::is_star) {
+            return Err(self.refusal("\"*\" in a multiple-column assignment"));
+        }
+        if columns.len() != values.len() {
+            let message = "number of columns does not match number of values";
+            let span = start.through(self.prev_span());
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
+        }
+        Ok(columns.into_iter().zip(values).collect())
+    }
+
+    /// Assigns to each of `columns` its own column of the same subquery.
     fn parse_subquery_assignment(&mut self, columns: Vec<Ident>) -> SqlResult<Vec<Assignment>> {
         let (start, width) = (self.peek().span, columns.len());
         self.expect_symbol("(")?;
-        let (query, height) = self.parse_subquery()?;
+        let Subquery { query, height } = self.parse_subquery()?;
         self.expect_symbol(")")?;
         let query = Rc::new(*query);
         let assignments = columns.into_iter().enumerate().map(|(position, column)| {
@@ -198,6 +206,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses the optional alias of the table that UPDATE or DELETE writes.
     fn parse_target_alias(&mut self) -> SqlResult<Option<Ident>> {
         if self.eat_keyword("as") {
             return self.parse_ident("the table alias").map(Some);

@@ -1,11 +1,20 @@
-//! Pratt parser for operators. A higher precedence binds tighter.
+//! Parses the operators in expressions, by top-down operator precedence (Pratt, 1973).
 //!
-//! Consecutive operators of equal precedence, as in `a + b - c`, form a *chain*: one flat node,
-//! which keeps the height of the syntax tree low.
+//! The difficulty is to decide where an operand ends: in `1 + 2 * 3`, the 2 belongs to `*`. Each
+//! operator therefore has a precedence, and a higher one binds tighter. `parse_subexpr` reads one
+//! operand, and then takes operators for as long as they reach a given minimum. For the right side
+//! of each, it calls itself with a minimum just above that operator's own precedence.
+//!
+//! For example, in `1 + 2 * 3 - 4`, the call for the right side of `+` takes `2 * 3`, but stops at
+//! `-`. The outer call takes `- 4` instead, which makes the operators left-associative.
+//!
+//! Consecutive operators of equal precedence form a *chain*, which is one flat node. A long sum
+//! thus stays below the limit on height, which the crate's documentation defines.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
 use crate::lexer::TokenKind;
+use crate::primary::Subquery;
 use crate::scanner::POSTGRES_OPERATORS;
 use alloc::boxed::Box;
 use alloc::vec;
@@ -37,10 +46,21 @@ enum Operator {
     Overlaps,
 }
 
+/// An operator at its place in the text.
+#[derive(Clone, Copy)]
+struct OperatorUse {
+    operator: Operator,
+    /// Whether NOT precedes the operator, as in NOT LIKE.
+    negated: bool,
+    precedence: u8,
+}
+
+// The levels between these depend on the dialect, and are in `Precedences`.
 const OR_PRECEDENCE: u8 = 1;
 const AND_PRECEDENCE: u8 = 2;
 const NOT_PRECEDENCE: u8 = 3;
 const IS_PRECEDENCE: u8 = 4;
+/// PostgreSQL's "any other operator", such as `@>` or `~`.
 const BUILTIN_PRECEDENCE: u8 = 7;
 const POWER_PRECEDENCE: u8 = 10;
 const TIME_ZONE_PRECEDENCE: u8 = 11;
@@ -80,6 +100,11 @@ const SQLITE_PRECEDENCES: Precedences = Precedences {
     concat: 9,
 };
 
+/// The height of the tallest of `exprs`, or 0 if there are none.
+pub(crate) fn max_height<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> u16 {
+    exprs.into_iter().map(|expr| expr.height).max().unwrap_or(0)
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_expr(&mut self) -> SqlResult<Expr> {
         self.parse_subexpr(/* min_precedence */ 0)
@@ -100,18 +125,19 @@ impl Parser<'_> {
         self.parse_subexpr(UNARY_PRECEDENCE)
     }
 
+    /// Parses an expression up to the first operator whose precedence is below `min_precedence`.
     fn parse_subexpr(&mut self, min_precedence: u8) -> SqlResult<Expr> {
         self.enter_nested()?;
         let mut left = self.parse_prefix()?;
         // Precedence of `left` if it is a chain built by this loop, otherwise 0.
         let mut chain_precedence = 0;
-        while let Some((operator, negated, precedence)) = self.peek_operator() {
-            if precedence < min_precedence {
+        while let Some(next) = self.peek_operator() {
+            if next.precedence < min_precedence {
                 break;
             }
             // Consume the operator and any NOT before it.
-            self.pos += 1 + usize::from(negated);
-            left = self.parse_infix(left, operator, negated, precedence, &mut chain_precedence)?;
+            self.pos += 1 + usize::from(next.negated);
+            left = self.parse_infix(left, next, &mut chain_precedence)?;
         }
         if self.at_keyword("operator") && self.peek_nth(1).kind == TokenKind::Symbol("(") {
             return Err(self.refusal("the OPERATOR() syntax"));
@@ -120,6 +146,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
+    /// Parses the first operand of an expression, with any prefix operators.
     fn parse_prefix(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         if self.eat_keyword("not") {
@@ -127,6 +154,7 @@ impl Parser<'_> {
             let height = operand.height;
             return self.make_expr(ExprKind::Not(operand.into()), start, height);
         }
+        // PostgreSQL's operators for the absolute value, the square root and the cube root.
         if let TokenKind::Symbol(symbol @ ("@" | "|/" | "||/")) = self.peek().kind {
             self.pos += 1;
             let operand = self.parse_subexpr(BUILTIN_PRECEDENCE + 1)?;
@@ -142,10 +170,10 @@ impl Parser<'_> {
             // tighter than the sign: `-1::text` means `-(1::text)`.
             let is_cast = matches!(self.peek_nth(1).kind, TokenKind::Symbol("::"));
             if !is_cast {
-                let negative = true;
-                return self.parse_number(negative, start);
+                return self.parse_number(/* negative */ true, start);
             }
         }
+        // In PostgreSQL, `~` binds less tightly than a sign: `~a + b` means `~(a + b)`.
         let is_loose = symbol == "~" && !self.dialect.is_sqlite();
         let operand =
             self.parse_subexpr(if is_loose { BUILTIN_PRECEDENCE + 1 } else { UNARY_PRECEDENCE })?;
@@ -157,7 +185,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Builds a node from `start` to the last consumed token, enforcing the height limit.
+    /// Builds a node that spans from `start` to the last consumed token, and enforces the height
+    /// limit. `child_height` is the height of its tallest child.
     pub(crate) fn make_expr(
         &mut self,
         kind: ExprKind,
@@ -172,6 +201,11 @@ impl Parser<'_> {
         Ok(Expr { kind, span: start.through(self.prev_span()), height })
     }
 
+    /// Builds a node without children.
+    pub(crate) fn make_leaf(&mut self, kind: ExprKind, start: Span) -> SqlResult<Expr> {
+        self.make_expr(kind, start, /* child_height */ 0)
+    }
+
     /// Builds a call of the function or operator `name`.
     pub(crate) fn make_call(
         &mut self,
@@ -179,49 +213,62 @@ impl Parser<'_> {
         arguments: Vec<Expr>,
         start: Span,
     ) -> SqlResult<Expr> {
-        let height = arguments.iter().fold(0, |height, it| height.max(it.height));
+        let height = max_height(&arguments);
         let name = Ident { text: name.into(), span: start };
         let call = FunctionCall::new(name, arguments);
         self.make_expr(ExprKind::Call(call.into()), start, height)
     }
 
-    /// Returns the operator, whether NOT precedes it, and its precedence.
-    fn peek_operator(&self) -> Option<(Operator, bool, u8)> {
-        let is_sqlite = self.dialect.is_sqlite();
-        let precedences = if is_sqlite { SQLITE_PRECEDENCES } else { POSTGRES_PRECEDENCES };
-        if let TokenKind::Symbol(symbol) = self.peek().kind {
-            let (op, precedence) = match symbol {
-                "=" | "==" => (BinaryOp::Compare(Comparison::Equal), precedences.equality),
-                "<>" | "!=" => (BinaryOp::Compare(Comparison::NotEqual), precedences.equality),
-                "<" => (BinaryOp::Compare(Comparison::Less), precedences.ordering),
-                "<=" => (BinaryOp::Compare(Comparison::LessEqual), precedences.ordering),
-                ">" => (BinaryOp::Compare(Comparison::Greater), precedences.ordering),
-                ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences.ordering),
-                "&" => (BinaryOp::BitAnd, precedences.bitwise),
-                "|" => (BinaryOp::BitOr, precedences.bitwise),
-                "<<" | ">>" if !is_sqlite => {
-                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
-                }
-                "<<" => (BinaryOp::ShiftLeft, precedences.bitwise),
-                ">>" => (BinaryOp::ShiftRight, precedences.bitwise),
-                "+" => (BinaryOp::Add, precedences.additive),
-                "-" => (BinaryOp::Subtract, precedences.additive),
-                "*" => (BinaryOp::Multiply, precedences.multiplicative),
-                "/" => (BinaryOp::Divide, precedences.multiplicative),
-                "%" => (BinaryOp::Modulo, precedences.multiplicative),
-                "||" => (BinaryOp::Concat, precedences.concat),
-                "::" => return Some((Operator::Cast, false, POSTFIX_PRECEDENCE)),
-                "," | ")" | "=>" => return None,
-                "^" if !is_sqlite => {
-                    return Some((Operator::Builtin(symbol), false, POWER_PRECEDENCE));
-                }
-                _ if !is_sqlite && POSTGRES_OPERATORS.contains(&symbol) => {
-                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
-                }
-                _ => return None,
-            };
-            return Some((Operator::Infix(op), false, precedence));
+    /// The infix or postfix operator that comes next, if any.
+    fn peek_operator(&self) -> Option<OperatorUse> {
+        let precedences =
+            if self.dialect.is_sqlite() { &SQLITE_PRECEDENCES } else { &POSTGRES_PRECEDENCES };
+        match self.peek().kind {
+            TokenKind::Symbol(symbol) => self.symbol_operator(symbol, precedences),
+            _ => self.peek_keyword_operator(precedences),
         }
+    }
+
+    fn symbol_operator(
+        &self,
+        symbol: &'static str,
+        precedences: &Precedences,
+    ) -> Option<OperatorUse> {
+        use Operator::{Builtin, Cast, Infix};
+        let is_sqlite = self.dialect.is_sqlite();
+        let compare = |comparison| Infix(BinaryOp::Compare(comparison));
+        let (operator, precedence) = match symbol {
+            "=" | "==" => (compare(Comparison::Equal), precedences.equality),
+            "<>" | "!=" => (compare(Comparison::NotEqual), precedences.equality),
+            "<" => (compare(Comparison::Less), precedences.ordering),
+            "<=" => (compare(Comparison::LessEqual), precedences.ordering),
+            ">" => (compare(Comparison::Greater), precedences.ordering),
+            ">=" => (compare(Comparison::GreaterEqual), precedences.ordering),
+            "&" => (Infix(BinaryOp::BitAnd), precedences.bitwise),
+            "|" => (Infix(BinaryOp::BitOr), precedences.bitwise),
+            "<<" | ">>" if !is_sqlite => (Builtin(symbol), BUILTIN_PRECEDENCE),
+            "<<" => (Infix(BinaryOp::ShiftLeft), precedences.bitwise),
+            ">>" => (Infix(BinaryOp::ShiftRight), precedences.bitwise),
+            "+" => (Infix(BinaryOp::Add), precedences.additive),
+            "-" => (Infix(BinaryOp::Subtract), precedences.additive),
+            "*" => (Infix(BinaryOp::Multiply), precedences.multiplicative),
+            "/" => (Infix(BinaryOp::Divide), precedences.multiplicative),
+            "%" => (Infix(BinaryOp::Modulo), precedences.multiplicative),
+            "||" => (Infix(BinaryOp::Concat), precedences.concat),
+            "::" => (Cast, POSTFIX_PRECEDENCE),
+            // The first two are frequent enough to spare the search below. `=>` names an argument.
+            "," | ")" | "=>" => return None,
+            "^" if !is_sqlite => (Builtin(symbol), POWER_PRECEDENCE),
+            _ if !is_sqlite && POSTGRES_OPERATORS.contains(&symbol) => {
+                (Builtin(symbol), BUILTIN_PRECEDENCE)
+            }
+            _ => return None,
+        };
+        Some(OperatorUse { operator, negated: false, precedence })
+    }
+
+    fn peek_keyword_operator(&self, precedences: &Precedences) -> Option<OperatorUse> {
+        let is_sqlite = self.dialect.is_sqlite();
         let negated = self.at_keyword("not");
         let word = self.nth_word(usize::from(negated));
         let is_keyword = |keyword: &str| word.eq_ignore_ascii_case(keyword);
@@ -262,7 +309,7 @@ impl Parser<'_> {
                 | Operator::Like { .. }
                 | Operator::NotNull
         );
-        (may_be_negated || !negated).then_some((operator, negated, precedence))
+        (may_be_negated || !negated).then_some(OperatorUse { operator, negated, precedence })
     }
 
     /// Parses the remaining operands of an operator that has just been consumed. Sets
@@ -270,9 +317,7 @@ impl Parser<'_> {
     fn parse_infix(
         &mut self,
         left: Expr,
-        operator: Operator,
-        negated: bool,
-        precedence: u8,
+        OperatorUse { operator, negated, precedence }: OperatorUse,
         chain_precedence: &mut u8,
     ) -> SqlResult<Expr> {
         let (start, height) = (left.span, left.height);
@@ -299,71 +344,63 @@ impl Parser<'_> {
             }
             Operator::SimilarTo => self.parse_similar_to(left, negated),
             Operator::AtTimeZone => {
-                self.pos += 2;
+                self.pos += 2; // Skips TIME ZONE.
                 let zone = self.parse_subexpr(precedence + 1)?;
                 self.make_call("timezone", vec![zone, left], start)
             }
             Operator::Overlaps => self.parse_overlaps(left),
             Operator::Is => self.parse_is(left),
-            Operator::IsNull => self.make_expr(
-                ExprKind::IsNull { operand: left.into(), negated: false },
-                start,
-                height,
-            ),
-            Operator::NotNull => self.make_expr(
-                ExprKind::IsNull { operand: left.into(), negated: true },
-                start,
-                height,
-            ),
-            Operator::In => self.parse_in(left, negated),
-            Operator::Between => {
-                self.refuse_clauses("BETWEEN", &["symmetric"])?;
-                self.eat_keyword("asymmetric");
-                let low = self.parse_subexpr(precedence + 1)?;
-                self.expect_keyword("and")?;
-                let high = self.parse_subexpr(precedence + 1)?;
-                let height = height.max(low.height).max(high.height);
-                let operands = Box::new((left, low, high));
-                self.make_expr(ExprKind::Between { operands, negated }, start, height)
+            Operator::IsNull | Operator::NotNull => {
+                let negated = operator == Operator::NotNull;
+                self.make_expr(ExprKind::IsNull { operand: left.into(), negated }, start, height)
             }
+            Operator::In => self.parse_in(left, negated),
+            Operator::Between => self.parse_between(left, negated, precedence),
             Operator::Like { case_insensitive } => {
-                let pattern = self.parse_subexpr(precedence + 1)?;
-                let escape = if self.eat_keyword("escape") {
-                    Some(self.parse_subexpr(precedence + 1)?)
-                } else {
-                    None
-                };
-                let height = height.max(pattern.height);
-                let height = escape.as_ref().map_or(height, |it| height.max(it.height));
-                let operands = Box::new((left, pattern, escape));
-                self.make_expr(
-                    ExprKind::Like(operands, LikeOptions { negated, case_insensitive }),
-                    start,
-                    height,
-                )
+                self.parse_like(left, LikeOptions { negated, case_insensitive }, precedence)
             }
             Operator::Cast if self.eat_sequence_regclass() => Ok(left),
             Operator::Cast => {
                 let data_type = self.parse_data_type()?;
                 self.make_expr(ExprKind::Cast(left.into(), data_type), start, height)
             }
-            Operator::Collate => {
-                // Only bytewise collations are supported.
-                if self.eat_keyword("pg_catalog") {
-                    self.expect_symbol(".")?;
-                }
-                let name = self.parse_ident("a collation")?;
-                if matches!(
-                    name.text.to_ascii_lowercase().as_str(),
-                    "binary" | "c" | "default" | "posix" | "ucs_basic"
-                ) {
-                    return Ok(left);
-                }
-                let message = alloc::format!("collation \"{}\" is not supported", name.text);
-                Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
-                    .hint("only bytewise collations, such as \"C\", are supported"))
-            }
+            Operator::Collate => self.parse_collation().map(|()| left),
         }
+    }
+
+    fn parse_between(&mut self, left: Expr, negated: bool, precedence: u8) -> SqlResult<Expr> {
+        self.refuse_clauses("BETWEEN", &["symmetric"])?;
+        self.eat_keyword("asymmetric");
+        let low = self.parse_subexpr(precedence + 1)?;
+        self.expect_keyword("and")?;
+        let high = self.parse_subexpr(precedence + 1)?;
+        let (start, height) = (left.span, max_height([&left, &low, &high]));
+        let operands = Box::new((left, low, high));
+        self.make_expr(ExprKind::Between { operands, negated }, start, height)
+    }
+
+    fn parse_like(&mut self, left: Expr, options: LikeOptions, precedence: u8) -> SqlResult<Expr> {
+        let pattern = self.parse_subexpr(precedence + 1)?;
+        let has_escape = self.eat_keyword("escape");
+        let escape = if has_escape { Some(self.parse_subexpr(precedence + 1)?) } else { None };
+        let (start, height) = (left.span, max_height([&left, &pattern].into_iter().chain(&escape)));
+        self.make_expr(ExprKind::Like(Box::new((left, pattern, escape)), options), start, height)
+    }
+
+    /// Parses the name after COLLATE. Text is always compared bytewise, so only collations that do
+    /// the same are accepted.
+    fn parse_collation(&mut self) -> SqlResult<()> {
+        if self.eat_keyword("pg_catalog") {
+            self.expect_symbol(".")?;
+        }
+        let name = self.parse_ident("a collation")?;
+        let lowercase = name.text.to_ascii_lowercase();
+        if matches!(lowercase.as_str(), "binary" | "c" | "default" | "posix" | "ucs_basic") {
+            return Ok(());
+        }
+        let message = alloc::format!("collation \"{}\" is not supported", name.text);
+        Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
+            .hint("only bytewise collations, such as \"C\", are supported"))
     }
 
     /// Appends `right` to `left` if `continues_chain`; otherwise starts a new chain.
@@ -456,7 +493,7 @@ impl Parser<'_> {
         let is_query = self.at_parenthesized_query();
         self.expect_symbol("(")?;
         if is_query {
-            let (query, child_height) = self.parse_subquery()?;
+            let Subquery { query, height: child_height } = self.parse_subquery()?;
             self.expect_symbol(")")?;
             let kind = ExprKind::InSubquery { operand: left.into(), query, negated };
             return self.make_expr(kind, start, height.max(child_height));
@@ -464,7 +501,7 @@ impl Parser<'_> {
         let empty = self.dialect.is_sqlite() && self.at_symbol(")");
         let list = if empty { Vec::new() } else { self.parse_comma_separated(Self::parse_expr)? };
         self.expect_symbol(")")?;
-        let height = list.iter().fold(height, |height, it| height.max(it.height));
+        let height = height.max(max_height(&list));
         self.make_expr(ExprKind::InList { operand: left.into(), list, negated }, start, height)
     }
 }

@@ -1,4 +1,5 @@
-//! The FROM clause.
+//! Parses the FROM clause: tables, subqueries and function calls, with their aliases and joins.
+//! The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins};
@@ -7,10 +8,17 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
+/// The keywords between two tables, such as NATURAL LEFT JOIN.
+struct JoinKeywords {
+    kind: JoinKind,
+    is_natural: bool,
+    is_cross: bool,
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_from_list(&mut self) -> SqlResult<Vec<TableWithJoins>> {
         let sources = self.parse_comma_separated(Self::parse_table_with_joins)?;
-        let count: usize = sources.iter().map(|it| 1 + it.joins.len()).sum();
+        let count: usize = sources.iter().map(|source| 1 + source.joins.len()).sum();
         if count > limits::MAX_FROM_ITEMS {
             let message =
                 format!("FROM clause has {count} items; the limit is {}", limits::MAX_FROM_ITEMS);
@@ -27,9 +35,10 @@ impl Parser<'_> {
         self.enter_nested()?;
         let first = self.parse_table_ref()?;
         let mut joins = Vec::new();
-        while let Some((kind, natural, is_cross)) = self.parse_join_type()? {
-            let source = self.parse_join_operand(!natural && !is_cross)?;
-            let on = if natural {
+        while let Some(JoinKeywords { kind, is_natural, is_cross }) = self.parse_join_keywords()? {
+            let needs_condition = !is_natural && !is_cross;
+            let source = self.parse_join_operand(needs_condition)?;
+            let on = if is_natural {
                 JoinConstraint::Natural
             } else if !is_cross && self.eat_keyword("on") {
                 JoinConstraint::On(self.parse_expr()?)
@@ -57,13 +66,14 @@ impl Parser<'_> {
         Ok(TableWithJoins { first, joins })
     }
 
-    /// Returns `(kind, is_natural, is_cross)` if a join follows.
-    fn parse_join_type(&mut self) -> SqlResult<Option<(JoinKind, bool, bool)>> {
+    /// Returns `None` if no join follows.
+    fn parse_join_keywords(&mut self) -> SqlResult<Option<JoinKeywords>> {
         if self.eat_keyword("cross") {
             self.expect_keyword("join")?;
-            return Ok(Some((JoinKind::Inner, false, true)));
+            let kind = JoinKind::Inner;
+            return Ok(Some(JoinKeywords { kind, is_natural: false, is_cross: true }));
         }
-        let natural = self.eat_keyword("natural");
+        let is_natural = self.eat_keyword("natural");
         let kind = if self.eat_keyword("left") {
             JoinKind::Left
         } else if self.eat_keyword("right") {
@@ -72,38 +82,46 @@ impl Parser<'_> {
             JoinKind::Full
         } else {
             let has_inner = self.eat_keyword("inner");
-            if !has_inner && !natural && !self.at_keyword("join") {
+            if !has_inner && !is_natural && !self.at_keyword("join") {
                 return Ok(None);
             }
             self.expect_keyword("join")?;
-            return Ok(Some((JoinKind::Inner, natural, false)));
+            return Ok(Some(JoinKeywords { kind: JoinKind::Inner, is_natural, is_cross: false }));
         };
         self.eat_keyword("outer");
         self.expect_keyword("join")?;
-        Ok(Some((kind, natural, false)))
+        Ok(Some(JoinKeywords { kind, is_natural, is_cross: false }))
     }
 
-    /// Distinguishes a parenthesized query from a join or expression that starts with a subquery.
+    /// Whether the next parentheses hold a query, and not a join or expression that merely starts
+    /// with one. `((SELECT 1) UNION (SELECT 2))` is a query, but `((SELECT 1) + 2)` is not.
     pub(crate) fn at_parenthesized_query(&self) -> bool {
         if !self.at_symbol("(") || !self.at_query() {
             return false;
         }
         let is_symbol = |offset, symbol| self.peek_nth(offset).kind == TokenKind::Symbol(symbol);
         let leading = (0..).take_while(|offset| is_symbol(*offset, "(")).count();
-        // In `((SELECT ...) x`, the outer parentheses hold a query if `x` closes them or continues
-        // the query.
         let keywords = ["union", "except", "intersect", "order", "limit", "offset", "fetch", "for"];
+        // The innermost parentheses hold a query. Going outward, each pair does too, provided that
+        // the token after the previous pair closes it or continues the query.
         let (mut offset, mut depth) = (leading, leading);
-        (1..leading).rev().all(|level| {
+        for level in (1..leading).rev() {
             while depth > level && self.peek_nth(offset).kind != TokenKind::Eof {
-                depth = depth + usize::from(is_symbol(offset, "("))
-                    - usize::from(is_symbol(offset, ")"));
+                if is_symbol(offset, "(") {
+                    depth += 1;
+                } else if is_symbol(offset, ")") {
+                    depth -= 1;
+                }
                 offset += 1;
             }
-            is_symbol(offset, ")") || keywords.iter().any(|it| self.is_keyword_at(offset, it))
-        })
+            if !is_symbol(offset, ")") && !self.is_any_keyword_at(offset, &keywords) {
+                return false;
+            }
+        }
+        true
     }
 
+    /// Fails on PostgreSQL's `ONLY table`, which would leave out the table's partitions.
     pub(crate) fn reject_only(&mut self) -> SqlResult<()> {
         if self.dialect.is_sqlite() { Ok(()) } else { self.reject_keywords(&["only"], "ONLY") }
     }
@@ -122,6 +140,27 @@ impl Parser<'_> {
         Ok(TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span })
     }
 
+    /// Parses the source of a FROM item, up to its alias.
+    fn parse_table_source(&mut self) -> SqlResult<TableRefKind> {
+        if self.at_symbol("(") {
+            let is_query = self.at_parenthesized_query();
+            self.pos += 1;
+            let kind = if is_query {
+                TableRefKind::Subquery(self.parse_subquery()?.query)
+            } else {
+                TableRefKind::NestedJoin(self.parse_table_with_joins()?.into())
+            };
+            self.expect_symbol(")")?;
+            Ok(kind)
+        } else if let Some(call) = self.parse_json_records()? {
+            Ok(TableRefKind::JsonRecords(call.into()))
+        } else if self.at_table_functions() {
+            self.parse_table_functions()
+        } else {
+            self.parse_table_name().map(TableRefKind::Named)
+        }
+    }
+
     fn parse_table_ref(&mut self) -> SqlResult<TableRef> {
         let span = self.peek().span;
         self.reject_only()?;
@@ -130,35 +169,15 @@ impl Parser<'_> {
         if lateral && !self.at_symbol("(") && !self.at_table_functions() {
             return Err(self.unexpected("a parenthesized subquery"));
         }
-        let kind = if self.at_symbol("(") {
-            let is_query = self.at_parenthesized_query();
-            self.pos += 1;
-            if is_query {
-                let (query, _expr_height) = self.parse_subquery()?;
-                self.expect_symbol(")")?;
-                TableRefKind::Subquery(query)
-            } else {
-                let inner = self.parse_table_with_joins()?;
-                self.expect_symbol(")")?;
-                TableRefKind::NestedJoin(inner.into())
-            }
-        } else if let Some(call) = self.parse_json_records()? {
-            TableRefKind::JsonRecords(call.into())
-        } else if self.at_table_functions() {
-            self.parse_table_functions()?
-        } else {
-            TableRefKind::Named(self.parse_table_name()?)
-        };
+        let kind = self.parse_table_source()?;
         let alias = if self.eat_keyword("as") {
             self.reject_column_definitions()?;
             Some(self.parse_ident("the table alias")?)
-        } else if self.at_keyword("indexed")
-            || self.at_keyword("not")
+        } else if self.at_any_keyword(&["indexed", "not", "tablesample"])
             || self.at_window_clause()
             || self.at_mysql_clause()
-            || self.at_keyword("tablesample")
         {
-            // These words begin an index hint or a WINDOW clause, not an alias.
+            // These words begin a further clause, although most could also be an alias.
             None
         } else {
             self.eat_ident()

@@ -1,4 +1,5 @@
-//! The keywords that PostgreSQL 15 defines, whether or not this parser uses them.
+//! The keywords that PostgreSQL 15 restricts as names, whether or not this parser uses them.
+//! Generated SQL quotes them, so that it also runs on a real server.
 
 /// The keywords that `quote_ident` quotes.
 const KEYWORDS: &str = "\
@@ -19,5 +20,5 @@ const KEYWORDS: &str = "\
 /// Whether PostgreSQL would quote `name` when it prints it as an identifier.
 #[must_use]
 pub fn is_postgres_keyword(name: &str) -> bool {
-    KEYWORDS.split(' ').any(|it| it == name)
+    KEYWORDS.split(' ').any(|keyword| keyword == name)
 }

@@ -7,6 +7,8 @@ use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
 
+/// The kind of a token. Quoted tokens carry their decoded content, and the text of the others is
+/// found through their span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TokenKind {
     /// An unquoted identifier or keyword.
@@ -20,13 +22,14 @@ pub(crate) enum TokenKind {
     Eof,
 }
 
+/// A token, with its place in the SQL text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Token {
     pub(crate) kind: TokenKind,
     pub(crate) span: Span,
 }
 
-/// The last token is always `Eof`.
+/// Splits `text` into tokens, without its comments. The last token is always `Eof`.
 pub(crate) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
     if text.len() > limits::MAX_SQL_BYTES {
         let message = format!(
@@ -68,6 +71,7 @@ fn span(start: usize, end: usize) -> Span {
     Span { start: start as u32, end: end as u32 }
 }
 
+/// Decodes one token of the scanner, or says what is wrong with it.
 fn classify(token: scanner::Token<'_>, syntax: Syntax) -> SqlResult<TokenKind> {
     let whole = span(token.start, token.end());
     let decode = || token.decode(syntax).map_err(|error| error.with_span(whole));
@@ -113,7 +117,8 @@ fn unterminated(token: scanner::Token<'_>) -> SqlError {
     let (description, closing) = match rest.as_bytes() {
         [b'/', ..] => ("/* comment", "*/"),
         [b'$', ..] => {
-            ("dollar-quoted string", &rest[..rest[1..].find('$').map_or(1, |end| end + 2)])
+            let tag_len = rest[1..].find('$').map_or(1, |end| end + 2);
+            ("dollar-quoted string", &rest[..tag_len])
         }
         [b'\'', ..] => ("quoted string", "'"),
         [b'[', ..] => ("quoted identifier", "]"),

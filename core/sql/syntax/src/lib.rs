@@ -1,10 +1,30 @@
-//! SQL parser: recursive descent for statements, top-down operator precedence for expressions
-//! (Pratt, 1973).
+//! Turns SQL text into syntax trees, which [`ast`] and [`statement`] define.
 //!
-//! The [`scanner`] finds the tokens, and `lexer` decodes and validates them.
+//! The [`scanner`] finds the tokens, and `lexer` decodes and validates them. The parser then works
+//! by recursive descent: each construct has a method `parse_*`, which chooses among its forms by
+//! the next few tokens and calls the methods for its parts. For example, `parse_statement` sees
+//! DELETE and calls `parse_delete`, which calls `parse_table_name` and, after WHERE, `parse_expr`.
+//! Operators are the exception, and are parsed by precedence in `expression`.
 //!
-//! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
-//! not. Nesting is bounded, so no input overflows the stack.
+//! This file holds the `Parser` and its basic steps. Most other modules add the methods for one
+//! family of statements or clauses.
+//!
+//! # Conventions
+//!
+//! - `at_*` tests the next tokens, `eat_*` consumes them if they match, and `expect_*` fails if
+//!   they do not. An `eat_*` whose result is ignored skips an optional word.
+//! - `self.pos += n` steps over tokens that the method or its caller has already tested.
+//! - An argument such as `"a column"` tells the user what was expected, in case of an error.
+//! - `refuse_*` and `reject_*` report valid PostgreSQL syntax that this engine lacks as
+//!   unsupported, so that the user does not search for a typo.
+//!
+//! # Terms
+//!
+//! - A *phrase* is a sequence of keywords, written with spaces, such as `"set not null"`.
+//! - A *span* is the byte range of the text from which a node was parsed.
+//! - The *height* of an expression is the number of levels in its tree. Heights and the parser's
+//!   own recursion are both limited, so that no input overflows the stack here or in a later pass.
+//! - The *binder* is the next stage, which resolves the names and types in the tree.
 #![no_std]
 
 extern crate alloc;
@@ -60,11 +80,11 @@ pub use keywords::is_postgres_keyword;
 pub use lexer::lexemes;
 use lexer::{Token, TokenKind};
 pub use normalize::{LiteralContext, normalize};
-pub use parameter::parse_with_parameters;
-pub use quote::quote_regclass;
-pub use quote::{is_bare_name, quote_identifier, quote_literal};
-pub use requote::relation_name;
-pub use requote::{find_identifier, prepend_ctes, replace_tokens, without_double_quotes};
+pub use parameter::{ParameterizedStatement, parse_with_parameters};
+pub use quote::{is_bare_name, quote_identifier, quote_literal, quote_regclass};
+pub use requote::{
+    find_identifier, prepend_ctes, relation_name, replace_tokens, without_double_quotes,
+};
 use shardlab_base::text::nearest;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
@@ -76,15 +96,17 @@ pub use walk::{Node, walk};
 /// Syntax errors truncate the offending token to this length.
 const MAX_EXCERPT_CHARS: usize = 40;
 
-/// Parses semicolon-separated statements.
+/// Parses semicolon-separated statements, and returns each with its span in `text`.
 pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
     Parser::new(text, dialect)?.parse_script()
 }
 
+/// Parses the expression at the start of `text`, in PostgreSQL's dialect.
 pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
     Parser::new(text, Dialect::Postgres)?.parse_expr()
 }
 
+/// The tokens of one text, and the state of parsing them.
 struct Parser<'t> {
     text: &'t str,
     tokens: Vec<Token>,
@@ -102,7 +124,7 @@ struct Parser<'t> {
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
-    /// `None` where parameters are not allowed.
+    /// The parameters of a prepared statement, or `None` where parameters are not allowed.
     parameters: Option<parameter::Parameters>,
 }
 
@@ -284,18 +306,20 @@ impl<'t> Parser<'t> {
             _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
             _ => {
                 self.refuse_other_statements()?;
-                let error = SqlError::at(
-                    SqlState::SyntaxError,
-                    self.peek().span,
-                    self.expected_message("a statement"),
-                );
-                let suggestion =
-                    nearest(&word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
-                Err(error.with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref()))
+                Err(self.unknown_statement(&word))
             }
         }
     }
 
+    /// The error for a statement that starts with `word`, with the keyword that was probably meant.
+    fn unknown_statement(&self, word: &str) -> SqlError {
+        let message = self.expected_message("a statement");
+        let suggestion = nearest(word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
+        SqlError::at(SqlState::SyntaxError, self.peek().span, message)
+            .with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref())
+    }
+
+    /// The next token. Beyond the end, this is always the final `Eof`.
     fn peek(&self) -> &Token {
         &self.tokens[self.pos.min(self.tokens.len() - 1)]
     }
@@ -304,6 +328,7 @@ impl<'t> Parser<'t> {
         &self.tokens[(self.pos + offset).min(self.tokens.len() - 1)]
     }
 
+    /// The span of the token that was consumed last.
     fn prev_span(&self) -> Span {
         self.tokens[self.pos.saturating_sub(1).min(self.tokens.len() - 1)].span
     }
@@ -330,12 +355,31 @@ impl<'t> Parser<'t> {
         self.nth_word(offset).eq_ignore_ascii_case(word)
     }
 
+    fn at_any_keyword(&self, keywords: &[&str]) -> bool {
+        self.is_any_keyword_at(0, keywords)
+    }
+
+    fn is_any_keyword_at(&self, offset: usize, keywords: &[&str]) -> bool {
+        keywords.iter().any(|keyword| self.is_keyword_at(offset, keyword))
+    }
+
+    /// Consumes and returns whichever of `keywords` is next.
+    fn eat_any_keyword(&mut self, keywords: &[&'static str]) -> Option<&'static str> {
+        keywords.iter().copied().find(|keyword| self.eat_keyword(keyword))
+    }
+
+    /// Steps over a word and an opening parenthesis, which the caller has already seen.
+    fn skip_word_and_parenthesis(&mut self) {
+        self.pos += 2;
+    }
+
     fn eat_keyword(&mut self, word: &str) -> bool {
         let matched = self.at_keyword(word);
         self.pos += usize::from(matched);
         matched
     }
 
+    /// Consumes all of `keywords` in this order, or nothing.
     fn eat_keywords(&mut self, keywords: &[&str]) -> bool {
         let matched =
             keywords.iter().enumerate().all(|(offset, word)| self.is_keyword_at(offset, word));
@@ -372,9 +416,10 @@ impl<'t> Parser<'t> {
     /// Whether the next word is a keyword that PostgreSQL also allows as a name.
     fn at_unreserved_keyword(&self) -> bool {
         !self.dialect.is_sqlite()
-            && ["between", "by", "exists", "set", "values"].iter().any(|it| self.at_keyword(it))
+            && self.at_any_keyword(&["between", "by", "exists", "set", "values"])
     }
 
+    /// Consumes a quoted name, or a word that is not reserved.
     fn eat_ident(&mut self) -> Option<Ident> {
         let token = self.peek();
         let span = token.span;

@@ -1,8 +1,11 @@
-//! TRUNCATE, SET CONSTRAINTS, VACUUM, REINDEX, CHECKPOINT and COMMENT.
+//! Parses TRUNCATE, SET CONSTRAINTS, VACUUM, REINDEX, CHECKPOINT and COMMENT.
+//!
+//! The last four have nothing to do in this engine, and are accepted so that existing scripts run.
+//! The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::lexer::TokenKind;
-use crate::schema::{Maintenance, Truncate};
+use crate::schema::{Maintenance, QualifiedColumn, Truncate};
 use crate::statement::Statement;
 use alloc::{vec, vec::Vec};
 use shardlab_sql_value::SqlResult;
@@ -12,7 +15,8 @@ impl Parser<'_> {
         self.eat_any_phrase(&["truncate table", "truncate"]);
         let mut only = Vec::new();
         let tables = self.parse_comma_separated(|parser| {
-            let (is_only, name) = (parser.eat_keyword("only"), parser.parse_table_name()?);
+            let is_only = parser.eat_keyword("only");
+            let name = parser.parse_table_name()?;
             only.extend(is_only.then(|| name.clone()));
             Ok(name)
         })?;
@@ -27,12 +31,17 @@ impl Parser<'_> {
     }
 
     pub(crate) fn parse_set_constraints(&mut self) -> SqlResult<Statement> {
-        let deferred = self.eat_choice(&[("all deferred", true), ("all immediate", false)]);
-        deferred
-            .map(|deferred| Statement::SetConstraints { deferred })
-            .ok_or_else(|| self.refusal("SET CONSTRAINTS with a list of names"))
+        if self.eat_keywords(&["all", "deferred"]) {
+            Ok(Statement::SetConstraints { deferred: true })
+        } else if self.eat_keywords(&["all", "immediate"]) {
+            Ok(Statement::SetConstraints { deferred: false })
+        } else {
+            Err(self.refusal("SET CONSTRAINTS with a list of names"))
+        }
     }
 
+    /// Parses VACUUM, REINDEX or CHECKPOINT, as `command_tag` says. Of their options, only ANALYZE
+    /// has an effect, and turns the statement into an ANALYZE.
     pub(crate) fn parse_maintenance(&mut self, command_tag: &'static str) -> SqlResult<Statement> {
         let start = self.pos;
         self.pos += 1;
@@ -51,7 +60,7 @@ impl Parser<'_> {
         ]) {}
         let analyzes = self.tokens[start..self.pos]
             .iter()
-            .any(|it| self.source_text(it.span).eq_ignore_ascii_case("analyze"));
+            .any(|token| self.source_text(token.span).eq_ignore_ascii_case("analyze"));
         let targets = match self.peek().kind {
             TokenKind::Eof | TokenKind::Symbol(";") => Vec::new(),
             _ => self.parse_comma_separated(|parser| {
@@ -68,7 +77,8 @@ impl Parser<'_> {
     pub(crate) fn parse_comment(&mut self) -> SqlResult<Statement> {
         self.refuse_other_objects("COMMENT ON")?;
         let target = if self.eat_keyword("column") {
-            self.parse_qualified_column().map(|(table, column)| (table, vec![column]))?
+            let QualifiedColumn { table, column } = self.parse_qualified_column()?;
+            (table, vec![column])
         } else {
             if !self.eat_any_phrase(&["table", "view", "index", "sequence"]) {
                 self.expect_keyword("constraint")?;

@@ -1,4 +1,6 @@
-//! MySQL's forms of DML and locking. None of them has another meaning in PostgreSQL.
+//! Parses MySQL's own forms of DML and locking, so that statements from MySQL applications run
+//! unchanged. They are always accepted, since none has another meaning in PostgreSQL, and are
+//! mapped to the nodes of their PostgreSQL counterparts.
 
 use crate::Parser;
 use crate::ast::{
@@ -35,13 +37,14 @@ impl Parser<'_> {
     }
 
     fn at_index_hint(&self) -> bool {
-        ["use", "force", "ignore"].iter().any(|it| self.at_keyword(it))
-            && ["index", "key"].iter().any(|it| self.is_keyword_at(1, it))
+        self.at_any_keyword(&["use", "force", "ignore"])
+            && self.is_any_keyword_at(1, &["index", "key"])
     }
 
+    /// Skips hints such as `FORCE INDEX (a, b)`, which the planner does not follow.
     pub(crate) fn skip_index_hints(&mut self) -> SqlResult<()> {
         while self.at_index_hint() {
-            self.pos += 2;
+            self.pos += 2; // Skips the two keywords.
             self.expect_symbol("(")?;
             while self.eat_keyword("primary") || self.eat_ident().is_some() {
                 self.eat_symbol(",");
@@ -60,9 +63,11 @@ impl Parser<'_> {
     /// Parses `[AS name] ON DUPLICATE KEY UPDATE assignments`, if present.
     pub(crate) fn parse_on_duplicate_key(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
         let span = self.peek().span;
-        let name = match self.is_keyword_at(3, "duplicate") && self.eat_keyword("as") {
-            true => self.parse_ident("the new row")?,
-            false => Ident { text: "excluded".into(), span },
+        // Without a name, the new row is called `excluded`, as in PostgreSQL's ON CONFLICT.
+        let name = if self.is_keyword_at(3, "duplicate") && self.eat_keyword("as") {
+            self.parse_ident("the new row")?
+        } else {
+            Ident { text: "excluded".into(), span }
         };
         if !self.eat_keywords(&["on", "duplicate", "key", "update"]) {
             return Ok(None);
@@ -74,17 +79,23 @@ impl Parser<'_> {
         Ok(Some(OnConflictClause { span, target, index_predicate: None, do_update }.into()))
     }
 
-    /// Parses `VALUES(column)`.
+    /// Parses `VALUES(column)`, which reads a column of the row that was to be inserted.
     pub(crate) fn parse_new_row_value(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let name = self.parse_ident("a column")?;
         self.expect_symbol(")")?;
-        self.make_expr(ExprKind::Column { table: self.new_row_name.clone(), name }, start, 0)
+        self.make_leaf(ExprKind::Column { table: self.new_row_name.clone(), name }, start)
     }
 
-    /// Adds the ORDER BY and LIMIT of a single-table UPDATE or DELETE to its `filter`, as
-    /// `rowid IN (SELECT rowid ... FOR UPDATE)`. The original filter stays, to prune shards.
+    /// Parses the ORDER BY and LIMIT of a single-table UPDATE or DELETE, and adds them to its
+    /// `filter`. For example, `WHERE f ORDER BY a LIMIT 1` becomes
+    ///
+    /// ```sql
+    /// WHERE f AND rowid IN (SELECT rowid FROM t WHERE f ORDER BY a LIMIT 1 FOR UPDATE)
+    /// ```
+    ///
+    /// The outer `f` is redundant, but lets the planner skip shards.
     pub(crate) fn parse_write_limit(
         &mut self,
         table: &Ident,
@@ -92,16 +103,17 @@ impl Parser<'_> {
         filter: Option<Expr>,
     ) -> SqlResult<Option<Expr>> {
         let span = self.peek().span;
-        let order_by = match self.eat_keywords(&["order", "by"]) {
-            true => self.parse_comma_separated(Self::parse_order_by_expr)?,
-            false => Vec::new(),
+        let order_by = if self.eat_keywords(&["order", "by"]) {
+            self.parse_comma_separated(Self::parse_order_by_expr)?
+        } else {
+            Vec::new()
         };
         let limit = if self.eat_keyword("limit") { Some(self.parse_expr()?) } else { None };
         if order_by.is_empty() && limit.is_none() {
             return Ok(filter);
         }
         let name = Ident { text: "rowid".into(), span };
-        let row_id = self.make_expr(ExprKind::Column { table: None, name }, span, 0)?;
+        let row_id = self.make_leaf(ExprKind::Column { table: None, name }, span)?;
         let items = vec![SelectItem::Expr(row_id.clone(), None)];
         let select = Select {
             filter: filter.clone(),
@@ -110,7 +122,7 @@ impl Parser<'_> {
         let locks = vec![lock_all_tables(span, LockMode::Update)];
         let query = Box::new(Query { order_by, limit, locks, takes_locks: true, ..select.into() });
         let kind = ExprKind::InSubquery { operand: row_id.into(), query, negated: false };
-        let height = filter.as_ref().map_or(1, |it| it.height) + 1;
+        let height = filter.as_ref().map_or(1, |filter| filter.height) + 1;
         let mut terms = match filter {
             Some(Expr { kind: ExprKind::And(terms), .. }) => terms,
             filter => filter.into_iter().collect(),

@@ -1,4 +1,9 @@
-//! Statement normalization, as in `pg_stat_statements`.
+//! Normalizes statements as `pg_stat_statements` does, so that those that differ only in their
+//! values can be counted together. For example, `where id = -7 order by 1` becomes
+//! `where id = $1 order by 1`.
+//!
+//! The text is rewritten token by token, without being parsed. [`LiteralContext`] supplies the
+//! little syntax that this needs: whether a `-` is a sign, and whether a number is a value at all.
 
 use crate::lexer::{Token, TokenKind, tokenize};
 use alloc::format;
@@ -10,19 +15,23 @@ use shardlab_sql_value::{Dialect, SqlResult};
 /// modifiers of types are kept. The text need not be a supported statement.
 pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
     let mut tokens = tokenize(text, dialect)?;
-    while tokens.pop_if(|it| matches!(it.kind, TokenKind::Eof | TokenKind::Symbol(";"))).is_some() {
-    }
+    let is_terminator =
+        |token: &mut Token| matches!(token.kind, TokenKind::Eof | TokenKind::Symbol(";"));
+    while tokens.pop_if(is_terminator).is_some() {}
     let lexeme = |token: &Token| &text[token.span.start as usize..token.span.end as usize];
-    let numbers = tokens.iter().filter_map(|it| lexeme(it).strip_prefix('$')?.parse::<u16>().ok());
-    let mut last_number = u32::from(numbers.max().unwrap_or(0));
+    let parameter_number = |token: &Token| lexeme(token).strip_prefix('$')?.parse::<u16>().ok();
+    let mut last_number = u32::from(tokens.iter().filter_map(parameter_number).max().unwrap_or(0));
     let (mut output, mut context) = (String::new(), LiteralContext::default());
-    let (mut tokens, mut end) = (tokens.iter().peekable(), u32::MAX);
+    let mut tokens = tokens.iter().peekable();
+    // No space precedes the first token.
+    let mut previous_end = u32::MAX;
     while let Some(mut token) = tokens.next() {
-        if token.span.start > end {
+        if token.span.start > previous_end {
             output.push(' ');
         }
+        // A sign is replaced together with its number.
         if lexeme(token) == "-" && !context.follows_operand() {
-            token = tokens.next_if(|it| it.kind == TokenKind::Number).unwrap_or(token);
+            token = tokens.next_if(|next| next.kind == TokenKind::Number).unwrap_or(token);
         }
         let is_number = token.kind == TokenKind::Number && !context.keeps_number();
         if is_number || matches!(token.kind, TokenKind::StringLiteral(_)) {
@@ -32,7 +41,7 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
             output += lexeme(token);
         }
         context.advance(lexeme(token));
-        end = token.span.end;
+        previous_end = token.span.end;
     }
     Ok(output)
 }
@@ -42,6 +51,7 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
 pub struct LiteralContext {
     /// The previous lexeme, in lower case.
     previous: String,
+    /// The number of open parentheses.
     depth: i32,
     /// The parenthesis depth of the open list of sort keys, group keys or type modifiers.
     list_depth: Option<i32>,
@@ -53,7 +63,8 @@ impl LiteralContext {
         &self.previous
     }
 
-    /// Whether a number here is a position or a type modifier.
+    /// Whether a number here is a column position or a type modifier, as in `ORDER BY 1` or
+    /// `varchar(10)`, and so is not a value.
     #[must_use]
     pub fn keeps_number(&self) -> bool {
         self.list_depth == Some(self.depth) && matches!(&*self.previous, "by" | "," | "(")
@@ -63,10 +74,11 @@ impl LiteralContext {
     #[must_use]
     pub fn follows_operand(&self) -> bool {
         let is_operand =
-            self.previous.contains(|it: char| it.is_alphanumeric() || "_$'\"`)]".contains(it));
+            self.previous.contains(|ch: char| ch.is_alphanumeric() || "_$'\"`)]".contains(ch));
         self.previous == "end" || is_operand && !crate::Parser::is_reserved(&self.previous)
     }
 
+    /// Moves past the token with the text `lexeme`.
     pub fn advance(&mut self, lexeme: &str) {
         self.depth += i32::from(lexeme == "(") - i32::from(lexeme == ")");
         let opens_list = match &*self.previous {
@@ -78,6 +90,7 @@ impl LiteralContext {
         self.previous.clear();
         self.previous += lexeme;
         self.previous.make_ascii_lowercase();
+        // A list ends with its parentheses, or at a keyword that starts another clause.
         self.list_depth = match &*self.previous {
             _ if opens_list => Some(self.depth),
             "select" | "limit" | "returning" | ";" => None,

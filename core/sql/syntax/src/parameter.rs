@@ -1,4 +1,4 @@
-//! Parameters: `$1`, and `?` in place of an operand.
+//! Parses the parameters of prepared statements: `$1`, and `?` in place of an operand.
 //!
 //! The parser embeds each argument in the syntax tree. A bound statement is therefore
 //! self-contained, and is planned and routed like one with literals.
@@ -14,12 +14,12 @@ use core::cell::Cell;
 use shardlab_sql_value::limits::MAX_PARAMETERS;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
 
-/// Shared by all occurrences of a parameter in a statement.
+/// One parameter of a statement. All its occurrences in the syntax tree share this value.
 #[derive(Debug, Default, PartialEq)]
 pub struct Parameter {
     /// `None` until the type is declared or inferred.
     pub data_type: Cell<Option<Type>>,
-    /// `None` while the statement is being described.
+    /// `None` while the statement is being prepared, when only its types are wanted.
     pub value: Option<Value>,
 }
 
@@ -34,27 +34,38 @@ impl Parameter {
     }
 }
 
+/// The parameters that the parser has been given or has met so far.
 #[derive(Debug, Default)]
 pub(crate) struct Parameters {
+    /// `$1` is at index 0.
     list: Vec<Rc<Parameter>>,
     /// The number of each `?` by token position, which keeps it stable under backtracking.
     question_marks: BTreeMap<usize, usize>,
+    /// Whether a `$n` has occurred, after which `?` is not allowed.
     has_numbered: bool,
 }
 
-/// Parses one statement. Returns it with `parameters`, extended by those that it refers to.
+/// A statement with its parameters, of which `$1` is the first.
+#[derive(Debug)]
+pub struct ParameterizedStatement {
+    pub statement: Statement,
+    pub parameters: Vec<Rc<Parameter>>,
+}
+
+/// Parses one statement. If it refers to more than the given `parameters`, the result has further
+/// ones without a type or value.
 pub fn parse_with_parameters(
     text: &str,
     dialect: Dialect,
     parameters: Vec<Rc<Parameter>>,
-) -> SqlResult<(Statement, Vec<Rc<Parameter>>)> {
+) -> SqlResult<ParameterizedStatement> {
     let mut parser = Parser::new(text, dialect)?;
     parser.parameters = Some(Parameters { list: parameters, ..Parameters::default() });
     let Ok([(statement, _)]) = <[_; 1]>::try_from(parser.parse_script()?) else {
         let message = "a prepared statement must consist of exactly one command";
         return Err(SqlError::new(SqlState::SyntaxError, message));
     };
-    Ok((statement, parser.parameters.unwrap_or_default().list))
+    Ok(ParameterizedStatement { statement, parameters: parser.parameters.unwrap_or_default().list })
 }
 
 impl Parser<'_> {
@@ -84,6 +95,6 @@ impl Parser<'_> {
         let kind = ExprKind::Parameter(Rc::clone(&parameters.list[number - 1]));
         self.pos += 1;
         // The binder may wrap the value in a cast.
-        self.make_expr(kind, span, 1)
+        self.make_expr(kind, span, /* child_height */ 1)
     }
 }

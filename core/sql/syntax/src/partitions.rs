@@ -1,4 +1,8 @@
-//! The clauses of declarative partitions and time partitions.
+//! Parses the clauses of the two kinds of partitions.
+//!
+//! *Declarative partitions* are PostgreSQL's: each is created with PARTITION OF and has its own
+//! bound. *Time partitions* are this engine's: `PARTITION BY RANGE (column) EVERY width` divides a
+//! table into ranges of equal width, so that old ones can be dropped or archived as a whole.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind};
@@ -37,6 +41,7 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// Parses the `FOR VALUES …` or DEFAULT of a declarative partition.
     pub(crate) fn parse_partition_bound(&mut self) -> SqlResult<BoundSpec> {
         if self.at_symbol("(") {
             Err(self.refusal("a partition with its own constraints or defaults"))
@@ -79,6 +84,7 @@ impl Parser<'_> {
             ("drop partitions before", PartitionAction::Drop),
             ("archive partitions before", PartitionAction::Archive),
         ]);
-        action.map(|it| Ok(AlterTableAction::Partitions(it, self.parse_expr()?))).transpose()
+        let Some(action) = action else { return Ok(None) };
+        Ok(Some(AlterTableAction::Partitions(action, self.parse_expr()?)))
     }
 }

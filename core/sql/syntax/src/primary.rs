@@ -1,13 +1,14 @@
-//! Primary expressions: literals, column references, calls, CASE and parentheses.
-//!
-//! An expression's *height* is the depth of its tree, which is limited. The last argument of
-//! `make_expr` is the height of the tallest child, or 0 for a leaf.
+//! Parses primary expressions, which are the operands of operators: literals, column references,
+//! calls, CASE and parentheses. The crate's documentation defines *height* and explains the
+//! parser's conventions.
 
 use crate::Parser;
 use crate::ast::{
     ClockFunction, CompositeExpr, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec,
 };
+use crate::expression::max_height;
 use crate::lexer::TokenKind;
+use crate::window::AggregateOrder;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -17,18 +18,22 @@ use shardlab_sql_value::{Decimal, SqlError, SqlResult, SqlState, Value, decode_h
 /// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
 pub(crate) const ROW_EXPANSION_HEIGHT: u16 = 3;
 
+/// A query within an expression or a FROM clause.
+pub(crate) struct Subquery {
+    pub(crate) query: Box<Query>,
+    /// One more than the height of its tallest expression.
+    pub(crate) height: u16,
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_primary(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         match &self.peek().kind {
-            TokenKind::Number => {
-                let negative = false;
-                self.parse_number(negative, start)
-            }
+            TokenKind::Number => self.parse_number(/* negative */ false, start),
             TokenKind::StringLiteral(text) => {
                 let value = Value::text(text);
                 self.pos += 1;
-                self.make_expr(ExprKind::Literal(value), start, 0)
+                self.make_leaf(ExprKind::Literal(value), start)
             }
             TokenKind::Parameter | TokenKind::Symbol("?") => self.parse_parameter(),
             TokenKind::Symbol("(") => self.parse_parenthesized(),
@@ -44,6 +49,8 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses a number, after a minus sign if `negative` is set. A number that is not a 64-bit
+    /// integer is a decimal in PostgreSQL and a double in SQLite.
     pub(crate) fn parse_number(&mut self, negative: bool, start: Span) -> SqlResult<Expr> {
         let span = self.peek().span;
         let lexeme = self.source_text(span);
@@ -60,12 +67,13 @@ impl Parser<'_> {
                 Ok(integer) => Some(Value::Integer(integer)),
                 Err(_) if self.dialect.is_sqlite() => {
                     let number: Option<f64> = lexeme.parse().ok();
-                    number.map(|it| Value::Real(if negative { -it } else { it }))
+                    number.map(|real| Value::Real(if negative { -real } else { real }))
                 }
                 Err(_) => {
                     let number = Decimal::parse(lexeme);
-                    let number = number.map_err(|it| it.with_span(span))?;
-                    number.map(|it| Value::Numeric(if negative { it.negated() } else { it }))
+                    let number = number.map_err(|error| error.with_span(span))?;
+                    number
+                        .map(|exact| Value::Numeric(if negative { exact.negated() } else { exact }))
                 }
             }
         };
@@ -76,7 +84,7 @@ impl Parser<'_> {
                 format!("numeric literal \"{lexeme}\" is out of range"),
             ));
         };
-        self.make_expr(ExprKind::Literal(value), start, 0)
+        self.make_leaf(ExprKind::Literal(value), start)
     }
 
     /// Whether a query follows, after any number of opening parentheses.
@@ -89,42 +97,42 @@ impl Parser<'_> {
         let is_values = self.is_keyword_at(offset, "values")
             && self.peek_nth(offset + 1).kind == TokenKind::Symbol("(")
             && self.new_row_name.is_none();
-        is_values || ["select", "with", "table"].iter().any(|it| self.is_keyword_at(offset, it))
+        is_values || self.is_any_keyword_at(offset, &["select", "with", "table"])
     }
 
     pub(crate) fn parse_expr_or_default(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         if self.eat_keyword("default") {
-            return self.make_expr(ExprKind::Default, start, 0);
+            return self.make_leaf(ExprKind::Default, start);
         }
         self.parse_expr()
     }
 
-    /// Returns the subquery and its expression height.
-    pub(crate) fn parse_subquery(&mut self) -> SqlResult<(Box<Query>, u16)> {
+    /// Parses a query without its parentheses, and measures its height apart from the outer query.
+    pub(crate) fn parse_subquery(&mut self) -> SqlResult<Subquery> {
         let outer_height = core::mem::replace(&mut self.max_expr_height, 0);
         let query = self.parse_query()?;
         let inner_height = self.max_expr_height;
         self.max_expr_height = outer_height;
-        Ok((query.into(), inner_height + 1))
+        Ok(Subquery { query: query.into(), height: inner_height + 1 })
     }
 
+    /// Parses `(query)`, `(expression)` or the row `(a, b)`.
     pub(crate) fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         let is_query = self.at_parenthesized_query();
         self.pos += 1;
         if is_query {
-            let (query, child_height) = self.parse_subquery()?;
+            let Subquery { query, height } = self.parse_subquery()?;
             self.expect_symbol(")")?;
-            return self.make_expr(ExprKind::Subquery(query), start, child_height);
+            return self.make_expr(ExprKind::Subquery(query), start, height);
         }
         let mut inner = self.parse_expr()?;
         if self.eat_symbol(",") {
             let mut parts = vec![inner];
             parts.append(&mut self.parse_comma_separated(Self::parse_expr)?);
             self.expect_symbol(")")?;
-            let height =
-                parts.iter().fold(0, |height, it| height.max(it.height)) + ROW_EXPANSION_HEIGHT;
+            let height = max_height(&parts) + ROW_EXPANSION_HEIGHT;
             return self.make_expr(ExprKind::Row(parts), start, height);
         }
         self.expect_symbol(")")?;
@@ -132,6 +140,8 @@ impl Parser<'_> {
         Ok(inner)
     }
 
+    /// Parses an expression that starts with an unquoted word. Unless the word has a special
+    /// syntax, it is a function if a parenthesis follows, and otherwise a column.
     fn parse_word_expr(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         let word = self.peek_word().to_ascii_lowercase();
@@ -152,7 +162,7 @@ impl Parser<'_> {
                     _ if self.dialect.is_sqlite() => Value::Integer(truth.into()),
                     _ => Value::Boolean(truth),
                 };
-                self.make_expr(ExprKind::Literal(value), start, 0)
+                self.make_leaf(ExprKind::Literal(value), start)
             }
             "case" => self.parse_case(),
             "current" if self.is_keyword_at(1, "of") => Err(self.refusal("WHERE CURRENT OF")),
@@ -163,7 +173,7 @@ impl Parser<'_> {
                 if self.peek_nth(1).kind == TokenKind::Symbol(".")
                     && self.peek_nth(3).kind == TokenKind::Symbol("(") =>
             {
-                self.pos += 2;
+                self.pos += 2; // Skips the schema of a function.
                 self.parse_primary()
             }
             "array" if self.at_array_constructor() => self.parse_array_constructor(),
@@ -176,38 +186,14 @@ impl Parser<'_> {
                 self.pos += 1;
                 self.make_call(&word, Vec::new(), start)
             }
-            "cast" if is_call => {
-                self.pos += 2;
-                let operand = self.parse_expr()?;
-                self.expect_keyword("as")?;
-                let data_type = self.parse_data_type()?;
-                self.expect_symbol(")")?;
-                let height = operand.height;
-                self.make_expr(ExprKind::Cast(operand.into(), data_type), start, height)
-            }
+            "cast" if is_call => self.parse_cast(start),
             "exists" if is_call => {
-                self.pos += 2;
-                let (query, child_height) = self.parse_subquery()?;
+                self.skip_word_and_parenthesis();
+                let Subquery { query, height } = self.parse_subquery()?;
                 self.expect_symbol(")")?;
-                self.make_expr(ExprKind::Exists(query), start, child_height)
+                self.make_expr(ExprKind::Exists(query), start, height)
             }
-            "x" if is_typed_literal && self.dialect.is_sqlite() => {
-                self.pos += 1;
-                let TokenKind::StringLiteral(digits) = &self.peek().kind else {
-                    return Err(self.unexpected("hexadecimal digits"));
-                };
-                let bytes = decode_hex(digits);
-                self.pos += 1;
-                let span = start.through(self.prev_span());
-                let bytes = bytes.ok_or_else(|| {
-                    SqlError::at(
-                        SqlState::SyntaxError,
-                        span,
-                        "invalid blob literal: expected pairs of hexadecimal digits",
-                    )
-                })?;
-                self.make_expr(ExprKind::Literal(Value::Bytes(bytes.into())), start, 0)
-            }
+            "x" if is_typed_literal && self.dialect.is_sqlite() => self.parse_blob_literal(start),
             "date" | "timestamp" | "timestamptz" | "interval"
                 if is_typed_literal && !self.dialect.is_sqlite() =>
             {
@@ -242,19 +228,47 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses `CAST(operand AS type)`.
+    fn parse_cast(&mut self, start: Span) -> SqlResult<Expr> {
+        self.skip_word_and_parenthesis();
+        let operand = self.parse_expr()?;
+        self.expect_keyword("as")?;
+        let data_type = self.parse_data_type()?;
+        self.expect_symbol(")")?;
+        let height = operand.height;
+        self.make_expr(ExprKind::Cast(operand.into(), data_type), start, height)
+    }
+
+    /// Parses SQLite's `x'01ff'`.
+    fn parse_blob_literal(&mut self, start: Span) -> SqlResult<Expr> {
+        self.pos += 1;
+        let TokenKind::StringLiteral(digits) = &self.peek().kind else {
+            return Err(self.unexpected("hexadecimal digits"));
+        };
+        let bytes = decode_hex(digits);
+        self.pos += 1;
+        let Some(bytes) = bytes else {
+            let message = "invalid blob literal: expected pairs of hexadecimal digits";
+            let span = start.through(self.prev_span());
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
+        };
+        self.make_leaf(ExprKind::Literal(Value::Bytes(bytes.into())), start)
+    }
+
     fn parse_column_ref(&mut self) -> SqlResult<Expr> {
         self.skip_column_schema();
         let name = self.parse_ident("a column")?;
         let start = name.span;
         let kind = if self.eat_symbol(".") {
             if self.eat_symbol("*") {
-                return self.make_composite(CompositeExpr::WholeRow(name), start, 0);
+                let whole_row = CompositeExpr::WholeRow(name);
+                return self.make_leaf(ExprKind::Composite(whole_row.into()), start);
             }
             ExprKind::Column { table: Some(name), name: self.parse_label("the name of a column")? }
         } else {
             ExprKind::Column { table: None, name }
         };
-        self.make_expr(kind, start, 0)
+        self.make_leaf(kind, start)
     }
 
     fn parse_case(&mut self) -> SqlResult<Expr> {
@@ -286,7 +300,7 @@ impl Parser<'_> {
     fn parse_call(&mut self) -> SqlResult<Expr> {
         let span = self.peek().span;
         let name = Ident { text: self.peek_word().to_lowercase(), span };
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let star = self.eat_symbol("*");
         let distinct = !star && self.eat_keyword("distinct");
         if !distinct && !star {
@@ -295,22 +309,23 @@ impl Parser<'_> {
         let mut arguments = Vec::new();
         if !star && !self.at_symbol(")") {
             arguments = self.parse_comma_separated(Self::parse_expr)?;
-            if ["=>", ":=", ":"].iter().any(|it| self.at_symbol(it)) {
+            if ["=>", ":=", ":"].iter().any(|symbol| self.at_symbol(symbol)) {
                 return Err(self.refusal("a named argument"));
             }
         }
-        let (order_by, within_group) = self.parse_end_of_arguments(distinct)?;
+        let AggregateOrder { order_by, within_group } = self.parse_end_of_arguments(distinct)?;
         let mut filter = None;
         if self.at_keyword("filter") && matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
-            self.pos += 2;
+            self.skip_word_and_parenthesis();
             self.expect_keyword("where")?;
             filter = Some(self.parse_expr()?);
             self.expect_symbol(")")?;
         }
         let over = self.parse_over()?;
-        let parts = arguments.iter().chain(&filter).chain(order_by.iter().map(|it| &it.expr));
-        let parts = parts.chain(over.iter().flat_map(WindowSpec::exprs));
-        let height = parts.fold(0, |height, it| height.max(it.height));
+        let sort_keys = order_by.iter().map(|key| &key.expr);
+        let window_exprs = over.iter().flat_map(WindowSpec::exprs);
+        let height =
+            max_height(arguments.iter().chain(&filter).chain(sort_keys).chain(window_exprs));
         let call =
             FunctionCall { name, arguments, star, distinct, filter, over, order_by, within_group };
         self.make_expr(ExprKind::Call(call.into()), span, height)

@@ -1,20 +1,19 @@
-//! Queries: WITH, SELECT, VALUES, set operations, ORDER BY and LIMIT.
+//! Parses queries: SELECT, VALUES, set operations, ORDER BY and LIMIT.
 //!
-//! `enter_query` increments `query_depth`, which limits subquery nesting. Arguments such as
-//! `"a column"` describe the expected name in syntax errors.
+//! The operands of set operations are stored in source order, and the binder applies the precedence
+//! of INTERSECT. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{
     Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator,
 };
+use crate::group_by::GroupBy;
 use crate::lexer::TokenKind;
-use shardlab_sql_value::Value;
-
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
 impl Parser<'_> {
     pub(crate) fn parse_query(&mut self) -> SqlResult<Query> {
@@ -31,6 +30,8 @@ impl Parser<'_> {
     }
 
     /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
+    /// `earlier_locks` is the `lock_count` from before that clause, whose locks count as the
+    /// query's.
     pub(crate) fn parse_query_body(
         &mut self,
         with: Vec<Cte>,
@@ -55,6 +56,7 @@ impl Parser<'_> {
         } else {
             Vec::new()
         };
+        // The remaining clauses may come in any order.
         let (mut limit, mut offset) = (None, None);
         let mut locks = Vec::new();
         loop {
@@ -96,16 +98,18 @@ impl Parser<'_> {
         if !self.eat_keywords(keywords) {
             return Ok(());
         }
-        Err(shardlab_sql_value::error::unsupported(feature).with_span(self.prev_span()))
+        Err(unsupported(feature).with_span(self.prev_span()))
     }
 
+    /// Parses the rest of `FETCH FIRST [count] ROWS ONLY`, the SQL standard's form of LIMIT.
     fn parse_fetch_count(&mut self) -> SqlResult<Expr> {
         if !self.eat_keyword("first") {
             self.expect_keyword("next")?;
         }
-        let count = match self.at_keyword("row") || self.at_keyword("rows") {
-            true => self.make_expr(ExprKind::Literal(Value::Integer(1)), self.prev_span(), 0)?,
-            false => self.parse_expr()?,
+        let count = if self.at_any_keyword(&["row", "rows"]) {
+            self.make_leaf(ExprKind::Literal(Value::Integer(1)), self.prev_span())?
+        } else {
+            self.parse_expr()?
         };
         if !self.eat_keyword("rows") {
             self.expect_keyword("row")?;
@@ -114,22 +118,22 @@ impl Parser<'_> {
         self.expect_keyword("only").map(|()| count)
     }
 
+    /// PostgreSQL allows a query without columns, as in `SELECT FROM t`.
     fn at_empty_select_list(&self) -> bool {
         let is_end = matches!(self.peek().kind, TokenKind::Eof | TokenKind::Symbol(")" | ";"));
         let clauses = ["from", "where", "union", "except", "intersect", "limit", "offset"];
-        !self.dialect.is_sqlite() && (is_end || clauses.iter().any(|it| self.at_keyword(it)))
+        !self.dialect.is_sqlite() && (is_end || self.at_any_keyword(&clauses))
     }
 
     /// Skips the schema in `public.table.column`.
     pub(crate) fn skip_column_schema(&mut self) {
-        if self.at_keyword("public")
-            && [1, 3].iter().all(|it| self.peek_nth(*it).kind == TokenKind::Symbol("."))
-        {
+        let is_dot = |offset| self.peek_nth(offset).kind == TokenKind::Symbol(".");
+        if self.at_keyword("public") && is_dot(1) && is_dot(3) {
             self.pos += 2;
         }
     }
 
-    /// Returns whether the order is descending.
+    /// Parses an optional ASC, DESC or `USING operator`. Returns whether the order is descending.
     fn parse_sort_direction(&mut self) -> SqlResult<bool> {
         if !self.eat_keyword("using") {
             return Ok(!self.eat_keyword("asc") && self.eat_keyword("desc"));
@@ -139,7 +143,7 @@ impl Parser<'_> {
             return Ok(descending);
         }
         let feature = "ORDER BY USING an operator other than < or >";
-        Err(shardlab_sql_value::error::unsupported(feature).with_span(self.peek().span))
+        Err(self.refusal(feature))
     }
 
     fn parse_set_operator(&mut self) -> Option<SetOperator> {
@@ -191,7 +195,7 @@ impl Parser<'_> {
             && self.at_keyword("on")
             && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
         {
-            self.pos += 2; // Skips `ON (`.
+            self.skip_word_and_parenthesis();
             distinct_on = self.parse_comma_separated(Self::parse_expr)?;
             self.expect_symbol(")")?;
             // `distinct` stands for plain DISTINCT only.
@@ -199,14 +203,15 @@ impl Parser<'_> {
         } else if !distinct {
             self.eat_keyword("all");
         }
-        let items = match !distinct && distinct_on.is_empty() && self.at_empty_select_list() {
-            true => Vec::new(),
-            false => self.parse_comma_separated(Self::parse_select_item)?,
+        let items = if !distinct && distinct_on.is_empty() && self.at_empty_select_list() {
+            Vec::new()
+        } else {
+            self.parse_comma_separated(Self::parse_select_item)?
         };
         self.reject_keywords(&["into"], "SELECT INTO")?;
         let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
-        let (group_by, grouping_sets) = self.parse_group_by()?;
+        let GroupBy { exprs: group_by, sets: grouping_sets } = self.parse_group_by()?;
         let having = if self.eat_keyword("having") { Some(self.parse_expr()?) } else { None };
         let windows = self.parse_window_clause()?;
         Ok(Box::new(Select {
@@ -223,7 +228,7 @@ impl Parser<'_> {
         }))
     }
 
-    /// One item of SELECT or RETURNING.
+    /// Parses one item of SELECT or RETURNING.
     pub(crate) fn parse_select_item(&mut self) -> SqlResult<SelectItem> {
         let span = self.peek().span;
         if self.eat_symbol("*") {

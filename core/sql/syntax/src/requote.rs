@@ -1,4 +1,5 @@
-//! Token-level rewriting of SQL text.
+//! Searches and rewrites SQL text by its tokens, for code that must keep the user's own spelling.
+//! A plain search or replacement would also hit strings and comments.
 
 use crate::scanner::{Class, Syntax, Token, scan};
 use alloc::format;
@@ -48,6 +49,7 @@ pub fn prepend_ctes(ctes: &str, sql: &str) -> String {
 /// non-empty line. Identifiers get backticks, and strings that would be damaged get escapes.
 #[must_use]
 pub fn without_double_quotes(text: &str) -> String {
+    // A scenario would lose the empty lines and trailing spaces of a string that has several lines.
     let would_be_trimmed = |lexeme: &str| {
         let mut lines = lexeme.split('\n');
         lines.any(|line| line.is_empty() || line.ends_with(char::is_whitespace))
@@ -71,7 +73,8 @@ pub fn without_double_quotes(text: &str) -> String {
     })
 }
 
-/// The relation that a string such as `public."Orders"` names.
+/// The relation that a string such as `public."Orders"` names. If more follows the name, the whole
+/// string is taken for one.
 pub fn relation_name(text: &str) -> shardlab_sql_value::SqlResult<String> {
     let name = crate::Parser::new(text, Dialect::Postgres)?.parse_table_name()?;
     Ok(if name.span.end as usize == text.trim_end().len() { name.text } else { text.into() })

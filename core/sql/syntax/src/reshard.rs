@@ -1,4 +1,5 @@
-//! Resharding and change feed statements.
+//! Parses this engine's own statements for resharding, for running on a single shard, and for
+//! change feeds. The variants of `Statement` and `ReshardAction` say what they do.
 
 use crate::Parser;
 use crate::ast::Ident;
@@ -25,12 +26,13 @@ impl Parser<'_> {
     /// Parses the rest of `ON SHARD s0 statement`.
     pub(crate) fn parse_on_shard(&mut self) -> SqlResult<Statement> {
         let shard = self.parse_shard()?;
-        if !["select", "update", "delete", "alter"].iter().any(|it| self.at_keyword(it)) {
+        if !self.at_any_keyword(&["select", "update", "delete", "alter"]) {
             return Err(self.unexpected("SELECT, UPDATE, DELETE or ALTER TABLE"));
         }
         Ok(Statement::OnShard(shard, self.parse_statement()?.into()))
     }
 
+    /// Parses a shard such as `s0`, and returns its number.
     fn parse_shard(&mut self) -> SqlResult<usize> {
         let number = self.source_text(self.peek().span).trim_start_matches(['s', 'S']).parse();
         let shard = number.map_err(|_| self.unexpected("a shard, such as s0"))?;
@@ -38,7 +40,7 @@ impl Parser<'_> {
         Ok(shard)
     }
 
-    /// Parses the rest of an ALTER TABLE that neither adds nor drops anything.
+    /// Parses the SHARD BY, SPLIT AT or ISOLATE TENANT after `ALTER TABLE table`.
     pub(crate) fn parse_table_resharding(&mut self, table: Ident) -> SqlResult<ReshardAction> {
         if self.at_keyword("shard") {
             Ok(ReshardAction::ShardBy(table, self.parse_shard_by()?))

@@ -1,4 +1,5 @@
-//! Syntax tree for constraints, ALTER TABLE, sequences, partitions and maintenance statements.
+//! The syntax tree of constraints, ALTER TABLE, sequences, partitions and maintenance statements.
+//! The `statement` module has the other statements.
 
 use crate::TypeName;
 use crate::ast::{Expr, Ident};
@@ -6,10 +7,12 @@ use crate::statement::{CreateTable, PartitionAction};
 use alloc::{boxed::Box, vec::Vec};
 use shardlab_sql_value::Type;
 
+/// A PRIMARY KEY or UNIQUE constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UniqueConstraint {
     pub name: Option<Ident>,
     pub columns: Vec<Ident>,
+    /// The INCLUDE columns, which the index stores but does not compare.
     pub included: Vec<Ident>,
     pub primary: bool,
 }
@@ -18,26 +21,31 @@ pub struct UniqueConstraint {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ColumnDefault {
     Expr(Expr),
+    /// The type is SERIAL or one of its variants, which draws from a new sequence.
     Serial,
-
+    /// `GENERATED … AS IDENTITY (options)`
     Identity(Identity, Box<SequenceOptions>),
     /// `GENERATED ALWAYS AS (…) STORED`
     Generated(Expr),
 }
 
+/// Says whether an identity column is always generated, or only when an INSERT gives no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Identity {
     Always,
     ByDefault,
 }
 
-/// `OVERRIDING {SYSTEM | USER} VALUE`
+/// `OVERRIDING {SYSTEM | USER} VALUE` in an INSERT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overriding {
+    /// The statement's values are used even for columns that are always generated.
     System,
+    /// The statement's values for identity columns are ignored.
     User,
 }
 
+/// `LIKE table` in CREATE TABLE, which copies the columns of another table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LikeClause {
     pub table: Ident,
@@ -45,19 +53,23 @@ pub struct LikeClause {
     pub including: Vec<&'static str>,
 }
 
+/// ALTER TABLE, or the same actions on an index, view or sequence.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterTable {
     pub name: Ident,
     pub if_exists: bool,
+    /// ALTER TABLE ONLY, which does not extend to the table's partitions.
     pub is_only: bool,
     pub actions: Vec<AlterTableAction>,
 }
 
+/// One of the comma-separated actions of ALTER TABLE.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AlterTableAction {
     /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
     Add(Box<CreateTable>),
-    /// RESERVE COLUMN: the catalog gets one plain column, which each shard has yet to add.
+    /// RESERVE COLUMN, which is this engine's own. The catalog gets one plain column, which each
+    /// shard has yet to add.
     Reserve(Box<CreateTable>),
     DropColumn(Ident, DropOptions),
     DropConstraint(Ident, DropOptions),
@@ -65,8 +77,10 @@ pub enum AlterTableAction {
     AlterColumn(Ident, ColumnAction),
     /// RENAME TO, which applies to any kind of relation.
     Rename(Ident),
+    /// The old name and the new one.
     RenameColumn(Ident, Ident),
     RenameConstraint(Ident, Ident),
+    /// ATTACH PARTITION, with the table that becomes a partition.
     Attach(Ident, BoundSpec),
     Detach(Ident),
     /// Applies to the time partitions before a bound.
@@ -75,18 +89,23 @@ pub enum AlterTableAction {
     NoOp,
 }
 
+/// The change that ALTER COLUMN makes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ColumnAction {
+    /// SET NOT NULL if true, and otherwise DROP NOT NULL.
     SetNotNull(bool),
+    /// SET DEFAULT or ADD GENERATED. `None` stands for DROP DEFAULT.
     SetDefault(Option<ColumnDefault>),
     /// The new type and the USING expression.
     SetType(TypeName, Option<Expr>),
+    /// SET GENERATED, if present, and the changed options of the column's sequence.
     AlterIdentity(Option<Identity>, Box<SequenceOptions>),
     DropIdentity {
         if_exists: bool,
     },
 }
 
+/// The clauses that every kind of DROP accepts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DropOptions {
     pub if_exists: bool,
@@ -97,6 +116,7 @@ pub struct DropOptions {
 #[derive(Clone, Debug, PartialEq)]
 pub struct DefineSequence {
     pub name: Ident,
+    /// True for CREATE, and false for ALTER.
     pub is_new: bool,
     pub is_temporary: bool,
     /// IF NOT EXISTS, or IF EXISTS.
@@ -104,7 +124,8 @@ pub struct DefineSequence {
     pub options: SequenceOptions,
 }
 
-/// `None` leaves an option unchanged, and `Some(None)` selects its default.
+/// The options of a sequence or identity column. `None` leaves an option unchanged, and
+/// `Some(None)` selects its default, as NO MINVALUE does.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SequenceOptions {
     /// SEQUENCE NAME of an identity column.
@@ -117,10 +138,18 @@ pub struct SequenceOptions {
     pub restart: Option<Option<i64>>,
     pub cache: Option<i64>,
     pub cycle: Option<bool>,
-    /// A table and its column.
-    pub owner: Option<Option<(Ident, Ident)>>,
+    /// OWNED BY: the column with which the sequence is dropped.
+    pub owner: Option<Option<QualifiedColumn>>,
 }
 
+/// `table.column`
+#[derive(Clone, Debug, PartialEq)]
+pub struct QualifiedColumn {
+    pub table: Ident,
+    pub column: Ident,
+}
+
+/// The method in PostgreSQL's PARTITION BY.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionStrategy {
     Range,
@@ -128,15 +157,20 @@ pub enum PartitionStrategy {
     Hash,
 }
 
-/// FOR VALUES, or DEFAULT.
+/// The rows that belong to a partition, as given by FOR VALUES or DEFAULT.
 #[derive(Clone, Debug, PartialEq)]
 pub enum BoundSpec {
+    /// The inclusive lower and the exclusive upper bound, each with a value for every key column.
     Range(Vec<Expr>, Vec<Expr>),
     List(Vec<Expr>),
-    Hash { modulus: i64, remainder: i64 },
+    Hash {
+        modulus: i64,
+        remainder: i64,
+    },
     Default,
 }
 
+/// A TRUNCATE statement, which deletes all rows of its tables.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Truncate {
     pub tables: Vec<Ident>,
@@ -149,6 +183,7 @@ pub struct Truncate {
 /// VACUUM, REINDEX, COMMENT and the like, which only check that their targets exist.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Maintenance {
+    /// The name of the statement in its reply, such as `VACUUM`.
     pub command_tag: &'static str,
     /// Relations, each with any of its columns that the statement names.
     pub targets: Vec<(Ident, Vec<Ident>)>,

@@ -1,4 +1,5 @@
-//! The options of sequences and identity columns.
+//! Parses the options of sequences and identity columns, such as `START WITH 10 NO CYCLE`.
+//! The crate's documentation explains the parser's conventions.
 
 use crate::ast::Ident;
 use crate::lexer::TokenKind;
@@ -7,6 +8,7 @@ use crate::{Parser, SequenceFunction, TypeName};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
 impl Parser<'_> {
+    /// Parses the options of CREATE SEQUENCE if `is_new` is set, and otherwise of ALTER SEQUENCE.
     pub(crate) fn parse_sequence_definition(
         &mut self,
         name: Ident,
@@ -18,14 +20,16 @@ impl Parser<'_> {
         Ok(DefineSequence { name, is_new, is_temporary: false, is_conditional, options })
     }
 
-    /// Returns false if no option is next.
+    /// Parses one option into `options`. Returns false if no option is next.
     pub(crate) fn parse_sequence_option(
         &mut self,
         options: &mut SequenceOptions,
     ) -> SqlResult<bool> {
+        // `replace` returns the previous value, which reveals an option that is given twice.
         let is_repeated = if self.eat_keyword("as") {
             let data_type = match self.parse_data_type()? {
                 TypeName::Builtin { data_type, .. } => data_type,
+                // No sequence can have this type, which a later stage reports.
                 TypeName::Named { .. } => Type::Any,
             };
             options.data_type.replace(data_type).is_some()
@@ -35,27 +39,25 @@ impl Parser<'_> {
             options.start.replace(self.parse_signed_integer()?).is_some()
         } else if self.eat_keyword("cache") {
             options.cache.replace(self.parse_signed_integer()?).is_some()
-        } else if let Some(has_value) =
-            self.eat_choice(&[("minvalue", true), ("no minvalue", false)])
-        {
-            options.min.replace(self.parse_integer_if(has_value)?).is_some()
-        } else if let Some(has_value) =
-            self.eat_choice(&[("maxvalue", true), ("no maxvalue", false)])
-        {
-            options.max.replace(self.parse_integer_if(has_value)?).is_some()
+        } else if self.eat_keyword("minvalue") {
+            options.min.replace(Some(self.parse_signed_integer()?)).is_some()
+        } else if self.eat_keywords(&["no", "minvalue"]) {
+            options.min.replace(None).is_some()
+        } else if self.eat_keyword("maxvalue") {
+            options.max.replace(Some(self.parse_signed_integer()?)).is_some()
+        } else if self.eat_keywords(&["no", "maxvalue"]) {
+            options.max.replace(None).is_some()
         } else if self.eat_keyword("restart") {
             let has_value = self.eat_keyword("with")
                 || matches!(self.peek().kind, TokenKind::Number | TokenKind::Symbol("-"));
-            options.restart.replace(self.parse_integer_if(has_value)?).is_some()
+            let value = if has_value { Some(self.parse_signed_integer()?) } else { None };
+            options.restart.replace(value).is_some()
         } else if let Some(cycle) = self.eat_choice(&[("cycle", true), ("no cycle", false)]) {
             options.cycle.replace(cycle).is_some()
-        } else if let Some(is_owned) =
-            self.eat_choice(&[("owned by none", false), ("owned by", true)])
-        {
-            options
-                .owner
-                .replace(is_owned.then(|| self.parse_qualified_column()).transpose()?)
-                .is_some()
+        } else if self.eat_keywords(&["owned", "by", "none"]) {
+            options.owner.replace(None).is_some()
+        } else if self.eat_keywords(&["owned", "by"]) {
+            options.owner.replace(Some(self.parse_qualified_column()?)).is_some()
         } else if self.eat_keywords(&["sequence", "name"]) {
             options.name.replace(self.parse_table_name()?).is_some()
         } else {
@@ -71,17 +73,13 @@ impl Parser<'_> {
         Ok(true)
     }
 
-    fn parse_integer_if(&mut self, is_present: bool) -> SqlResult<Option<i64>> {
-        is_present.then(|| self.parse_signed_integer()).transpose()
-    }
-
-    /// Consumes the type in `nextval('name'::regclass)`. Sequences are identified by name, not OID.
+    /// Consumes the type in `nextval('name'::regclass)`. Sequences are identified by name here, so
+    /// the cast is dropped.
     pub(crate) fn eat_sequence_regclass(&mut self) -> bool {
-        let function = self.pos.checked_sub(4).and_then(|it| self.tokens.get(it));
-        self.at_keyword("regclass")
-            && function.is_some_and(|it| {
-                SequenceFunction::from_name(&self.source_text(it.span).to_lowercase()).is_some()
-            })
-            && self.eat_keyword("regclass")
+        // The function, its parenthesis, the string and `::` have been consumed.
+        let function = self.pos.checked_sub(4).and_then(|position| self.tokens.get(position));
+        let Some(function) = function.filter(|_| self.at_keyword("regclass")) else { return false };
+        let name = self.source_text(function.span).to_lowercase();
+        SequenceFunction::from_name(&name).is_some() && self.eat_keyword("regclass")
     }
 }

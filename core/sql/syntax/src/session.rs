@@ -1,4 +1,5 @@
-//! Statements that act on the session: SET, RESET, SHOW, DISCARD, PREPARE, EXECUTE and DEALLOCATE.
+//! The syntax of the statements that act on the session: SET, RESET, SHOW, DISCARD, PREPARE,
+//! EXECUTE and DEALLOCATE. The crate's documentation explains the parser's conventions.
 
 use crate::ast::{Expr, Ident};
 use crate::cursor::CursorCommand;
@@ -13,10 +14,11 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// A statement that reads no table and needs no snapshot.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SessionCommand {
-    /// Without a value, sets the default.
+    /// Sets a variable, to its default if there is no value.
     Set {
         name: Ident,
         value: Option<Ident>,
+        /// SET LOCAL, which lasts only until the transaction ends.
         is_local: bool,
     },
     /// SET SESSION CHARACTERISTICS AS TRANSACTION.
@@ -31,21 +33,24 @@ pub enum SessionCommand {
     Cursor(CursorCommand),
 }
 
+/// `PREPARE name (types) AS statement`
 #[derive(Clone, Debug, PartialEq)]
 pub struct Prepare {
     pub name: Ident,
     pub parameter_types: Vec<TypeName>,
-    /// The source text of the statement.
+    /// The source text of the statement, which is parsed again with the arguments of each EXECUTE.
     pub text: String,
 }
 
+/// `EXECUTE name (arguments)`
 #[derive(Clone, Debug, PartialEq)]
 pub struct Execute {
     pub name: Ident,
     pub arguments: Vec<Expr>,
 }
 
-/// Variables that have their own syntax, without `=` or TO.
+/// Variables that have their own syntax, without `=` or TO. Each entry has the keywords and the
+/// name of the variable that they stand for.
 const KEYWORD_VARIABLES: [(&[&str], &str); 6] = [
     (&["time", "zone"], "timezone"),
     (&["names"], "client_encoding"),
@@ -84,6 +89,7 @@ impl Parser<'_> {
             return self.parse_transaction_modes().map(SessionCommand::SetCharacteristics);
         }
         let is_local = self.eat_keyword("local");
+        // SESSION is optional here, but is part of the name in SET SESSION AUTHORIZATION.
         if !self.is_keyword_at(1, "authorization") {
             self.eat_keyword("session");
         }
@@ -103,7 +109,9 @@ impl Parser<'_> {
 
     fn parse_variable_name(&mut self) -> SqlResult<Ident> {
         let span = self.peek().span;
-        if let Some((_, name)) = KEYWORD_VARIABLES.iter().find(|it| self.eat_keywords(it.0)) {
+        if let Some((_, name)) =
+            KEYWORD_VARIABLES.iter().find(|(words, _)| self.eat_keywords(words))
+        {
             return Ok(Ident { text: (*name).into(), span });
         }
         let mut text = self.parse_option_value()?;
@@ -113,6 +121,7 @@ impl Parser<'_> {
         Ok(Ident { text: text.to_lowercase(), span: span.through(self.prev_span()) })
     }
 
+    /// Parses a word, number or string as text. Only quoted text keeps its case.
     pub(crate) fn parse_option_value(&mut self) -> SqlResult<String> {
         let sign = String::from(if self.eat_symbol("-") { "-" } else { "" });
         let text = match &self.peek().kind {
@@ -132,9 +141,10 @@ impl Parser<'_> {
         let parameter_types = self.parse_optional_list(Self::parse_data_type)?;
         self.expect_keyword("as")?;
         let keywords = ["insert", "update", "delete", "replace", "merge", "table"];
-        if !self.at_query() && !keywords.iter().any(|it| self.at_keyword(it)) {
+        if !self.at_query() && !self.at_any_keyword(&keywords) {
             return Err(self.unexpected("SELECT, INSERT, UPDATE or DELETE"));
         }
+        // The statement is parsed only to check its syntax and to find its end.
         let start = self.peek().span;
         let outer = self.parameters.replace(Parameters::default());
         self.parse_statement()?;

@@ -3,12 +3,14 @@
 
 use shardlab_sql_value::Type;
 
+/// A function that returns the current date or time, such as `now()`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockFunction {
     pub name: &'static str,
     pub result: Type,
-    /// Written without parentheses, or with a precision in them.
+    /// Whether the function is written without parentheses, or with a precision in them.
     pub is_keyword: bool,
+    /// Whether the function returns the start of the statement instead of that of the transaction.
     pub is_per_statement: bool,
 }
 
@@ -24,31 +26,36 @@ impl ClockFunction {
             ("localtimestamp", Type::Timestamp),
             ("localtime", Type::Time),
         ];
-        let &(name, result) = FUNCTIONS.iter().find(|it| it.0 == name)?;
+        let &(name, result) = FUNCTIONS.iter().find(|(known, _)| *known == name)?;
         let is_keyword = name.starts_with("current") || name.starts_with("local");
         let is_per_statement = matches!(name, "statement_timestamp" | "clock_timestamp");
         Some(Self { name, result, is_keyword, is_per_statement })
     }
 }
 
+/// A function that reads or advances a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SequenceFunction {
+    /// `nextval` advances the sequence.
     Next,
-
+    /// `currval` returns what `nextval` last gave this session for the sequence.
     Current,
+    /// `lastval` does the same for the sequence that the session used last.
     Last,
+    /// `setval` moves the sequence to a given value.
     Set,
 }
 
 impl SequenceFunction {
     pub fn from_name(name: &str) -> Option<Self> {
-        [Self::Next, Self::Current, Self::Last, Self::Set].into_iter().find(|it| it.name() == name)
+        [Self::Next, Self::Current, Self::Last, Self::Set]
+            .into_iter()
+            .find(|function| function.name() == name)
     }
 
     pub fn name(self) -> &'static str {
         match self {
             Self::Next => "nextval",
-
             Self::Current => "currval",
             Self::Last => "lastval",
             Self::Set => "setval",

@@ -1,4 +1,5 @@
-//! Syntax tree for statements.
+//! The syntax tree of statements, which the parser builds and the gateway runs. Queries and
+//! expressions are in `ast`, and most details of DDL are in `schema`.
 
 use crate::TypeName;
 use crate::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
@@ -15,6 +16,8 @@ use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::logical_time::Timestamp;
 
+/// One SQL statement. Besides PostgreSQL's, there are this engine's own for sharding and change
+/// feeds.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Statement {
     /// SELECT, VALUES or WITH.
@@ -41,12 +44,12 @@ pub enum Statement {
     DefineSequence(DefineSequence),
     Transaction(TransactionControl),
     AlterTable(AlterTable),
-    /// `ON SHARD s0 statement`
+    /// `ON SHARD s0 statement`, which runs a statement on the shard with that number alone.
     OnShard(usize, Box<Self>),
     Reshard(ReshardAction),
     /// ALTER CLUSTER CANCEL RESHARDING.
     CancelResharding,
-    /// CREATE CHANGEFEED.
+    /// CREATE CHANGEFEED, which starts a named stream of the committed changes to a table.
     CreateFeed {
         name: Ident,
         table: Ident,
@@ -69,27 +72,31 @@ pub enum Statement {
     CopyIn(CopyIn),
 }
 
+/// The fate of old time partitions in `ALTER TABLE … {DROP | ARCHIVE} PARTITIONS BEFORE`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionAction {
     Drop,
-    /// Moves partitions to the cold tier.
+    /// Moves the partitions to cheaper, slower storage.
     Archive,
 }
 
+/// This engine's time partitions: `PARTITION BY RANGE (column) [START start] EVERY every`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionBy {
     pub column: Ident,
     pub start: Option<Expr>,
+    /// The width of each partition.
     pub every: Expr,
 }
 
+/// A change to the placement of rows on shards.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReshardAction {
     /// `ALTER TABLE t SHARD BY …`
     ShardBy(Ident, ShardBy),
-    /// `ALTER TABLE t SPLIT AT (value)`
+    /// `ALTER TABLE t SPLIT AT (value)`, which adds a boundary between ranges.
     SplitAt(Ident, Expr),
-    /// `ALTER TABLE t ISOLATE TENANT value`
+    /// `ALTER TABLE t ISOLATE TENANT value`, which separates the rows with one shard key.
     IsolateTenant(Ident, Expr),
     /// `ALTER CLUSTER ADD SHARD`
     AddShard,
@@ -139,6 +146,7 @@ impl Statement {
     }
 }
 
+/// The shards on which the entries of a secondary index are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IndexScope {
     /// Stored with the rows. A lookup without the shard key queries every shard.
@@ -157,6 +165,7 @@ pub struct CopyData {
     pub has_header: bool,
 }
 
+/// A statement that begins, configures or ends a transaction or savepoint.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TransactionControl {
     /// BEGIN or START TRANSACTION.
@@ -179,6 +188,7 @@ pub enum TransactionControl {
     },
 }
 
+/// The modes that BEGIN or SET TRANSACTION lists. `None` leaves a mode unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionModes {
     pub level: Option<IsolationLevel>,
@@ -186,6 +196,7 @@ pub struct TransactionModes {
     pub deferrable: Option<bool>,
 }
 
+/// PostgreSQL's isolation levels. READ UNCOMMITTED is parsed as `ReadCommitted`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IsolationLevel {
     /// One snapshot per statement.
@@ -193,6 +204,7 @@ pub enum IsolationLevel {
     ReadCommitted,
     /// One snapshot per transaction, taken by its first statement.
     RepeatableRead,
+    /// Like `RepeatableRead`, but a transaction fails if its result might fit no serial order.
     Serializable,
 }
 
@@ -207,6 +219,7 @@ impl IsolationLevel {
     }
 }
 
+/// The options of EXPLAIN that this engine supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExplainOptions {
     /// FORMAT JSON.
@@ -215,6 +228,7 @@ pub struct ExplainOptions {
     pub analyze: bool,
 }
 
+/// A table definition. ALTER TABLE ADD reuses it for the one column or constraint that it adds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateTable {
     pub name: Ident,
@@ -223,19 +237,21 @@ pub struct CreateTable {
     pub is_temporary: bool,
     pub like: Option<LikeClause>,
     pub unique_constraints: Vec<UniqueConstraint>,
-    /// Each with its name, if any.
+    /// The condition of each CHECK constraint, after its name if it has one.
     pub checks: Vec<(Option<Ident>, Expr)>,
     /// NOT VALID: existing rows are exempt from the constraint.
     pub skips_validation: bool,
     pub foreign_keys: Vec<ForeignKey>,
     pub sharding: Option<ShardBy>,
-    /// Time partitions.
+    /// This engine's time partitions.
     pub partition_by: Option<Box<PartitionBy>>,
-    /// Declarative partitions.
+    /// The PARTITION BY clause of PostgreSQL's declarative partitions.
     pub partition_key: Option<(PartitionStrategy, Vec<Expr>)>,
+    /// PARTITION OF: the parent table, and the rows of it that belong here.
     pub partition_of: Option<(Ident, BoundSpec)>,
     /// Names for the columns of `query`.
     pub column_aliases: Vec<Ident>,
+    /// WITH NO DATA: the table takes the columns of `query`, but not its rows.
     pub with_no_data: bool,
     /// The query of CREATE TABLE ... AS SELECT.
     pub query: Option<Box<Query>>,
@@ -278,13 +294,13 @@ impl CreateTable {
     }
 }
 
+/// A FOREIGN KEY constraint, or a REFERENCES clause on a column.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKey {
     pub name: Option<Ident>,
     pub columns: Vec<Ident>,
-    /// The referenced table.
     pub referenced_table: Ident,
-    /// Empty means the primary key.
+    /// An empty list means the primary key of the referenced table.
     pub referenced_columns: Vec<Ident>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
@@ -303,6 +319,7 @@ pub enum ReferentialAction {
     SetDefault,
 }
 
+/// A column in a table definition. Its keys and checks are recorded in the [`CreateTable`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnDef {
     pub name: Ident,
@@ -313,6 +330,7 @@ pub struct ColumnDef {
     pub default: Option<ColumnDefault>,
 }
 
+/// The SHARD BY clause, which says how the rows of a table are spread over the shards.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShardBy {
     pub span: Span,
@@ -323,6 +341,7 @@ pub struct ShardBy {
     pub subpartition: Option<Box<(Self, Expr)>>,
 }
 
+/// The rule that maps a shard key to a shard.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ShardMethod {
     Hash,
@@ -338,10 +357,11 @@ pub enum ShardMethod {
     ColocateWith(Ident),
     /// Replicated to every shard.
     Reference,
-    /// `NONE`: whole on the first shard.
+    /// `NONE`: the whole table stays on the first shard.
     Unsharded,
 }
 
+/// A CREATE INDEX statement. Without a `name`, one is generated.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateIndex {
     pub name: Option<Ident>,
@@ -354,10 +374,11 @@ pub struct CreateIndex {
     pub is_searchable: bool,
     /// INCLUDE columns.
     pub included: Vec<Ident>,
-    /// WHERE.
+    /// The WHERE clause of a partial index.
     pub filter: Option<Expr>,
 }
 
+/// A CREATE VIEW statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateView {
     pub name: Ident,
@@ -369,14 +390,16 @@ pub struct CreateView {
     pub query: Query,
 }
 
+/// DROP of one or more relations or change feeds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DropStatement {
-    /// As in `Catalog::relation_kind`.
+    /// The keyword after DROP in lower case, such as `table`, as in `Catalog::relation_kind`.
     pub kind: &'static str,
     pub names: Vec<Ident>,
     pub options: DropOptions,
 }
 
+/// An INSERT statement. REPLACE and COPY are represented as one too.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Insert {
     pub with: Vec<Cte>,
@@ -423,19 +446,21 @@ impl Insert {
     }
 }
 
+/// One `column = value` after SET.
 pub type Assignment = (Ident, Expr);
 
+/// The ON CONFLICT clause, which says what to do with a row whose unique key already exists.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OnConflictClause {
     pub span: Span,
     pub target: ConflictTarget,
     /// The WHERE before DO, which selects a partial index.
     pub index_predicate: Option<Expr>,
-    /// Assignments and WHERE clause; `None` for DO NOTHING.
+    /// The assignments and the WHERE clause of DO UPDATE, or `None` for DO NOTHING.
     pub do_update: Option<(Vec<Assignment>, Option<Expr>)>,
 }
 
-/// Identifies the arbiter index of ON CONFLICT.
+/// Identifies the unique index whose violations ON CONFLICT handles.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ConflictTarget {
     /// The columns and expressions of a unique index, in any order.
@@ -446,7 +471,7 @@ pub enum ConflictTarget {
     AnyUniqueKey(Ident),
 }
 
-/// Response to a unique violation.
+/// The response to a new row whose unique key already exists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ConflictResolution {
     #[default]
@@ -457,6 +482,7 @@ pub enum ConflictResolution {
     Ignore,
 }
 
+/// An UPDATE statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Update {
     pub with: Vec<Cte>,
@@ -471,6 +497,7 @@ pub struct Update {
     pub returning: Vec<SelectItem>,
 }
 
+/// A DELETE statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delete {
     pub with: Vec<Cte>,

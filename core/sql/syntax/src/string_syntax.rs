@@ -1,4 +1,5 @@
-//! The SQL standard's keyword syntax for string functions, rewritten to plain calls.
+//! Parses the SQL standard's keyword syntax for string functions, and rewrites it to plain calls.
+//! For example, `TRIM(LEADING 'x' FROM s)` becomes `ltrim(s, 'x')`.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind};
@@ -10,7 +11,7 @@ impl Parser<'_> {
     /// Parses a call of OVERLAY, POSITION, SUBSTRING or TRIM.
     pub(crate) fn parse_string_function(&mut self, name: &str) -> SqlResult<Expr> {
         let start = self.peek().span;
-        self.pos += 2;
+        self.skip_word_and_parenthesis();
         let (name, arguments) = match name {
             "overlay" => (name, self.parse_overlay_arguments()?),
             "position" => (name, self.parse_position_arguments()?),
@@ -26,10 +27,12 @@ impl Parser<'_> {
         self.make_call(name, arguments, start)
     }
 
+    /// Parses `keyword expression`, if the keyword is next.
     fn parse_argument_after(&mut self, keyword: &str) -> SqlResult<Option<Expr>> {
         self.eat_keyword(keyword).then(|| self.parse_expr()).transpose()
     }
 
+    /// Parses `string PLACING new FROM start [FOR length]`, or a plain list.
     fn parse_overlay_arguments(&mut self) -> SqlResult<Vec<Expr>> {
         let mut arguments = self.parse_comma_separated(Self::parse_expr)?;
         if arguments.len() == 1 {
@@ -42,12 +45,15 @@ impl Parser<'_> {
         Ok(arguments)
     }
 
+    /// Parses `substring IN string`. The plain function takes the two in the opposite order.
     fn parse_position_arguments(&mut self) -> SqlResult<Vec<Expr>> {
         let substring = self.parse_string_operand()?;
         self.expect_keyword("in")?;
         Ok(vec![self.parse_string_operand()?, substring])
     }
 
+    /// Parses `string [FROM start] [FOR length]` with the clauses in either order,
+    /// `string SIMILAR pattern ESCAPE character`, or a plain list.
     fn parse_substring_arguments(&mut self) -> SqlResult<Vec<Expr>> {
         let mut arguments = self.parse_comma_separated(Self::parse_expr)?;
         if arguments.len() > 1 {
@@ -57,7 +63,7 @@ impl Parser<'_> {
             self.expect_keyword("escape")?;
             arguments.extend([pattern, self.parse_expr()?]);
         } else if let Some(length) = self.parse_argument_after("for")? {
-            let first = self.make_expr(ExprKind::Literal(Value::Integer(1)), length.span, 0)?;
+            let first = self.make_leaf(ExprKind::Literal(Value::Integer(1)), length.span)?;
             arguments.extend([self.parse_argument_after("from")?.unwrap_or(first), length]);
         } else {
             arguments.extend(self.parse_argument_after("from")?);
@@ -66,6 +72,7 @@ impl Parser<'_> {
         Ok(arguments)
     }
 
+    /// Parses `[characters] FROM string`, or a plain list. The result starts with the string.
     fn parse_trim_arguments(&mut self) -> SqlResult<Vec<Expr>> {
         let has_from = self.eat_keyword("from");
         let mut arguments = self.parse_comma_separated(Self::parse_expr)?;
@@ -75,7 +82,8 @@ impl Parser<'_> {
         Ok(arguments)
     }
 
-    /// Parses the rest of `text [NOT] SIMILAR TO pattern [ESCAPE character]` after SIMILAR.
+    /// Parses the rest of `text [NOT] SIMILAR TO pattern [ESCAPE character]` after SIMILAR. As in
+    /// PostgreSQL, it becomes a match against the pattern converted to a regular expression.
     pub(crate) fn parse_similar_to(&mut self, text: Expr, negated: bool) -> SqlResult<Expr> {
         let start = text.span;
         self.expect_keyword("to")?;

@@ -1,4 +1,5 @@
-//! Function calls in FROM.
+//! Parses function calls in FROM, such as `generate_series(1, 10)`, which produce rows.
+//! The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind, JsonRecords, TableRefKind};
@@ -9,9 +10,10 @@ use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlResult, Type};
 
 impl Parser<'_> {
+    /// Whether `name(`, `pg_catalog.name(` or ROWS FROM is next.
     pub(crate) fn at_table_functions(&self) -> bool {
-        let name_len = if self.at_keyword("pg_catalog") { 3 } else { 1 };
-        self.peek_nth(name_len).kind == TokenKind::Symbol("(")
+        let name_tokens = if self.at_keyword("pg_catalog") { 3 } else { 1 };
+        self.peek_nth(name_tokens).kind == TokenKind::Symbol("(")
             || self.at_keyword("rows") && self.is_keyword_at(1, "from")
     }
 
@@ -28,6 +30,8 @@ impl Parser<'_> {
         Ok(TableRefKind::Functions { calls, with_ordinality })
     }
 
+    /// Parses a call of `json_to_record` or one of its variants, if one is next. Only these
+    /// functions may be followed by the types of their columns.
     pub(crate) fn parse_json_records(&mut self) -> SqlResult<Option<JsonRecords>> {
         if self.dialect.is_sqlite() || !self.at_table_functions() {
             return Ok(None);
@@ -43,13 +47,14 @@ impl Parser<'_> {
         self.eat_keyword("as");
         let alias = self.eat_ident().unwrap_or(function);
         self.expect_symbol("(")?;
-        let columns = self
-            .parse_comma_separated(|it| Ok((it.parse_ident("a column")?, it.parse_data_type()?)))?;
+        let columns = self.parse_comma_separated(|parser| {
+            Ok((parser.parse_ident("a column")?, parser.parse_data_type()?))
+        })?;
         self.expect_symbol(")")?;
         Ok(Some(JsonRecords { document, document_type, is_set, alias, columns }))
     }
 
-    /// Expands `unnest(a, b)` to `unnest(a), unnest(b)`.
+    /// Parses one call. As in PostgreSQL, `unnest(a, b)` stands for `unnest(a), unnest(b)`.
     fn parse_table_function(&mut self) -> SqlResult<Vec<Expr>> {
         if self.eat_keyword("pg_catalog") {
             self.expect_symbol(".")?;
@@ -58,7 +63,7 @@ impl Parser<'_> {
         match expr.kind {
             ExprKind::Call(call) if call.name.text == "unnest" && call.arguments.len() > 1 => {
                 let arrays = call.arguments.into_iter();
-                arrays.map(|it| self.make_call("unnest", vec![it], expr.span)).collect()
+                arrays.map(|array| self.make_call("unnest", vec![array], expr.span)).collect()
             }
             _ => Ok(vec![expr]),
         }

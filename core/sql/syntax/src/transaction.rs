@@ -1,4 +1,5 @@
-//! Transaction control statements and locking clauses.
+//! Parses the statements that control transactions and savepoints, and locking clauses such as
+//! FOR UPDATE. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{LockMode, LockWaitPolicy, LockingClause};
@@ -125,7 +126,7 @@ impl Parser<'_> {
             return Err(self.unexpected("UPDATE or SHARE"));
         };
         let tables = if self.eat_keyword("of") {
-            self.parse_comma_separated(|it| it.parse_ident("a table"))?
+            self.parse_comma_separated(|parser| parser.parse_ident("a table"))?
         } else {
             Vec::new()
         };

@@ -1,4 +1,5 @@
-//! CREATE, ALTER and DROP of enum types and domains.
+//! The syntax of CREATE, ALTER and DROP for enum types and domains. A domain is another type with
+//! its own default and constraints. The crate's documentation explains the parser's conventions.
 
 use crate::ast::{Expr, Ident};
 use crate::lexer::TokenKind;
@@ -9,6 +10,7 @@ use alloc::vec::Vec;
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::error::unsupported;
 
+/// A statement that creates, alters or drops a user-defined type.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TypeStatement {
     /// Whether the statement says DOMAIN rather than TYPE.
@@ -16,14 +18,22 @@ pub struct TypeStatement {
     pub action: TypeAction,
 }
 
+/// The content of a [`TypeStatement`]. The identifier in each variant names the type.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TypeAction {
+    /// The labels are in ascending order.
     CreateEnum(Ident, Vec<String>),
+    /// The base type is followed by the default and the constraints.
     CreateDomain(Ident, TypeName, Vec<DomainChange>),
     Alter(Ident, TypeChange),
-    Drop { names: Vec<Ident>, if_exists: bool, cascade: bool },
+    Drop {
+        names: Vec<Ident>,
+        if_exists: bool,
+        cascade: bool,
+    },
 }
 
+/// The action of ALTER TYPE or ALTER DOMAIN.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TypeChange {
     Rename(Ident),
@@ -41,6 +51,7 @@ pub enum TypeChange {
     Domain(DomainChange),
 }
 
+/// The place of a new label among those of an enum type.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LabelPosition {
     Before(String),
@@ -48,16 +59,31 @@ pub enum LabelPosition {
     Last,
 }
 
+/// A clause of CREATE DOMAIN, or the change that ALTER DOMAIN makes to one.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DomainChange {
+    /// `None` stands for DROP DEFAULT.
     Default(Option<Expr>),
+    /// True forbids NULL, and false allows it.
     NotNull(bool),
-    AddCheck { name: Option<Ident>, condition: Expr, not_valid: bool },
-    DropCheck { name: Ident, if_exists: bool },
-    RenameCheck { old: Ident, new: Ident },
+    /// With `not_valid`, the values that are already stored are not checked.
+    AddCheck {
+        name: Option<Ident>,
+        condition: Expr,
+        not_valid: bool,
+    },
+    DropCheck {
+        name: Ident,
+        if_exists: bool,
+    },
+    RenameCheck {
+        old: Ident,
+        new: Ident,
+    },
 }
 
 impl Parser<'_> {
+    /// Whether TYPE or DOMAIN follows the next word, which is CREATE, ALTER or DROP.
     pub(crate) fn at_type_statement(&self) -> bool {
         !self.dialect.is_sqlite()
             && (self.is_keyword_at(1, "type") || self.is_keyword_at(1, "domain"))
@@ -65,7 +91,7 @@ impl Parser<'_> {
 
     pub(crate) fn parse_type_statement(&mut self, verb: &str) -> SqlResult<Statement> {
         let is_domain = self.is_keyword_at(1, "domain");
-        self.pos += 2;
+        self.pos += 2; // Skips the verb, and TYPE or DOMAIN.
         let action = match verb {
             "create" if is_domain => self.parse_create_domain()?,
             "create" => self.parse_create_enum()?,
@@ -75,7 +101,7 @@ impl Parser<'_> {
             _ => TypeAction::Drop {
                 if_exists: self.eat_keywords(&["if", "exists"]),
                 names: self.parse_comma_separated(Self::parse_type_ident)?,
-                cascade: !self.eat_keyword("restrict") && self.eat_keyword("cascade"),
+                cascade: self.parse_cascade(),
             },
         };
         Ok(Statement::Type(TypeStatement { is_domain, action }.into()))
@@ -117,10 +143,8 @@ impl Parser<'_> {
     }
 
     fn parse_domain_clause(&mut self) -> SqlResult<DomainChange> {
-        let name = self
-            .eat_keyword("constraint")
-            .then(|| self.parse_ident("the constraint"))
-            .transpose()?;
+        let is_named = self.eat_keyword("constraint");
+        let name = if is_named { Some(self.parse_ident("the constraint")?) } else { None };
         if self.eat_keyword("default") {
             Ok(DomainChange::Default(Some(self.parse_expr()?)))
         } else if self.eat_keywords(&["not", "null"]) {

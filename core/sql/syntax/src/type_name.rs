@@ -1,4 +1,7 @@
-//! Type names, with their modifiers and array bounds.
+//! Parses type names, with their modifiers and array bounds, as in `numeric(10, 2)[]`.
+//!
+//! Built-in types are resolved at once. Any other name is kept, because only the catalog knows the
+//! enums and domains. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind, Ident};
@@ -10,6 +13,7 @@ use alloc::vec::Vec;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
+/// PostgreSQL's limit on the `n` of VARCHAR(n) and CHAR(n).
 const MAX_STRING_LENGTH: i64 = 10_485_760;
 
 /// A type as written. `Catalog::resolve_type` resolves it.
@@ -70,19 +74,23 @@ impl Parser<'_> {
         self.parse_ident("a type")
     }
 
+    /// Parses a type without its array bounds.
     fn parse_element_type(&mut self) -> SqlResult<TypeName> {
         let name = self.parse_type_ident()?;
         let is_quoted = self.source_text(name.span).starts_with('"');
         // Quoted, `char` is a one-byte internal type.
         let builtin =
             Type::from_name(&name.text, self.dialect).filter(|_| !is_quoted || name.text != "char");
+        // Some names have a second word: DOUBLE PRECISION and CHARACTER VARYING.
         self.eat_keyword("precision");
         let is_varying = self.eat_keyword("varying");
         let modifiers = self.parse_type_modifiers()?;
         let Some(mut data_type) = builtin else {
             // `_int4` is the catalog's name for `int4[]`.
-            let element =
-                name.text.strip_prefix('_').and_then(|it| Type::from_name(it, self.dialect));
+            let element = name
+                .text
+                .strip_prefix('_')
+                .and_then(|element| Type::from_name(element, self.dialect));
             if let Some(array) = element.and_then(Type::array_of)
                 && modifiers.is_empty()
             {
@@ -90,6 +98,7 @@ impl Parser<'_> {
             }
             return Ok(TypeName::Named { name: name.into(), is_array: false });
         };
+        // MySQL's UNSIGNED is accepted, but does not change the range.
         self.eat_keyword("unsigned");
         if self.dialect.is_sqlite() {
             return Ok(data_type.into());
@@ -97,25 +106,29 @@ impl Parser<'_> {
         if is_varying && data_type.is_string() {
             data_type = Type::Varchar(None);
         }
-        let data_type = self.parse_temporal_suffix(data_type);
-        data_type
-            .and_then(|it| apply_modifiers(it, &modifiers))
-            .map_err(|it| it.with_span(name.span.through(self.prev_span())))
+        self.parse_temporal_suffix(data_type)
+            .and_then(|data_type| apply_modifiers(data_type, &modifiers))
+            .map_err(|error| error.with_span(name.span.through(self.prev_span())))
     }
 
+    /// Parses an optional WITH TIME ZONE or WITHOUT TIME ZONE, and returns the resulting type.
     fn parse_temporal_suffix(&mut self, data_type: Type) -> SqlResult<Type> {
         self.eat_keywords(&["without", "time", "zone"]);
-        match (data_type, self.eat_keywords(&["with", "time", "zone"])) {
-            (Type::Timestamp, true) => Ok(Type::TimestampTz),
-            (_, true) => Err(unsupported(format_args!("type {} with time zone", data_type.name()))),
-            (Type::Interval, _) if INTERVAL_FIELDS.iter().any(|it| self.at_keyword(it)) => {
+        let has_zone = self.eat_keywords(&["with", "time", "zone"]);
+        match data_type {
+            Type::Timestamp if has_zone => Ok(Type::TimestampTz),
+            _ if has_zone => {
+                Err(unsupported(format_args!("type {} with time zone", data_type.name())))
+            }
+            Type::Interval if self.at_any_keyword(&INTERVAL_FIELDS) => {
                 Err(unsupported("an interval type with a field restriction"))
             }
             _ => Ok(data_type),
         }
     }
 
-    /// A modifier that is not an integer becomes `i64::MIN`, which no type accepts.
+    /// Parses an optional list such as `(10, 2)`. A modifier that is not an integer becomes
+    /// `i64::MIN`, which is outside the range of every length and precision.
     pub(crate) fn parse_type_modifiers(&mut self) -> SqlResult<Vec<i64>> {
         if !self.eat_symbol("(") {
             return Ok(Vec::new());
@@ -126,10 +139,8 @@ impl Parser<'_> {
                 return Err(parser.unexpected("a type modifier"));
             }
             parser.pos += 1;
-            Ok(parser
-                .source_text(parser.prev_span())
-                .parse::<i64>()
-                .map_or(i64::MIN, |it| sign * it))
+            let magnitude = parser.source_text(parser.prev_span()).parse::<i64>();
+            Ok(magnitude.map_or(i64::MIN, |magnitude| sign * magnitude))
         })?;
         self.expect_symbol(")")?;
         Ok(modifiers)
@@ -146,7 +157,8 @@ impl Parser<'_> {
         Ok(is_array)
     }
 
-    /// Whether `type 'literal'` follows.
+    /// Whether `type 'literal'` follows. A type can have many tokens, so this parses one on trial
+    /// and then steps back.
     pub(crate) fn at_typed_literal(&mut self) -> bool {
         let at_string = |parser: &Self, offset| {
             matches!(parser.peek_nth(offset).kind, TokenKind::StringLiteral(_))
@@ -157,8 +169,10 @@ impl Parser<'_> {
             return false;
         }
         let start = self.pos;
-        let is_type =
-            self.parse_element_type().err().is_none_or(|it| it.state != SqlState::SyntaxError);
+        let is_type = self
+            .parse_element_type()
+            .err()
+            .is_none_or(|error| error.state != SqlState::SyntaxError);
         let is_literal = is_type && at_string(self, 0);
         self.pos = start;
         is_literal
@@ -166,6 +180,7 @@ impl Parser<'_> {
 
     pub(crate) fn parse_typed_literal(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
+        // The lexer has split the prefix off `b'…'`, `x'…'` and `n'…'`.
         if self.at_keyword("b") || self.at_keyword("x") {
             return Err(unsupported("type bit").with_span(start));
         }
@@ -180,16 +195,18 @@ impl Parser<'_> {
         if matches!(type_name.builtin(), Some(Type::Char(_))) && !has_length {
             type_name = Type::Char(Some(text.chars().count() as u32)).into();
         }
-        let literal = self.make_expr(ExprKind::Literal(Value::text(&text)), start, 0)?;
+        let literal = self.make_leaf(ExprKind::Literal(Value::text(&text)), start)?;
         let height = literal.height;
         self.make_expr(ExprKind::Cast(literal.into(), type_name), start, height)
     }
 }
 
+/// Combines a type with the numbers in parentheses after its name.
 pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<TypeName> {
     let has_seconds =
         matches!(data_type, Type::Timestamp | Type::TimestampTz | Type::Time | Type::Interval);
     Ok(TypeName::from(match (data_type, modifiers) {
+        // The modifier of FLOAT counts bits, of which single precision has 24 and double 53.
         (_, []) | (Type::Real, [25..=53]) => data_type,
         (Type::Real, [1..=24]) => Type::Float4,
         // MySQL's display width, as in `int(11)`.
@@ -201,6 +218,7 @@ pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<T
         (_, &[digits @ 0..=i64::MAX]) if has_seconds => {
             return Ok(TypeName::Builtin {
                 data_type,
+                // Six digits are all that a value has, so they need no rounding.
                 precision: (digits < 6).then_some(digits as u8),
             });
         }

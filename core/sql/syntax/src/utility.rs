@@ -1,10 +1,13 @@
-//! ANALYZE, and the options of EXPLAIN.
+//! Parses ANALYZE and the options of EXPLAIN. The crate's documentation explains the conventions.
 
 use crate::Parser;
 use crate::lexer::TokenKind;
 use crate::statement::{ExplainOptions, Statement};
 use alloc::vec::Vec;
-use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+const UNSUPPORTED_EXPLAIN_OPTIONS: [&str; 7] =
+    ["verbose", "costs", "settings", "buffers", "wal", "timing", "summary"];
 
 impl Parser<'_> {
     /// Parses `ANALYZE [VERBOSE] [table [(column, …)], …]`. All columns are always analyzed.
@@ -31,29 +34,27 @@ impl Parser<'_> {
         if !options.analyze && self.eat_keyword("query") {
             self.expect_keyword("plan")?;
         }
-        const UNSUPPORTED: [&str; 7] =
-            ["verbose", "costs", "settings", "buffers", "wal", "timing", "summary"];
-        if ["analyze", "format"].iter().chain(&UNSUPPORTED).any(|it| self.is_keyword_at(1, it))
-            && self.eat_symbol("(")
-        {
-            self.parse_comma_separated(|parser| {
-                if parser.eat_keyword("analyze") {
-                    options.analyze = true;
-                } else if parser.eat_keywords(&["format", "json"]) {
-                    options.json = true;
-                } else if let Some(name) = UNSUPPORTED.iter().find(|it| parser.eat_keyword(it)) {
-                    let message = alloc::format!("EXPLAIN option {name} is not supported");
-                    return Err(shardlab_sql_value::SqlError::new(
-                        shardlab_sql_value::SqlState::FeatureNotSupported,
-                        message,
-                    ));
-                } else if !parser.eat_keywords(&["format", "text"]) {
-                    return Err(parser.unexpected("ANALYZE, FORMAT TEXT or FORMAT JSON"));
-                }
-                Ok(())
-            })?;
+        // A parenthesis may also open the query, so the word after it decides.
+        let has_option = self.is_any_keyword_at(1, &["analyze", "format"])
+            || self.is_any_keyword_at(1, &UNSUPPORTED_EXPLAIN_OPTIONS);
+        if has_option && self.eat_symbol("(") {
+            self.parse_comma_separated(|parser| parser.parse_explain_option(&mut options))?;
             self.expect_symbol(")")?;
         }
         Ok(options)
+    }
+
+    fn parse_explain_option(&mut self, options: &mut ExplainOptions) -> SqlResult<()> {
+        if self.eat_keyword("analyze") {
+            options.analyze = true;
+        } else if self.eat_keywords(&["format", "json"]) {
+            options.json = true;
+        } else if let Some(name) = self.eat_any_keyword(&UNSUPPORTED_EXPLAIN_OPTIONS) {
+            let message = alloc::format!("EXPLAIN option {name} is not supported");
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        } else if !self.eat_keywords(&["format", "text"]) {
+            return Err(self.unexpected("ANALYZE, FORMAT TEXT or FORMAT JSON"));
+        }
+        Ok(())
     }
 }

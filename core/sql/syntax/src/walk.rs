@@ -10,8 +10,9 @@
 //! use shardlab_sql_syntax::{Node, parse, walk};
 //!
 //! let statements = parse("select (select 1 from a) as b from c", Dialect::Postgres).unwrap();
+//! let (statement, _span) = &statements[0];
 //! let mut tables = Vec::new();
-//! walk(Node::Statement(&statements[0].0), &mut |node| {
+//! walk(Node::Statement(statement), &mut |node| {
 //!     if let Node::Source(TableRef { kind: TableRefKind::Named(name), .. }) = node {
 //!         tables.push(&name.text);
 //!     }
@@ -48,6 +49,8 @@ pub fn walk<'s>(root: Node<'s>, visit: &mut dyn FnMut(Node<'s>)) {
     Walker { visit }.node(root);
 }
 
+/// Walks the tree depth first. `node` reports a node, and each other method descends into the
+/// children of the construct that it is named after.
 struct Walker<'v, 's> {
     visit: &'v mut dyn FnMut(Node<'s>),
 }
@@ -197,9 +200,13 @@ impl<'s> Walker<'_, 's> {
                 self.exprs([&**first]);
                 self.exprs(rest.iter().map(|(_, operand)| operand));
             }
-            ExprKind::IsDistinct { operands, .. } => self.exprs([&operands.0, &operands.1]),
+            ExprKind::IsDistinct { operands, .. } => {
+                let (left, right) = &**operands;
+                self.exprs([left, right]);
+            }
             ExprKind::Between { operands, .. } => {
-                self.exprs([&operands.0, &operands.1, &operands.2]);
+                let (value, low, high) = &**operands;
+                self.exprs([value, low, high]);
             }
             ExprKind::InList { operand, list, .. } => {
                 self.exprs([&**operand]);
@@ -210,8 +217,9 @@ impl<'s> Walker<'_, 's> {
                 self.node(Node::Query(query));
             }
             ExprKind::Like(operands, _) => {
-                self.exprs([&operands.0, &operands.1]);
-                self.exprs(&operands.2);
+                let (text, pattern, escape) = &**operands;
+                self.exprs([text, pattern]);
+                self.exprs(escape);
             }
             ExprKind::Case { operand, arms, else_result } => {
                 self.exprs(operand.as_deref());

@@ -1,8 +1,10 @@
-//! WITHIN GROUP, OVER and WINDOW clauses.
+//! Parses the clauses of aggregates and window functions: the order of an aggregate's input, OVER,
+//! WINDOW and frames. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::{
-    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, OrderByExpr, WindowSpec,
+    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, OrderByExpr, WindowReference,
+    WindowSpec,
 };
 use crate::lexer::TokenKind;
 use alloc::collections::BTreeSet;
@@ -10,29 +12,35 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// The order in which an aggregate reads its input.
+#[derive(Default)]
+pub(crate) struct AggregateOrder {
+    pub(crate) order_by: Vec<OrderByExpr>,
+    /// Whether the order is written in WITHIN GROUP instead of after the arguments.
+    pub(crate) within_group: bool,
+}
+
 impl WindowSpec {
+    /// The expressions directly within this window.
     pub(crate) fn exprs(&self) -> impl Iterator<Item = &Expr> {
-        let bounds = self.frame.iter().flat_map(|it| [&it.start, &it.end]);
+        let bounds = self.frame.iter().flat_map(|frame| [&frame.start, &frame.end]);
         let offsets = bounds.filter_map(|bound| match bound {
             FrameBound::Preceding(offset) | FrameBound::Following(offset) => Some(offset),
             _ => None,
         });
-        self.partition_by.iter().chain(self.order_by.iter().map(|it| &it.expr)).chain(offsets)
+        self.partition_by.iter().chain(self.order_by.iter().map(|key| &key.expr)).chain(offsets)
     }
 }
 
 impl Parser<'_> {
-    /// Parses `[ORDER BY …]) [WITHIN GROUP (ORDER BY …)]`. Returns the order, and whether it comes
-    /// from WITHIN GROUP.
-    pub(crate) fn parse_end_of_arguments(
-        &mut self,
-        distinct: bool,
-    ) -> SqlResult<(Vec<OrderByExpr>, bool)> {
+    /// Parses the end of a call: `[ORDER BY …])` or `) WITHIN GROUP (ORDER BY …)`. A call with
+    /// DISTINCT cannot have the second form.
+    pub(crate) fn parse_end_of_arguments(&mut self, distinct: bool) -> SqlResult<AggregateOrder> {
         let within_group = !self.at_keyword("order");
         if within_group {
             self.expect_symbol(")")?;
             if distinct || !self.eat_keywords(&["within", "group"]) {
-                return Ok((Vec::new(), false));
+                return Ok(AggregateOrder::default());
             }
             self.expect_symbol("(")?;
         }
@@ -40,7 +48,7 @@ impl Parser<'_> {
         self.expect_keyword("by")?;
         let order_by = self.parse_comma_separated(Self::parse_order_by_expr)?;
         self.expect_symbol(")")?;
-        Ok((order_by, within_group))
+        Ok(AggregateOrder { order_by, within_group })
     }
 
     /// Parses an optional `OVER (…)` or `OVER name`.
@@ -61,9 +69,7 @@ impl Parser<'_> {
             return Ok(None);
         }
         self.pos += 1;
-        // A bare `OVER w` uses the named window as is, whereas `OVER (w …)` copies and extends it.
-        let is_bare_name = true;
-        let base = Some((self.parse_ident("a window")?, is_bare_name));
+        let base = Some(WindowReference { name: self.parse_ident("a window")?, is_bare: true });
         Ok(Some(WindowSpec { base, ..WindowSpec::default() }))
     }
 
@@ -74,6 +80,7 @@ impl Parser<'_> {
             && matches!(self.peek_nth(3).kind, TokenKind::Symbol("("))
     }
 
+    /// Parses an optional WINDOW clause, and returns each window after its name.
     pub(crate) fn parse_window_clause(&mut self) -> SqlResult<Vec<(Ident, WindowSpec)>> {
         if !self.at_window_clause() {
             return Ok(Vec::new());
@@ -94,10 +101,8 @@ impl Parser<'_> {
     fn parse_window_spec(&mut self) -> SqlResult<WindowSpec> {
         self.expect_symbol("(")?;
         let mut window = WindowSpec::default();
-        let keywords = ["partition", "order", "rows", "range", "groups"];
-        if !keywords.iter().any(|it| self.at_keyword(it)) {
-            let is_bare_name = false;
-            window.base = self.eat_ident().map(|name| (name, is_bare_name));
+        if !self.at_any_keyword(&["partition", "order", "rows", "range", "groups"]) {
+            window.base = self.eat_ident().map(|name| WindowReference { name, is_bare: false });
         }
         if self.eat_keywords(&["partition", "by"]) {
             window.partition_by = self.parse_comma_separated(Self::parse_expr)?;
@@ -157,11 +162,11 @@ impl Parser<'_> {
         if !is_preceding && !self.eat_keyword("following") {
             return Err(self.unexpected("PRECEDING or FOLLOWING"));
         }
-        Ok(match (offset, is_preceding) {
-            (None, true) => FrameBound::UnboundedPreceding,
-            (None, false) => FrameBound::UnboundedFollowing,
-            (Some(offset), true) => FrameBound::Preceding(offset),
-            (Some(offset), false) => FrameBound::Following(offset),
+        Ok(match offset {
+            None if is_preceding => FrameBound::UnboundedPreceding,
+            None => FrameBound::UnboundedFollowing,
+            Some(offset) if is_preceding => FrameBound::Preceding(offset),
+            Some(offset) => FrameBound::Following(offset),
         })
     }
 }

@@ -303,7 +303,9 @@ fn resolve_window<'w>(
     window: &'w WindowSpec,
     named: &[(Ident, WindowSpec)],
 ) -> SqlResult<Cow<'w, WindowSpec>> {
-    let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
+    let Some(ast::WindowReference { name, is_bare }) = &window.base else {
+        return Ok(Cow::Borrowed(window));
+    };
     let Some(index) = named.iter().position(|(ident, _)| ident.text == name.text) else {
         let names = named.iter().map(|(ident, _)| ident.text.as_str());
         let error = SqlError::at(
@@ -317,7 +319,7 @@ fn resolve_window<'w>(
     let (_, referenced) = &named[index];
     let base = resolve_window(referenced, &named[..index])?.into_owned();
     // A bare reference is `OVER w`, as opposed to `OVER (w ...)`.
-    if *is_bare_reference {
+    if *is_bare {
         return Ok(Cow::Owned(base));
     }
     let conflict = if base.frame.is_some() {

@@ -18,8 +18,8 @@ use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo};
 use shardlab_sql_syntax::ast::{Expr, Parameter, QueryTerm, SelectItem};
 use shardlab_sql_syntax::cursor::CursorCommand;
-use shardlab_sql_syntax::parse_with_parameters;
 use shardlab_sql_syntax::statement::{Assignment, Insert, SessionCommand, Statement};
+use shardlab_sql_syntax::{ParameterizedStatement, parse_with_parameters};
 use shardlab_sql_value::{SqlResult, Type};
 
 /// The types of `columns`. As in PostgreSQL, an unknown type resolves to TEXT.
@@ -65,7 +65,8 @@ impl SessionContext<'_> {
         let dialect = self.gateway.settings.dialect;
         let declared =
             declared.iter().map(|it| Parameter::new(it.map(Type::without_precision), None));
-        let (statement, parameters) = parse_with_parameters(text, dialect, declared.collect())?;
+        let ParameterizedStatement { statement, parameters } =
+            parse_with_parameters(text, dialect, declared.collect())?;
         let parameter_types = || parameters.iter().map(|it| it.data_type.get()).collect::<Vec<_>>();
         let initial_types = parameter_types();
         let mut columns = self.describe_statement(&statement)?;

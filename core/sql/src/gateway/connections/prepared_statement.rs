@@ -42,7 +42,7 @@ impl PreparedStatement {
         }
         let parameters = self.parameter_types.iter().zip(arguments);
         let parameters = parameters.map(|(it, value)| Parameter::new(*it, Some(value.clone())));
-        Ok(parse_with_parameters(&self.text, self.dialect, parameters.collect())?.0)
+        Ok(parse_with_parameters(&self.text, self.dialect, parameters.collect())?.statement)
     }
 }
 

@@ -1,4 +1,8 @@
 //! Computes the value that a string literal or a quoted name spells.
+//!
+//! The scanner has only measured the token, so its quotes are known to be balanced. Decoding
+//! removes them, joins the parts of a string that continues on later lines, and expands the escapes
+//! that its prefix and the syntax allow. For example, `'it''s'` and `E'it\'s'` both give `it's`.
 
 use super::escapes::{expand_backslashes, expand_mysql, expand_unicode};
 use super::measure::{continuation, dollar_tag, quoted};
@@ -11,7 +15,9 @@ use shardlab_sql_value::{SqlResult, valid_text};
 /// Iterates over the quoted parts of a literal, without their quotes. Only a string that continues
 /// on later lines has more than one.
 struct Parts<'t> {
+    /// The text from the next opening quote, or after the last part.
     rest: &'t str,
+    /// Whether a backslash can escape a quote.
     has_escapes: bool,
     is_finished: bool,
 }
@@ -80,6 +86,7 @@ impl<'t> Token<'t> {
             Ok(parts.map(|part| expand_mysql(part, quote)).collect())
         } else if prefix.ends_with('&') {
             let content = parts.join(quote);
+            // The prefix is `U&`.
             // Only a UESCAPE clause can follow the last part.
             let escape = scan(parts.rest).nth(1).map(|literal| literal.value(syntax));
             expand_unicode(&content, escape.as_deref().unwrap_or("\\"))

@@ -23,13 +23,15 @@ const POSTGRES_STATEMENTS: [&[&str]; 4] =
 
 /// What one token says about the syntax of its script.
 enum Evidence {
+    /// The token settles the question.
     Proof(Syntax),
+    /// The token is unlikely in the other syntax.
     Hint(Syntax),
     /// The token is typical of MySQL, but also appears in scripts for this engine.
     MySqlHabit,
 }
 
-/// `from_token` is positioned just before `token`.
+/// The evidence that `token` gives, if any. `from_token` is positioned just before it.
 fn evidence(
     token: Token<'_>,
     from_token: &Scanner<'_>,
@@ -39,9 +41,12 @@ fn evidence(
     use Syntax::{MySql, Postgres};
     let starts = |phrase: &[&str]| starts_statement && from_token.at(phrase);
     Some(match (token.class, token.text.as_bytes()) {
+        // Only MySQL has version comments, such as `/*!40101 … */`.
         (Class::Comment | Class::Unterminated, [b'/', b'*', b'!', b'0'..=b'9', ..]) => Proof(MySql),
         (Class::Comment, _) => {
-            Proof(DUMP_HEADERS.iter().find(|(header, _)| token.text.starts_with(header))?.1)
+            let (_, syntax) =
+                DUMP_HEADERS.iter().find(|(header, _)| token.text.starts_with(header))?;
+            Proof(*syntax)
         }
         (Class::Word, _) if starts(&["delimiter"]) => Proof(MySql),
         (Class::Word, _) if token.is("pg_catalog") || starts(&["create", "extension"]) => {
@@ -93,6 +98,7 @@ impl Syntax {
                 starts_statement = token.text == ";";
             }
         }
+        // The two syntaxes can disagree on the tokens only at an escaped quote or a nested comment.
         let likely = hint.unwrap_or(default);
         let other = if likely == Self::MySql { Self::Postgres } else { Self::MySql };
         let is_ambiguous = has_nested_comment || sql.contains("\\'") || sql.contains("\\\"");
@@ -104,7 +110,8 @@ impl Syntax {
     }
 
     /// Counts the signs that the scanner has confused the inside of strings or comments with the
-    /// outside: an open quote at the end, a stray backslash or `*/`, or a word right after a string.
+    /// outside: an open quote at the end, a stray backslash or `*/`, or a word directly after a
+    /// string.
     fn count_defects(self, sql: &str) -> usize {
         let is_defect = |token: &Token<'_>| match token.class {
             Class::Unterminated => true,

@@ -1,5 +1,8 @@
 //! Measures the token at the start of a text. The rules follow PostgreSQL's `scan.l`.
 //!
+//! The first few bytes decide the class of the token, and a function for that class finds its end.
+//! For example, `E'a\'b' || c` starts with a string that has escapes, which is 7 bytes long.
+//!
 //! Each function returns a length in bytes, or `None` if a quote or comment is never closed. Every
 //! delimiter is ASCII and all other characters count as letters, so no length splits a character.
 
@@ -18,24 +21,35 @@ pub(crate) const POSTGRES_OPERATORS: &[&str] = &[
     "&<", "&>", "?|", "?&", "^@", "|/", "=>", "#", "@", "?", "~",
 ];
 
-/// The class and length of the first token of `text`, which starts with no white space.
-pub(super) fn token(text: &str, syntax: Syntax) -> Option<(Class, usize)> {
+/// The class of a token and its length in bytes.
+pub(super) struct Measurement {
+    pub(super) class: Class,
+    pub(super) length: usize,
+}
+
+/// Measures the first token of `text`, which must not be empty or start with white space.
+pub(super) fn token(text: &str, syntax: Syntax) -> Option<Measurement> {
     use Syntax::{MySql, Postgres, Sqlite};
     let bytes = text.as_bytes();
-    Some(match (bytes, syntax) {
+    let (class, length) = match (bytes, syntax) {
         ([b'-', b'-', ..], _) | ([b'#', ..], MySql) => (Class::Comment, line(bytes, syntax)),
         ([b'/', b'*', ..], _) => (Class::Comment, block_comment(bytes, syntax)?),
-        ([b'\'', ..], _) | ([b'"', ..], MySql) => (Class::Text, string(bytes, 0, syntax)?),
+        ([b'\'', ..], _) | ([b'"', ..], MySql) => {
+            (Class::Text, string(bytes, /* prefix_length */ 0, syntax)?)
+        }
         ([b'"' | b'`', ..], _) | ([b'[', ..], Sqlite) => {
             (Class::QuotedName, quoted(bytes, /* has_escapes */ false)?)
         }
         ([b'n' | b'N' | b'x' | b'X' | b'b' | b'B', b'\'', ..], _)
-        | ([b'e' | b'E', b'\'', ..], Postgres | MySql) => (Class::Text, string(bytes, 1, syntax)?),
+        | ([b'e' | b'E', b'\'', ..], Postgres | MySql) => {
+            (Class::Text, string(bytes, /* prefix_length */ 1, syntax)?)
+        }
         ([b'u' | b'U', b'&', b'\'', ..], Postgres) => {
-            (Class::Text, with_uescape(text, string(bytes, 2, syntax)?))
+            (Class::Text, with_uescape(text, string(bytes, /* prefix_length */ 2, syntax)?))
         }
         ([b'u' | b'U', b'&', b'"', ..], Postgres) => {
-            (Class::QuotedName, with_uescape(text, 2 + quoted(&bytes[2..], false)?))
+            let length = 2 + quoted(&bytes[2..], /* has_escapes */ false)?;
+            (Class::QuotedName, with_uescape(text, length))
         }
         ([b'$', b'0'..=b'9', ..], _) => (Class::Parameter, 1 + digits(&bytes[1..])),
         ([b'$', ..], _) => match dollar_tag(text).filter(|_| syntax != MySql) {
@@ -43,6 +57,7 @@ pub(super) fn token(text: &str, syntax: Syntax) -> Option<(Class, usize)> {
             None => (Class::Symbol, 1),
         },
         ([b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..], _) => {
+            // Letters directly after a number join its token, so that the lexer can report them.
             let length = number_length(bytes);
             let is_junk = |byte: u8| byte == b'_' || byte.is_ascii_alphanumeric();
             (Class::Number, length + span(&bytes[length..], is_junk))
@@ -51,7 +66,8 @@ pub(super) fn token(text: &str, syntax: Syntax) -> Option<(Class, usize)> {
             0 => (Class::Symbol, symbol(bytes, syntax)),
             length => (Class::Word, length),
         },
-    })
+    };
+    Some(Measurement { class, length })
 }
 
 /// The length of the longest prefix whose bytes all satisfy `accepts`.
@@ -92,6 +108,7 @@ fn symbols(syntax: Syntax) -> impl Iterator<Item = &'static str> {
     operators.iter().chain(SYMBOLS).copied()
 }
 
+/// The length of the longest operator or punctuation mark, or 1 for an unknown character.
 fn symbol(bytes: &[u8], syntax: Syntax) -> usize {
     // Most symbols stand alone, and need no search.
     let may_continue = matches!(bytes.get(1), Some(next) if b"<=>:|~-/@?&*".contains(next));
@@ -120,6 +137,7 @@ fn line(bytes: &[u8], syntax: Syntax) -> usize {
     span(bytes, |byte| byte != b'\n' && (byte != b'\r' || syntax != Syntax::Postgres))
 }
 
+/// The length of a `/* … */` comment. Such comments nest only in PostgreSQL.
 fn block_comment(bytes: &[u8], syntax: Syntax) -> Option<usize> {
     let (mut position, mut depth) = (2, 1_usize);
     while depth > 0 {
@@ -184,9 +202,10 @@ fn with_uescape(text: &str, length: usize) -> usize {
         .split_at_checked(KEYWORD.len())
         .filter(|(word, _)| word.eq_ignore_ascii_case(KEYWORD))
         .map(|(_, rest)| skip_trivia(rest));
-    let end = after_keyword
-        .filter(|rest| rest.starts_with('\''))
-        .and_then(|rest| Some(text.len() - rest.len() + quoted(rest.as_bytes(), false)?));
+    let end = after_keyword.filter(|rest| rest.starts_with('\'')).and_then(|rest| {
+        let start = text.len() - rest.len();
+        Some(start + quoted(rest.as_bytes(), /* has_escapes */ false)?)
+    });
     end.unwrap_or(length)
 }
 

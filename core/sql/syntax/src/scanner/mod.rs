@@ -30,6 +30,7 @@ pub(crate) use measure::{POSTGRES_OPERATORS, known_symbol, number_length};
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use measure::Measurement;
 use shardlab_sql_value::Dialect;
 
 /// The lexical rules of a database. They are chosen once for a whole text.
@@ -204,8 +205,9 @@ impl<'t> Scanner<'t> {
         if rest.is_empty() {
             return None;
         }
-        let (class, length) =
-            measure::token(rest, self.syntax).unwrap_or((Class::Unterminated, rest.len()));
+        let unterminated = Measurement { class: Class::Unterminated, length: rest.len() };
+        let Measurement { class, length } =
+            measure::token(rest, self.syntax).unwrap_or(unterminated);
         let start = self.sql.len() - rest.len();
         self.position = start + length;
         Some(Token { class, text: &rest[..length], start })
@@ -235,7 +237,9 @@ impl<'t> Scanner<'t> {
 
     /// Consumes a parenthesized list and returns the text of its items.
     pub fn list(&mut self) -> Option<Vec<&'t str>> {
-        self.eat("(").then_some(())?;
+        if !self.eat("(") {
+            return None;
+        }
         let (mut items, mut start, mut depth) = (Vec::new(), self.position, 1);
         while depth > 0 {
             let token = self.next()?;

@@ -12,7 +12,9 @@ use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::plan::{Expr, Function};
 use shardlab_sql_query::sequence::{Sequence, SequenceId, SequenceOwner, has_call};
-use shardlab_sql_syntax::schema::{ColumnDefault, DefineSequence, SequenceOptions};
+use shardlab_sql_syntax::schema::{
+    ColumnDefault, DefineSequence, QualifiedColumn, SequenceOptions,
+};
 use shardlab_sql_syntax::{SequenceFunction, parse_expression, quote_regclass};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
@@ -88,7 +90,7 @@ impl SchemaEdit<'_, '_> {
                 return Err(unsupported("changing the owner of an identity sequence"));
             }
             Some(None) => sequence.owner = None,
-            Some(Some((table, column))) => {
+            Some(Some(QualifiedColumn { table, column })) => {
                 let table = self.cx.resolve_table(table)?;
                 column_position(&table, column)?;
                 sequence.owner = Some(SequenceOwner {
