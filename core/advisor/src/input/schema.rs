@@ -112,8 +112,8 @@ impl Catalog {
         self.definitions
             .sequences()
             .iter()
-            .filter(|it| used.remove(&it.0))
-            .map(|it| it.1.clone())
+            .filter(|sequence| used.remove(&sequence.name))
+            .map(|sequence| sequence.sql.clone())
             .collect()
     }
 

@@ -1,8 +1,5 @@
-//! Applies the ALTER statements of an imported schema dump to *drafts*: the table definitions
-//! collected so far. Also records CockroachDB's geographic regions, and each table's
-//! *distribution*, which is how it is sharded.
-//!
-//! `reader.at` tests for a sequence of tokens, and `reader.eat` also consumes it.
+//! Applies the ALTER statements of a dump to the drafts. ALTER DATABASE matters only for the list
+//! of CockroachDB's regions, which is also read here. The crate's documentation defines the terms.
 
 use crate::draft::{TableDistribution, TableDraft};
 use crate::reader::{TokenReader, split_commas};
@@ -27,39 +24,46 @@ fn read_region_names(reader: &mut TokenReader<'_>) -> Vec<String> {
 }
 
 impl SchemaImporter {
+    /// Reads a statement after its ALTER.
     pub(crate) fn read_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
         if reader.eat(&["database"]) {
-            return self.read_database(reader, line);
+            self.read_database(reader, line);
+        } else if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
+            self.alter_prerequisite(kind, reader, line);
+        } else if reader.eat(&["table"]) {
+            self.alter_table(reader, line);
+        } else {
+            self.skip_alter(reader, line);
         }
-        if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
-            let name = reader.qualified_name().unwrap_or_default().name;
-            self.read_sequence_owner(&name, &mut reader, line);
-            if reader.at(&["owner"]) {
-                self.warn(line, &name, IGNORED_REASON);
-            } else if reader.peek().is_some() {
-                let sql = format!(
-                    "alter {kind} {} {}",
-                    crate::quote_identifier(&name),
-                    self.translate(reader.tokens)
-                );
-                self.add_prerequisite(&sql, &name, line);
-            }
-            return;
+    }
+
+    /// Passes on the ALTER of a type, domain or sequence, as `kind` says.
+    fn alter_prerequisite(&mut self, kind: &str, mut reader: TokenReader<'_>, line: u32) {
+        let name = reader.qualified_name().unwrap_or_default().name;
+        self.read_sequence_owner(&name, &mut reader, line);
+        if reader.at(&["owner"]) {
+            self.warn(line, &name, IGNORED_REASON);
+        } else if reader.peek().is_some() {
+            let action = self.translate(reader.tokens);
+            let sql = format!("alter {kind} {} {action}", crate::quote_identifier(&name));
+            self.add_prerequisite(&sql, &name, line);
         }
-        if !reader.eat(&["table"]) {
-            return self.skip_alter(reader, line);
-        }
+    }
+
+    fn alter_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "exists"]);
         reader.eat(&["only"]);
         let Some(table_name) = reader.qualified_name() else {
             return self.warn(line, "ALTER TABLE", MISSING_NAME_REASON);
         };
-        // Dumps also use ALTER TABLE … OWNER for views and sequences.
+        // Dumps also use ALTER TABLE for the owners of views and sequences, which have no draft.
+        // Three tokens mean that `OWNER TO name` is the only action.
         if reader.at(&["owner"]) && reader.tokens.len() <= 3 {
             return self.warn(line, &table_name.name, IGNORED_REASON);
         }
         if reader.eat(&["attach", "partition"]) {
-            if let Some(partition) = reader.qualified_name().and_then(|it| self.find_draft_mut(&it))
+            if let Some(partition) =
+                reader.qualified_name().and_then(|path| self.find_draft_mut(&path))
             {
                 partition.is_partition = true;
             }
@@ -98,86 +102,89 @@ impl SchemaImporter {
         if self.is_drafting_only && self.migrate(draft, reader).is_some() {
             return;
         }
-        let action_start = reader;
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);
             reader.eat(&["if", "not", "exists"]);
             // MySQL adds several columns in parentheses.
-            match reader.bracketed() {
-                Some(elements) => {
-                    split_commas(elements)
-                        .into_iter()
-                        .for_each(|it| self.read_table_element(draft, TokenReader::new(it)));
+            if let Some(elements) = reader.bracketed() {
+                for element in split_commas(elements) {
+                    self.read_table_element(draft, TokenReader::new(element));
                 }
-                None => self.read_table_element(draft, reader),
-            }
-        } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
-            reader.eat(&["column"]);
-            let old_name = reader.peek().map(|it| it.text.clone()).unwrap_or_default();
-            if action_start.at(&["change"]) {
-                // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
-                reader.next();
-            }
-            // The names of MySQL's columns are not case-sensitive, even in backticks.
-            let is_old = |name: &str| name.to_lowercase() == old_name.to_lowercase();
-            let Some(position) = draft.columns.iter().position(|column| is_old(&column.name))
-            else {
-                self.warn(line, &format!("{}.{old_name}", draft.name), "column does not exist");
-                return;
-            };
-            // `read_column` appends the new definition, if valid, which then replaces the old one.
-            let column_count = draft.columns.len();
-            self.read_column(draft, reader);
-            if draft.columns.len() > column_count {
-                let old = draft.columns.swap_remove(position);
-                let new_name = draft.columns[position].name.clone();
-                if is_old(&new_name) {
-                    draft.columns[position].name = old.name;
-                } else {
-                    self.rename_column(draft, &old.name, &new_name);
-                }
-            }
-        } else if reader.eat(&["alter"]) {
-            reader.eat(&["column"]);
-            let name = reader.name().unwrap_or_default();
-            let Some(column) = draft.columns.iter_mut().find(|it| it.name == name) else {
-                self.warn(line, &format!("{}.{name}", draft.name), "column does not exist");
-                return;
-            };
-            if reader.eat(&["set", "default"]) {
-                column.default = Some(reader.tokens.into());
-            } else if reader.eat(&["drop", "default"]) {
-                column.default = None;
-            } else if reader.eat(&["set", "not", "null"]) {
-                column.not_null = true;
-            } else if reader.eat(&["drop", "not", "null"]) {
-                column.not_null = false;
-            } else if reader.eat(&["add"])
-                && let Some(sql) = self.read_generated(&mut reader)
-            {
-                column.generated_sql = Some(sql);
-            } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
-                self.warn(
-                    line,
-                    &format!("{}.{name}", draft.name),
-                    "ALTER COLUMN TYPE skipped; the original type is kept",
-                );
             } else {
-                let is_setting = reader.at(&["set"]) || reader.at(&["reset"]);
-                let reason = if is_setting { IGNORED_REASON } else { "ALTER COLUMN skipped" };
-                self.warn(line, &format!("{}.{name}", draft.name), reason);
+                self.read_table_element(draft, reader);
             }
+        } else if reader.at(&["modify"]) || reader.at(&["change"]) {
+            self.redefine_column(draft, reader, line);
+        } else if reader.eat(&["alter"]) {
+            self.alter_column(draft, reader, line);
         } else {
             // The warning names the action by its first three words.
-            let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
+            let keywords = reader.tokens.iter().take(3).map(|token| token.text.to_uppercase());
             let keywords: Vec<String> = keywords.collect();
-            let is_drop_or_rename = action_start.at(&["drop"]) || action_start.at(&["rename"]);
+            let is_drop_or_rename = reader.at(&["drop"]) || reader.at(&["rename"]);
             let reason = if is_drop_or_rename {
                 "DROP or RENAME skipped; the original definition is kept"
             } else {
                 IGNORED_REASON
             };
             self.warn(line, &format!("{}: {}", draft.name, keywords.join(" ")), reason);
+        }
+    }
+
+    /// Reads MySQL's MODIFY or CHANGE, which replace the whole definition of a column.
+    fn redefine_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>, line: u32) {
+        let is_change = reader.eat_any(&["modify", "change"]) == Some("change");
+        reader.eat(&["column"]);
+        let old_name = reader.peek().map(|token| token.text.clone()).unwrap_or_default();
+        if is_change {
+            // CHANGE names the old column before the new definition, and MODIFY does not.
+            reader.next();
+        }
+        // The names of MySQL's columns are not case-sensitive, even in backticks.
+        let is_old = |name: &str| name.to_lowercase() == old_name.to_lowercase();
+        let Some(position) = draft.columns.iter().position(|column| is_old(&column.name)) else {
+            return self.warn(line, &format!("{}.{old_name}", draft.name), "column does not exist");
+        };
+        // `read_column` appends the new definition, if valid, which then replaces the old one.
+        let column_count = draft.columns.len();
+        self.read_column(draft, reader);
+        if draft.columns.len() > column_count {
+            let old = draft.columns.swap_remove(position);
+            let new_name = draft.columns[position].name.clone();
+            if is_old(&new_name) {
+                draft.columns[position].name = old.name;
+            } else {
+                self.rename_column(draft, &old.name, &new_name);
+            }
+        }
+    }
+
+    /// Reads the rest of `ALTER [COLUMN] name action`.
+    fn alter_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["column"]);
+        let name = reader.name().unwrap_or_default();
+        let object = format!("{}.{name}", draft.name);
+        let Some(column) = draft.columns.iter_mut().find(|column| column.name == name) else {
+            return self.warn(line, &object, "column does not exist");
+        };
+        if reader.eat(&["set", "default"]) {
+            column.default = Some(reader.tokens.into());
+        } else if reader.eat(&["drop", "default"]) {
+            column.default = None;
+        } else if reader.eat(&["set", "not", "null"]) {
+            column.not_null = true;
+        } else if reader.eat(&["drop", "not", "null"]) {
+            column.not_null = false;
+        } else if reader.eat(&["add"])
+            && let Some(sql) = self.read_generated(&mut reader)
+        {
+            column.generated_sql = Some(sql);
+        } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
+            self.warn(line, &object, "ALTER COLUMN TYPE skipped; the original type is kept");
+        } else {
+            let is_setting = reader.at(&["set"]) || reader.at(&["reset"]);
+            let reason = if is_setting { IGNORED_REASON } else { "ALTER COLUMN skipped" };
+            self.warn(line, &object, reason);
         }
     }
 

@@ -1,4 +1,5 @@
-//! Reads column and table constraints.
+//! Reads the keys, foreign keys and checks of a table into its draft, whether they are written on a
+//! column or on their own. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::draft::{CheckDraft, ForeignKeyDraft, TableDraft, UniqueKeyDraft};
@@ -7,11 +8,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
+/// Reads `NULLS [NOT] DISTINCT`. Returns its SQL with a leading space, or nothing for the default.
 pub(crate) fn read_nulls(reader: &mut TokenReader<'_>) -> &'static str {
     reader.eat(&["nulls", "distinct"]);
     if reader.eat(&["nulls", "not", "distinct"]) { " nulls not distinct" } else { "" }
 }
 
+/// Reads `DEFERRABLE` and `INITIALLY …` in either order, and returns them as `read_nulls` does.
 fn read_timing(reader: &mut TokenReader<'_>) -> &'static str {
     let is_deferrable = !reader.eat(&["not", "deferrable"]) && reader.eat(&["deferrable"]);
     if reader.eat(&["initially", "deferred"]) {
@@ -29,10 +32,12 @@ impl SchemaImporter {
         reader: &mut TokenReader<'_>,
         column: Option<&str>,
     ) -> bool {
-        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let line = reader.peek().map_or(draft.line, |token| token.line);
         // MySQL allows CONSTRAINT without a name.
         let is_named = reader.eat(&["constraint"])
-            && !["primary", "unique", "check", "foreign"].iter().any(|it| reader.at(&[it]));
+            && !["primary", "unique", "check", "foreign"]
+                .iter()
+                .any(|keyword| reader.at(&[keyword]));
         let name = if is_named { reader.name() } else { None };
         if let Some(keyword) = reader.eat_any(&["primary", "unique"]) {
             reader.eat_any(&["key", "index"]);
@@ -42,7 +47,7 @@ impl SchemaImporter {
             };
             let timing_sql = read_timing(reader);
             // CockroachDB lists the primary key twice.
-            if !primary || !draft.unique_keys.iter().any(|it| it.primary) {
+            if !primary || !draft.unique_keys.iter().any(|key| key.primary) {
                 draft.unique_keys.push(UniqueKeyDraft {
                     name,
                     columns,
@@ -52,11 +57,9 @@ impl SchemaImporter {
                 });
             }
         } else if reader.eat(&["check"]) {
-            draft.checks.extend(reader.bracketed().map(|it| CheckDraft {
-                name,
-                condition: it.into(),
-                line,
-            }));
+            if let Some(condition) = reader.bracketed() {
+                draft.checks.push(CheckDraft { name, condition: condition.into(), line });
+            }
         } else if reader.eat(&["foreign", "key"]) || reader.at(&["references"]) {
             let columns =
                 self.read_key_columns(reader, column, &draft.name, line).unwrap_or_default();
@@ -75,6 +78,8 @@ impl SchemaImporter {
         true
     }
 
+    /// The columns of a key: `column` if the constraint is written on one, or else the next list.
+    /// Returns `None`, with a warning, if that list contains an expression.
     fn read_key_columns(
         &mut self,
         reader: &mut TokenReader<'_>,
@@ -85,9 +90,10 @@ impl SchemaImporter {
         if let Some(column) = column {
             return Some(vec![column.into()]);
         }
+        // MySQL may name the index first, and may index only a prefix of a column, as in `(a(10))`.
         reader.skip_to(&["("]);
-        let has_prefix =
-            reader.clone().bracketed().is_some_and(|it| it.iter().any(|it| it.text == "("));
+        let keys = reader.clone().bracketed().unwrap_or_default();
+        let has_prefix = keys.iter().any(|token| token.text == "(");
         let columns = reader.column_list();
         if columns.is_none() {
             self.warn(line, table, "key skipped: expected a list of columns");
@@ -100,6 +106,7 @@ impl SchemaImporter {
         columns
     }
 
+    /// Reads the clauses after REFERENCES, in the form of `ForeignKeyDraft::options`.
     fn read_reference_options(&self, reader: &mut TokenReader<'_>) -> Vec<String> {
         let mut options = Vec::new();
         loop {
@@ -111,11 +118,12 @@ impl SchemaImporter {
                 options.push(read_timing(reader).into());
                 return options;
             }
+            // The value is one word, or two as in SET NULL and NO ACTION, perhaps with a column
+            // list.
             reader.eat_any(&["set", "no"]);
             reader.next();
             reader.bracketed();
-            options
-                .push(format!(" {}", self.translate(&start[..start.len() - reader.tokens.len()])));
+            options.push(format!(" {}", self.translate(reader.consumed_since(start))));
         }
     }
 }

@@ -1,4 +1,6 @@
-//! Reads a schema without running it, so that definitions that the engine lacks are kept.
+//! Reads a schema into drafts without generating SQL, for callers such as the advisor that study a
+//! schema instead of running it. Definitions that the engine lacks are thus kept. The crate's
+//! documentation defines the terms.
 
 use crate::draft::TableDraft;
 use crate::lexer::Token;
@@ -7,21 +9,30 @@ use crate::{ImportWarning, SchemaImporter, detect, dump};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// A sequence, with its CREATE SEQUENCE statement in this engine's SQL.
+#[derive(Clone, Debug)]
+pub struct SequenceDefinition {
+    pub name: String,
+    pub sql: String,
+}
+
 /// The objects that a sequence of CREATE, ALTER and DROP statements leaves.
 #[derive(Debug, Default)]
-pub struct Definitions(SchemaImporter);
+pub struct Definitions {
+    importer: SchemaImporter,
+}
 
 impl Definitions {
     /// Applies the DDL in `text`, and ignores other statements.
     pub fn read(&mut self, text: &str) -> Vec<ImportWarning> {
-        let (importer, entries) = (&mut self.0, dump::split(text, 1));
+        let (importer, entries) = (&mut self.importer, dump::split(text, /* first_line */ 1));
         importer.is_mysql = detect::is_mysql(&entries);
         importer.is_drafting_only = true;
         for entry in &entries {
             importer.check_entry(entry);
             let Some(statement) = entry.statement() else { continue };
             let mut reader = TokenReader::new(statement);
-            let line = statement.first().map_or(1, |it| it.line);
+            let line = statement.first().map_or(1, |token| token.line);
             match reader.eat_any(&["create", "alter", "drop"]) {
                 Some("create") => importer.read_create(reader, line),
                 Some("alter") if !reader.at(&["sequence"]) => importer.read_alter(reader, line),
@@ -34,40 +45,41 @@ impl Definitions {
 
     #[must_use]
     pub fn tables(&self) -> &[TableDraft] {
-        &self.0.drafts
+        &self.importer.drafts
     }
 
     #[must_use]
     pub fn table(&self, name: &QualifiedName) -> Option<&TableDraft> {
-        self.0.drafts.get(self.0.draft_index(name)?)
+        self.importer.drafts.get(self.importer.draft_index(name)?)
     }
 
     /// The script that creates the types and domains.
     #[must_use]
     pub fn types(&self) -> &str {
-        &self.0.prerequisites.sql
+        &self.importer.prerequisites.sql
     }
 
-    /// The name and SQL of each sequence.
     #[must_use]
-    pub fn sequences(&self) -> &[(String, String)] {
-        &self.0.sequences
+    pub fn sequences(&self) -> &[SequenceDefinition] {
+        &self.importer.sequences
     }
 
+    /// The CREATE VIEW statement of each view.
     #[must_use]
     pub fn views(&self) -> Vec<String> {
-        let views = self.0.deferred.iter().filter(|it| it.view_name.is_some());
-        views.map(|it| self.0.translate(&it.tokens)).collect()
+        let views = self.importer.deferred.iter().filter(|deferred| deferred.view_name.is_some());
+        views.map(|view| self.importer.translate(&view.tokens)).collect()
     }
 
     /// Renders an expression in PostgreSQL's syntax, without schema names.
     #[must_use]
     pub fn translate(&self, tokens: &[Token]) -> String {
-        self.0.translate(crate::expression::strip_parens(tokens))
+        self.importer.translate(crate::expression::strip_parens(tokens))
     }
 
+    /// Renders the default of a column, in parentheses unless it is a single token.
     #[must_use]
     pub fn translate_default(&self, tokens: &[Token]) -> String {
-        self.0.translate_default_or_bound(tokens)
+        self.importer.translate_default_or_bound(tokens)
     }
 }

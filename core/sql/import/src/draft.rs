@@ -1,4 +1,8 @@
-//! Table definitions accumulated while reading a dump.
+//! The drafts that the importer builds while it reads a dump, and from which it then generates SQL.
+//! The crate's documentation defines the terms.
+//!
+//! Each `line` is the line of the input that a warning about the item would name. Expressions are
+//! kept as tokens, to be translated once all tables are known.
 
 use crate::lexer::Token;
 use crate::reader::QualifiedName;
@@ -7,6 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::storage::VendorHash;
 
+/// Everything that the input has said about one table so far.
 #[derive(Clone, Debug, Default)]
 pub struct TableDraft {
     /// The name as written in the dump, with its schema if any.
@@ -21,22 +26,26 @@ pub struct TableDraft {
     pub indexes: Vec<IndexDraft>,
     pub distribution: TableDistribution,
     pub partitions: Vec<PartitionBound>,
-    /// This table is a partition of another, so the import creates no table for it.
+    /// Whether this table is a partition of another, in which case the import creates no table for
+    /// it.
     pub is_partition: bool,
 }
 
+/// A column of a draft. Its keys and checks are recorded in the [`TableDraft`].
 #[derive(Clone, Debug, Default)]
 pub struct ColumnDraft {
     pub name: String,
     pub data_type: MappedType,
     pub not_null: bool,
     pub default: Option<Vec<Token>>,
+    /// MySQL's AUTO_INCREMENT.
     pub auto_increments: bool,
     /// The GENERATED clause of an identity or generated column.
     pub generated_sql: Option<String>,
     pub line: u32,
 }
 
+/// A CHECK constraint.
 #[derive(Clone, Debug)]
 pub struct CheckDraft {
     pub name: Option<String>,
@@ -44,6 +53,7 @@ pub struct CheckDraft {
     pub line: u32,
 }
 
+/// A PRIMARY KEY or UNIQUE constraint.
 #[derive(Clone, Debug)]
 pub struct UniqueKeyDraft {
     pub name: Option<String>,
@@ -55,17 +65,20 @@ pub struct UniqueKeyDraft {
     pub timing_sql: &'static str,
 }
 
+/// A foreign key. The referenced table need not have been read yet.
 #[derive(Clone, Debug)]
 pub struct ForeignKeyDraft {
     pub name: Option<String>,
     pub columns: Vec<String>,
     pub referenced_table: QualifiedName,
+    /// An empty list means the primary key of the referenced table.
     pub referenced_columns: Vec<String>,
     /// SQL for MATCH, ON DELETE, ON UPDATE and DEFERRABLE, each with a leading space.
     pub options: Vec<String>,
     pub line: u32,
 }
 
+/// A secondary index, from CREATE INDEX, from within CREATE TABLE or from a Vitess VSchema.
 #[derive(Clone, Debug)]
 pub struct IndexDraft {
     pub name: String,
@@ -93,14 +106,17 @@ pub enum TableDistribution {
     Native(String),
 }
 
+/// The values that one partition of the source table holds.
 #[derive(Clone, Debug)]
 pub enum PartitionBound {
-    /// `None` is unbounded.
+    /// A bound of `None` is MINVALUE or MAXVALUE.
     Range {
         lower: Option<Vec<Token>>,
         upper: Option<Vec<Token>>,
     },
+    /// The tokens of each listed value.
     List(Vec<Vec<Token>>),
     Hash,
+    /// The partition for the rows that fit no other.
     Default,
 }

@@ -29,7 +29,11 @@ const HARMLESS_COMMANDS: [&str; 9] =
 
 /// Objects whose definition can contain semicolons.
 const ROUTINES: [&str; 5] = ["function", "procedure", "trigger", "event", "rule"];
+/// Objects whose definition cannot. Whichever kind of object CREATE names first decides.
 const OTHER_OBJECTS: [&str; 7] = ["table", "view", "index", "type", "domain", "sequence", "schema"];
+
+/// The tokens within which a statement names its kind of object, even after MySQL's DEFINER clause.
+const OBJECT_KIND_TOKENS: usize = 16;
 
 /// A top-level element of a file.
 #[derive(Debug)]
@@ -50,7 +54,8 @@ impl Entry<'_> {
 
 impl SchemaImporter {
     /// Warns about unreadable text, and about a statement that hides another behind a missing
-    /// semicolon. The readers skip clauses that they do not know, and would skip that statement too.
+    /// semicolon. The readers skip clauses that they do not know, and would skip that statement
+    /// too.
     pub(crate) fn check_entry(&mut self, entry: &Entry<'_>) {
         if let Entry::Unreadable { line, object, reason } = entry {
             return self.warn(*line, object, reason);
@@ -59,7 +64,9 @@ impl SchemaImporter {
         let mut reader = TokenReader::new(statement);
         // Statements such as GRANT, WITH and CREATE TRIGGER contain the same keywords.
         let is_simple = reader.eat_any(&["create", "alter", "drop", "set", "use", "comment", "go"]);
-        if is_simple.is_none() || statement.iter().take(16).any(|token| token.is_word(&ROUTINES)) {
+        let is_routine =
+            statement.iter().take(OBJECT_KIND_TOKENS).any(|token| token.is_word(&ROUTINES));
+        if is_simple.is_none() || is_routine {
             return;
         }
         while reader.skip_to(&["create", "alter", "insert"]) {
@@ -126,10 +133,11 @@ impl PartialStatement {
                 // BEGIN may also be the name of a parameter or a column.
                 let opens_block = token.is("begin") && self.depth == 0 && previous != "."
                     || token.is("case") && previous != "end";
-                let closes_block = token.is("end")
-                    && !rest
-                        .peek()
-                        .is_some_and(|next| next.is_any(&["if", "loop", "while", "repeat"]));
+                // END IF and the like close a construct whose start was not counted.
+                let ends_other_construct = || {
+                    rest.peek().is_some_and(|next| next.is_any(&["if", "loop", "while", "repeat"]))
+                };
+                let closes_block = token.is("end") && !ends_other_construct();
                 if opens_block || token.text == "(" {
                     self.depth += 1;
                 } else if closes_block || token.text == ")" {
@@ -148,6 +156,7 @@ impl PartialStatement {
     }
 }
 
+/// The state of splitting one file.
 struct Splitter<'t> {
     text: &'t str,
     syntax: Syntax,
@@ -157,12 +166,14 @@ struct Splitter<'t> {
     counted: usize,
     /// Set by MySQL's DELIMITER, unless it is the semicolon.
     delimiter: Option<&'t str>,
+    /// Whether the scanner is within MySQL's `/*!50003 … */`, whose content counts as SQL.
     in_version_comment: bool,
     current: PartialStatement,
     entries: Vec<Entry<'t>>,
 }
 
 impl<'t> Splitter<'t> {
+    /// Adds one token to the current statement, or ends the statement at it.
     fn read(&mut self, token: scanner::Token<'t>) {
         let skipped = &self.text.as_bytes()[self.counted..token.start];
         self.line += skipped.iter().filter(|byte| **byte == b'\n').count() as u32;
@@ -204,6 +215,7 @@ impl<'t> Splitter<'t> {
                 Some(3 + version.iter().take_while(|byte| byte.is_ascii_digit()).count())
             }
             [b'*', b'/', ..] if core::mem::take(&mut self.in_version_comment) => Some(2),
+            // A comment in MySQL's style, unless it is PostgreSQL's JSON operator.
             [b'#', ..] if !token.text.starts_with("#>") && starts_line() => Some(line().len()),
             [b'\\', ..] if starts_statement || starts_line() => {
                 Some(self.read_psql_command(token.start, line()))
@@ -214,12 +226,15 @@ impl<'t> Splitter<'t> {
                 self.delimiter = delimiter.filter(|delimiter| *delimiter != ";");
                 Some(line().len())
             }
-            // Editors leave byte order marks and no-break spaces, which the scanner reads as letters.
+            // Editors leave byte order marks and no-break spaces, which the scanner reads as
+            // letters.
             [0x80..=0xff, ..] => rest.chars().next().filter(|ch| is_blank(*ch)).map(char::len_utf8),
             _ => None,
         }
     }
 
+    /// Skips the command in `line`, which begins at the offset `start`. Returns its length,
+    /// including any rows that follow `\copy`.
     fn read_psql_command(&mut self, start: usize, line: &str) -> usize {
         let name = scan(&line[1..]).next().map_or("", |name| name.text);
         if !HARMLESS_COMMANDS.contains(&name) {
@@ -230,6 +245,8 @@ impl<'t> Splitter<'t> {
         (if has_rows { self.skip_rows(end) } else { end }) - start
     }
 
+    /// Records the JSON value at the start of `rest`, and returns its length. Invalid JSON has no
+    /// known end, and so takes all of `rest`.
     fn read_vschema(&mut self, rest: &'t str) -> usize {
         let first = serde_json::Deserializer::from_str(rest).into_iter::<&RawValue>().next();
         let json = first.and_then(Result::ok).map_or(rest, RawValue::get);
@@ -237,7 +254,8 @@ impl<'t> Splitter<'t> {
         json.len()
     }
 
-    /// Returns the offset after the line `\.` that ends the rows of COPY.
+    /// Skips the rows of COPY from the offset `start`. Returns the offset after their final line
+    /// `\.`.
     fn skip_rows(&mut self, start: usize) -> usize {
         let mut end = start;
         for row in self.text[start..].split_inclusive('\n') {

@@ -1,33 +1,56 @@
-//! Generates SQL from table drafts. Each statement is validated on a scratch cluster, so the engine
-//! accepts all output.
+//! The second pass of an import, which generates SQL from the drafts. Each statement is tried on
+//! the scratch cluster, so the engine accepts all output. The crate's documentation defines the
+//! terms.
 //!
-//! A *draft* is a table definition collected from the imported schema. *Deferred* statements, such
-//! as views and queries, run after all tables exist. `translate` turns source tokens into this
-//! engine's SQL. An `object` is the name by which a warning refers to a table, column or the like.
+//! A foreign key needs its referenced table to exist, but a dump may list tables in any order. They
+//! are therefore sorted so that referenced tables come first. If `a` and `b` refer to each other,
+//! there is no such order. One of them is then created without its foreign key, which an ALTER
+//! TABLE adds at the end.
+//!
+//! This file also turns the distribution of a draft into its SHARD BY clause.
 
 use crate::draft::{PartitionBound, TableDistribution, TableDraft};
 use crate::emit_table::Clause;
+use crate::expression::identifier_list;
 use crate::script::Script;
-use crate::{DeferredStatement, ImportedSchema, SchemaImporter};
-
+use crate::{DeferredStatement, ImportedSchema, SchemaImporter, SequenceOwner};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_sql_syntax::quote_identifier;
 use shardlab_sql_syntax::scanner::scan;
-use shardlab_sql_value::Value;
+use shardlab_sql_value::{Row, SqlResult, Value};
 
-fn add_constraint(
-    script: &mut Script,
-    table: &str,
-    constraint: &Clause,
-) -> shardlab_sql_value::SqlResult<()> {
+/// A warning about a deferred statement quotes at most this much of it.
+const MAX_OBJECT_CHARS: usize = 60;
+
+/// A foreign key that the engine rejected when `table` was created.
+struct PostponedKey {
+    table: String,
+    clause: Clause,
+}
+
+fn add_constraint(script: &mut Script, table: &str, constraint: &Clause) -> SqlResult<()> {
     script.push(&format!("alter table {} add {}", quote_identifier(table), constraint.sql))
 }
 
 fn shard_by_hash(columns: &[String]) -> String {
-    let columns: Vec<_> = columns.iter().map(|it| quote_identifier(it)).collect();
-    format!(" shard by hash ({})", columns.join(", "))
+    format!(" shard by hash ({})", identifier_list(columns))
+}
+
+/// One of the `blocked` tables that lies on a cycle of references. `parents` lists the tables that
+/// each table refers to, and `blocked` is sorted.
+///
+/// Every blocked table refers to another blocked one. Following as many references as there are
+/// such tables must therefore end within a cycle.
+fn table_in_cycle(blocked: &[usize], parents: &[Vec<usize>]) -> usize {
+    let mut table = blocked[0];
+    for _ in blocked {
+        let is_other_blocked =
+            |parent: &usize| *parent != table && blocked.binary_search(parent).is_ok();
+        table = parents[table].iter().copied().find(is_other_blocked).unwrap_or(table);
+    }
+    table
 }
 
 impl SchemaImporter {
@@ -35,14 +58,17 @@ impl SchemaImporter {
     /// cycles, and then the deferred statements.
     pub(crate) fn emit(mut self) -> ImportedSchema {
         let mut script = self.prerequisites.clone();
-        let (mut imported, mut foreign_keys) = (ImportedSchema::default(), Vec::new());
+        let mut imported = ImportedSchema::default();
+        let mut foreign_keys = Vec::new();
         for position in self.creation_order() {
             let Some(postponed) = self.emit_table(self.drafts[position].clone(), &mut script)
             else {
                 continue;
             };
             let draft = &self.drafts[position];
-            foreign_keys.extend(postponed.into_iter().map(|it| (draft.name.clone(), it)));
+            for clause in postponed {
+                foreign_keys.push(PostponedKey { table: draft.name.clone(), clause });
+            }
             imported.table_count += 1;
             imported.max_partitions = imported.max_partitions.max(draft.partitions.len());
             if draft.name != draft.source_name.name {
@@ -52,8 +78,9 @@ impl SchemaImporter {
                 self.warn(line, &object, &reason);
             }
         }
-        foreign_keys.retain(|(table, key)| add_constraint(&mut script, table, key).is_err());
-        for (sql, line) in core::mem::take(&mut self.sequence_owners) {
+        // Now that all tables exist, add the postponed keys, and keep those that still fail.
+        foreign_keys.retain(|key| add_constraint(&mut script, &key.table, &key.clause).is_err());
+        for SequenceOwner { sql, line } in core::mem::take(&mut self.sequence_owners) {
             if let Err(error) = script.push(&sql) {
                 self.warn(line, &sql, &error.message);
             }
@@ -61,49 +88,41 @@ impl SchemaImporter {
         for statement in core::mem::take(&mut self.deferred) {
             self.emit_deferred(&statement, &mut script);
         }
-        // A deferred statement may have created the referenced key.
-        for (table, key) in foreign_keys {
-            self.try_clause(key, &table, |it| add_constraint(&mut script, &table, it));
+        // A deferred statement may have created the referenced key, so try a last time.
+        for PostponedKey { table, clause } in foreign_keys {
+            self.try_clause(clause, &table, |form| add_constraint(&mut script, &table, form));
         }
-        self.warnings.sort_by_key(|it| it.line);
+        self.warnings.sort_by_key(|warning| warning.line);
         ImportedSchema { sql: script.sql, warnings: self.warnings, ..imported }
     }
 
     /// Sorts tables topologically by foreign key, breaking each cycle at one of its tables.
     /// Returns indexes into `drafts`. Partitions of another table are omitted.
     fn creation_order(&self) -> Vec<usize> {
-        let dependencies = |draft: &TableDraft| -> Vec<usize> {
-            draft
-                .foreign_keys
-                .iter()
-                .filter_map(|it| self.draft_index(&it.referenced_table))
-                .collect()
+        let parents_of = |draft: &TableDraft| -> Vec<usize> {
+            let keys = draft.foreign_keys.iter();
+            keys.filter_map(|key| self.draft_index(&key.referenced_table)).collect()
         };
-        let dependencies: Vec<Vec<usize>> = self.drafts.iter().map(dependencies).collect();
+        let parents: Vec<Vec<usize>> = self.drafts.iter().map(parents_of).collect();
         let mut pending: Vec<usize> = (0..self.drafts.len())
             .filter(|position| !self.drafts[*position].is_partition)
             .collect();
         let mut order = Vec::with_capacity(pending.len());
+        // Each round takes the tables whose parents all exist.
         while !pending.is_empty() {
             let pending_count = pending.len();
             let mut blocked = Vec::new();
             for position in pending {
-                let is_blocked = dependencies[position].iter().any(|it| {
-                    *it != position && !self.drafts[*it].is_partition && !order.contains(it)
+                let is_blocked = parents[position].iter().any(|parent| {
+                    *parent != position
+                        && !self.drafts[*parent].is_partition
+                        && !order.contains(parent)
                 });
                 if is_blocked { blocked.push(position) } else { order.push(position) }
             }
             if blocked.len() == pending_count {
-                // Following enough references from a blocked table ends within a cycle.
-                let parent = |child: usize| {
-                    dependencies[child]
-                        .iter()
-                        .copied()
-                        .find(|it| *it != child && blocked.binary_search(it).is_ok())
-                };
-                let in_cycle =
-                    (0..pending_count).fold(blocked[0], |it, _| parent(it).unwrap_or(it));
-                blocked.retain(|it| *it != in_cycle);
+                let in_cycle = table_in_cycle(&blocked, &parents);
+                blocked.retain(|position| *position != in_cycle);
                 order.push(in_cycle);
             }
             pending = blocked;
@@ -115,19 +134,18 @@ impl SchemaImporter {
     pub(crate) fn emit_shard_by(&mut self, draft: &TableDraft) -> String {
         match &draft.distribution {
             TableDistribution::Unspecified => String::new(),
-            // The source already has this engine's SHARD BY clause.
             TableDistribution::Native(rule) => format!(" shard by {rule}"),
-            // A reference table is copied to every shard.
             TableDistribution::Reference => " shard by reference".to_string(),
             TableDistribution::Hash(columns) => shard_by_hash(columns),
             TableDistribution::VendorHash(columns, vendor_hash) => {
                 // The source database's hash function applies only if the key's types were imported
-                // unchanged: not lossily, which sets `warning`.
+                // unchanged. A type that was approximated has a `warning`.
                 let key_type = |name: &String| {
-                    let mapped = &draft.columns.iter().find(|it| it.name == *name)?.data_type;
+                    let mapped =
+                        &draft.columns.iter().find(|column| column.name == *name)?.data_type;
                     vendor_hash.key_type(mapped.builtin().filter(|_| mapped.warning.is_none())?)
                 };
-                if columns.iter().all(|it| key_type(it).is_some()) {
+                if columns.iter().all(|name| key_type(name).is_some()) {
                     return format!("{} using {}", shard_by_hash(columns), vendor_hash.keyword());
                 }
                 let reason = "the source's hash function is not supported for this key type; row \
@@ -136,7 +154,7 @@ impl SchemaImporter {
                 shard_by_hash(columns)
             }
             TableDistribution::List(column) => {
-                let lists = draft.partitions.iter().filter_map(|it| match it {
+                let lists = draft.partitions.iter().filter_map(|partition| match partition {
                     PartitionBound::List(values) => {
                         Some(format!("({})", self.translate_list(values)))
                     }
@@ -164,10 +182,11 @@ impl SchemaImporter {
         shard_by_hash(&[column.into()])
     }
 
-    /// Sorted boundaries between range partitions. The outermost bounds are omitted unless an
-    /// unbounded or DEFAULT partition holds rows beyond them.
+    /// The sorted boundaries between range partitions. The outermost bounds are omitted unless an
+    /// unbounded or DEFAULT partition holds rows beyond them. For example, partitions from 0 to 10
+    /// and from 10 to 20 become two ranges with the one boundary 10.
     fn split_points(&self, draft: &TableDraft, column: &str) -> Vec<String> {
-        let Some(column) = draft.columns.iter().find(|it| it.name == column) else {
+        let Some(column) = draft.columns.iter().find(|other| other.name == column) else {
             return Vec::new();
         };
         let (mut lows, mut highs) = (Vec::new(), Vec::new());
@@ -177,33 +196,15 @@ impl SchemaImporter {
                 PartitionBound::Range { lower: low, upper: high } => {
                     unbounded_below |= low.is_none();
                     unbounded_above |= high.is_none();
-                    lows.extend(low.as_ref().map(|it| self.translate_default_or_bound(it)));
-                    highs.extend(high.as_ref().map(|it| self.translate_default_or_bound(it)));
+                    lows.extend(low.as_ref().map(|bound| self.translate_default_or_bound(bound)));
+                    highs.extend(high.as_ref().map(|bound| self.translate_default_or_bound(bound)));
                 }
                 PartitionBound::Default => (unbounded_below, unbounded_above) = (true, true),
                 PartitionBound::List(_) | PartitionBound::Hash => {}
             }
         }
-        let all_bounds: Vec<&String> = lows.iter().chain(&highs).collect();
-        let rows = all_bounds
-            .iter()
-            .enumerate()
-            .map(|(position, it)| format!("({position}, {it}::{})", column.data_type.name));
-        let rows: Vec<String> = rows.collect();
-        // Let the engine sort and deduplicate the bounds as values of the column's type.
-        let sort_query = format!(
-            "select min(i), b from (values {}) as v (i, b) group by b order by b",
-            rows.join(", ")
-        );
-        let sorted = self.prerequisites.cluster.clone().run(&sort_query).unwrap_or_default();
-        let rows = sorted.first().map_or(&[][..], |it| &it.rows);
-        let bound_of = |row: &shardlab_sql_value::Row| match row.first() {
-            Some(Value::Integer(position)) => {
-                all_bounds.get(*position as usize).map(|it| (*it).clone())
-            }
-            _ => None,
-        };
-        let mut bounds: Vec<String> = rows.iter().filter_map(bound_of).collect();
+        let all_bounds: Vec<String> = lows.into_iter().chain(highs).collect();
+        let mut bounds = self.sort_bounds(&all_bounds, &column.data_type.name);
         if !unbounded_below && !bounds.is_empty() {
             bounds.remove(0);
         }
@@ -213,14 +214,35 @@ impl SchemaImporter {
         bounds
     }
 
+    /// Sorts and deduplicates SQL expressions by their values as `type_name`. Only the engine can
+    /// evaluate them, so it is asked for the positions in order. If it cannot, the result is empty.
+    fn sort_bounds(&self, bounds: &[String], type_name: &str) -> Vec<String> {
+        let numbered = bounds.iter().enumerate();
+        let rows: Vec<String> = numbered
+            .map(|(position, bound)| format!("({position}, {bound}::{type_name})"))
+            .collect();
+        let sort_query = format!(
+            "select min(i), b from (values {}) as v (i, b) group by b order by b",
+            rows.join(", ")
+        );
+        let results = self.prerequisites.cluster.clone().run(&sort_query).unwrap_or_default();
+        let Some(sorted) = results.first() else { return Vec::new() };
+        let bound_of = |row: &Row| match row.first() {
+            Some(Value::Integer(position)) => bounds.get(*position as usize).cloned(),
+            _ => None,
+        };
+        sorted.rows.iter().filter_map(bound_of).collect()
+    }
+
     fn emit_deferred(&mut self, statement: &DeferredStatement, script: &mut Script) {
         let text = self.translate(&statement.tokens);
         // Validate queries with EXPLAIN instead of running them.
         let is_query = scan(&text).at(&["select"]) && !scan(&text).at(&["select", "setval"]);
         let probe = if is_query { format!("explain {text}") } else { text.clone() };
         if let Err(error) = script.push_if_valid(&text, &probe) {
-            let object: String =
-                text.split(" as ").next().unwrap_or_default().chars().take(60).collect();
+            // A view is named by the text before its query.
+            let head = text.split(" as ").next().unwrap_or_default();
+            let object: String = head.chars().take(MAX_OBJECT_CHARS).collect();
             self.warn(statement.line, &object, &error.message);
         }
     }

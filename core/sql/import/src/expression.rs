@@ -1,5 +1,9 @@
-//! Token-level translation of expressions and queries from other SQL dialects: drops schema
-//! qualifiers and maps types and operators. A *draft* is a table definition being imported.
+//! Translates expressions and queries from other dialects into this engine's SQL.
+//!
+//! The input may use syntax that the parser lacks, so it is rewritten token by token. Schema names
+//! are dropped, types are mapped, and the spellings of `pg_dump` are turned back into ordinary
+//! ones. For example, `kind = ANY (ARRAY['a'::character varying])` becomes
+//! `kind in ('a'::varchar)`. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::lexer::{Token, TokenKind};
@@ -28,11 +32,13 @@ fn translate_name(name: &str, rest: &TokenReader<'_>) -> String {
     if is_function && rest.at(&["("]) { name.into() } else { quote_identifier(name) }
 }
 
+/// The names, quoted as needed and separated by commas.
 pub(crate) fn identifier_list(items: &[String]) -> String {
-    let items: Vec<String> = items.iter().map(|it| quote_identifier(it)).collect();
+    let items: Vec<String> = items.iter().map(|name| quote_identifier(name)).collect();
     items.join(", ")
 }
 
+/// Removes the parentheses that enclose all of `tokens`.
 pub(crate) fn strip_parens(tokens: &[Token]) -> &[Token] {
     let mut stripped = tokens;
     for _ in 0..MAX_UNWRAP_DEPTH {
@@ -51,29 +57,35 @@ fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
     for _ in 0..MAX_UNWRAP_DEPTH {
         if reader.eat(&["array"]) {
             // Reject nested arrays, because translating each level would recurse once more.
-            return reader.bracketed().filter(|it| !it.iter().any(|it| it.text == "array"));
+            let elements = reader.bracketed()?;
+            let is_nested = elements.iter().any(|token| token.text == "array");
+            return (!is_nested).then_some(elements);
         }
         reader = TokenReader::new(reader.bracketed()?);
     }
     None
 }
 
+/// Whether a space belongs between the translated text `sql` and its next `fragment`.
+fn needs_space(sql: &str, fragment: &str) -> bool {
+    let is_call = fragment.starts_with('(') && {
+        let word = sql.rsplit([' ', '(']).next().unwrap_or_default();
+        let is_name = |ch: char| ch == '_' || ch == '"' || ch.is_ascii_alphanumeric();
+        word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
+    };
+    let clings_left = fragment.starts_with([',', ')', ']', '.', '[']) || fragment.starts_with("::");
+    let clings_right = sql.ends_with(['(', '.', '[']) || sql.ends_with("::");
+    !sql.is_empty() && !fragment.is_empty() && !is_call && !clings_left && !clings_right
+}
+
 impl SchemaImporter {
+    /// The text of `tokens` in this engine's SQL, on one line.
     pub(crate) fn translate(&self, tokens: &[Token]) -> String {
         let mut sql = String::new();
         let mut reader = TokenReader::new(tokens);
         while let Some(token) = reader.peek() {
             let fragment = self.translate_token(&mut reader, token);
-            let is_call = fragment.starts_with('(') && {
-                let word = sql.rsplit([' ', '(']).next().unwrap_or_default();
-                let is_name = |it: char| it == '_' || it == '"' || it.is_ascii_alphanumeric();
-                word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
-            };
-            let omit_space =
-                [",", ")", "]", ".", "::", "["].iter().any(|it| fragment.starts_with(it))
-                    || sql.ends_with(['(', '.', '['])
-                    || sql.ends_with("::");
-            if !sql.is_empty() && !fragment.is_empty() && !omit_space && !is_call {
+            if needs_space(&sql, &fragment) {
                 sql.push(' ');
             }
             sql += &fragment;
@@ -88,7 +100,7 @@ impl SchemaImporter {
             // Skip `= any` or `<> all`.
             reader.next();
             reader.next();
-            reader.bracketed().and_then(array_elements).map(|it| self.translate(it))
+            reader.bracketed().and_then(array_elements).map(|elements| self.translate(elements))
         };
         let start = *reader;
         // `pg_dump` writes `IN (…)` as `= ANY (ARRAY[…])` and `NOT IN (…)` as `<> ALL (ARRAY[…])`.
@@ -117,35 +129,23 @@ impl SchemaImporter {
                 "::" => {
                     // CockroachDB's type annotation is `:::`.
                     reader.eat(&[":"]);
-                    self.read_type(reader).map_or_else(String::new, |it| format!("::{}", it.name))
+                    self.read_type(reader)
+                        .map_or_else(String::new, |mapped| format!("::{}", mapped.name))
                 }
                 symbol => symbol.into(),
             },
             // Drop MySQL character set introducers such as `_utf8mb4`.
             TokenKind::Word
                 if token.text.starts_with('_')
-                    && reader.peek().is_some_and(|it| it.kind == TokenKind::StringLiteral) =>
+                    && reader.peek().is_some_and(|next| next.kind == TokenKind::StringLiteral) =>
             {
                 String::new()
             }
             TokenKind::Word | TokenKind::QuotedIdent => {
-                // `a.b` may also be a table and column, so drop `a` only if it is a known schema.
                 let mut lookahead = start;
-                let qualified = lookahead.qualified_name();
-                if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
-                    let is_known_schema = |it: &str| {
-                        BUILTIN_SCHEMAS.contains(&it)
-                            || self
-                                .drafts
-                                .iter()
-                                .any(|table| table.source_name.schema.as_deref() == Some(it))
-                    };
-                    if qualified.schema.as_deref().is_some_and(is_known_schema) {
-                        *reader = lookahead;
-                        let imported_name =
-                            self.draft_index(&qualified).map(|i| &self.drafts[i].name);
-                        return translate_name(imported_name.unwrap_or(&qualified.name), reader);
-                    }
+                if let Some(name) = self.read_name_in_known_schema(&mut lookahead) {
+                    *reader = lookahead;
+                    return translate_name(&name, reader);
                 }
                 if token.kind == TokenKind::QuotedIdent {
                     translate_name(&token.text, reader)
@@ -156,16 +156,32 @@ impl SchemaImporter {
         }
     }
 
+    /// Reads `schema.name` and returns the name under which the object is imported. `a.b` may also
+    /// be a table and a column, so this returns `None` unless `a` is a known schema.
+    fn read_name_in_known_schema(&self, reader: &mut TokenReader<'_>) -> Option<String> {
+        let path = reader.qualified_name()?;
+        let schema = path.schema.as_deref()?;
+        let is_known = BUILTIN_SCHEMAS.contains(&schema)
+            || self.drafts.iter().any(|draft| draft.source_name.schema == path.schema);
+        if !is_known {
+            return None;
+        }
+        Some(match self.draft_index(&path) {
+            Some(index) => self.drafts[index].name.clone(),
+            None => path.name,
+        })
+    }
+
     pub(crate) fn translate_list(&self, tokens: &[Vec<Token>]) -> String {
-        let items: Vec<String> = tokens.iter().map(|it| self.translate(it)).collect();
+        let items: Vec<String> = tokens.iter().map(|item| self.translate(item)).collect();
         items.join(", ")
     }
 
-    /// Whether `tokens` are exactly a type without modifiers.
+    /// Whether `tokens`, which follow `::`, are exactly a type without modifiers.
     fn is_plain_type(&self, tokens: &[Token]) -> bool {
         let mut reader = TokenReader::new(tokens);
         reader.eat(&[":"]);
-        self.read_type(&mut reader).is_some_and(|it| !it.name.contains('('))
+        self.read_type(&mut reader).is_some_and(|mapped| !mapped.name.contains('('))
             && reader.peek().is_none()
     }
 

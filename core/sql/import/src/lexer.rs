@@ -1,10 +1,12 @@
-//! The importer's tokens: owned, decoded and tagged with their line. Unknown characters are symbols.
+//! Converts the scanner's tokens into the importer's own, which are owned, decoded and tagged with
+//! their line. Unlike the parser's lexer, this one accepts unknown characters, as symbols.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::scanner::{self, Class, Syntax, scan};
 use shardlab_sql_value::SqlResult;
 
+/// The class of a token. Comments never become tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenKind {
     /// An unquoted identifier or keyword, in lower case.
@@ -15,16 +17,18 @@ pub enum TokenKind {
     Symbol,
 }
 
+/// A token of the input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     pub kind: TokenKind,
-    /// Without quotes.
+    /// The text without quotes or escapes.
     pub text: String,
-    /// 1-based.
+    /// The line of the input, counted from 1.
     pub line: u32,
 }
 
 impl Token {
+    /// Whether this is any one of the unquoted `words`.
     pub(crate) fn is_word(&self, words: &[&str]) -> bool {
         self.kind == TokenKind::Word && words.contains(&self.text.as_str())
     }
@@ -36,7 +40,7 @@ impl Token {
 pub fn tokenize(fragment: &str) -> Vec<Token> {
     let mut tokens = Vec::new();
     for token in scan(fragment) {
-        _ = push(&mut tokens, token, Syntax::Postgres, 1);
+        _ = push(&mut tokens, token, Syntax::Postgres, /* line */ 1);
     }
     tokens
 }

@@ -1,9 +1,37 @@
-//! Translates foreign schemas into CREATE TABLE with SHARD BY. Reads `pg_dump` and `mysqldump`
-//! output, partitions, Citus calls, CockroachDB localities and Vitess VSchemas.
+//! Translates the schemas of other databases into this engine's CREATE TABLE with SHARD BY. It
+//! reads the output of `pg_dump` and `mysqldump`, partitions, Citus calls, CockroachDB localities
+//! and Vitess VSchemas.
 //!
-//! A dump describes a table across many statements, so all input is collected into `TableDraft`s
-//! before `emit` generates SQL and validates it on a scratch cluster. Import never fails:
-//! unsupported input is skipped with a warning. No statement is dropped without one.
+//! A dump describes one table in many statements, whereas this engine needs the shard key when the
+//! table is created. The import therefore has two passes. The first, which starts in this file,
+//! folds all statements about a table into one draft. The second, in `emit`, writes SQL for each
+//! draft and tries it on a scratch cluster. For example, these three statements
+//!
+//! ```sql
+//! CREATE TABLE public.users (id bigint NOT NULL);
+//! ALTER TABLE ONLY public.users ADD CONSTRAINT users_pkey PRIMARY KEY (id);
+//! SELECT create_distributed_table('users', 'id');
+//! ```
+//!
+//! become `create table users (id bigint primary key) shard by hash (id) using citus`.
+//!
+//! An import never fails. Input that is not supported is simplified or skipped, and no statement is
+//! dropped without a warning.
+//!
+//! # Terms
+//!
+//! - A *draft* is the definition of a table so far, which later statements may still amend.
+//! - The *distribution* of a draft says how the table is to be sharded. A *reference table* is
+//!   copied to every shard.
+//! - The *prerequisites* are the types and sequences, which are created before all tables.
+//! - A *deferred* statement, such as a view or a query, is kept as it is and runs after all tables
+//!   exist.
+//! - The *scratch cluster* is an instance of the engine that exists only to check the output.
+//! - To *translate* is to turn tokens of the input into text in this engine's SQL.
+//! - *Native* syntax is this engine's own, such as SHARD BY. It may be mixed with a dump.
+//! - An *object* is the name by which a warning refers to a table, column or the like.
+//!
+//! All statements are read with a [`reader::TokenReader`], which explains its methods.
 #![no_std]
 
 extern crate alloc;
@@ -33,7 +61,7 @@ mod vschema;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-pub use definitions::Definitions;
+pub use definitions::{Definitions, SequenceDefinition};
 pub use detect::needs_import;
 use draft::TableDraft;
 use dump::Entry;
@@ -44,8 +72,10 @@ use shardlab_sql_syntax::{parse, quote_identifier};
 use shardlab_sql_value::Dialect;
 pub use types::MappedType;
 
+/// The result of an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportedSchema {
+    /// A script that this engine accepts.
     pub sql: String,
     /// Number of tables created.
     pub table_count: usize,
@@ -57,7 +87,7 @@ pub struct ImportedSchema {
 /// Reports input that was skipped or approximated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImportWarning {
-    /// 1-based.
+    /// The line of the input, counted from 1.
     pub line: u32,
     /// The affected table, column, index or statement.
     pub object: String,
@@ -86,20 +116,28 @@ struct DeferredStatement {
     tokens: Vec<Token>,
 }
 
+/// An `ALTER SEQUENCE … OWNED BY` statement, which must wait until its table exists.
+#[derive(Clone, Debug)]
+struct SequenceOwner {
+    sql: String,
+    line: u32,
+}
+
+/// Everything that the first pass has collected. The modules add the methods that read statements.
 #[derive(Clone, Debug, Default)]
 struct SchemaImporter {
+    /// Whether the input is MySQL's, in which some type names mean something else.
     is_mysql: bool,
     /// Whether the drafts are the result, as in `Definitions`, so that nothing can be deferred.
     is_drafting_only: bool,
-    /// The name and SQL of each sequence, if `is_drafting_only`.
-    sequences: Vec<(String, String)>,
+    /// The sequences, if `is_drafting_only`. Otherwise they are among the prerequisites.
+    sequences: Vec<SequenceDefinition>,
     drafts: Vec<TableDraft>,
-    /// From CREATE TYPE and CREATE DOMAIN.
+    /// The types of CREATE TYPE and CREATE DOMAIN, by their names in the input.
     user_types: Vec<(QualifiedName, MappedType)>,
     /// The types and sequences, which precede all tables.
     prerequisites: Script,
-    /// ALTER SEQUENCE ... OWNED BY statements, which follow the tables, with their line numbers.
-    sequence_owners: Vec<(String, u32)>,
+    sequence_owners: Vec<SequenceOwner>,
     deferred: Vec<DeferredStatement>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
@@ -120,10 +158,13 @@ const IGNORED_KEYWORDS: [&str; 11] = [
 
 /// Whether the statement runs as written, once the tables exist.
 fn is_passthrough(statement: &[Token]) -> bool {
-    let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
+    let word = |index: usize| statement.get(index).map_or("", |token| token.text.as_str());
     match word(0) {
-        // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls.
-        "select" => word(3) == "setval" || !statement.iter().any(|it| it.text == "pg_catalog"),
+        // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls, of which only
+        // `select pg_catalog.setval(…)` matters.
+        "select" => {
+            word(3) == "setval" || !statement.iter().any(|token| token.text == "pg_catalog")
+        }
         // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
@@ -165,18 +206,29 @@ pub fn import_files(files: &[&str]) -> ImportedSchema {
     importer.emit()
 }
 
-/// Returns the table name and a reader positioned at the action.
-fn split_alter_table(statement: &[Token]) -> Option<(String, TokenReader<'_>)> {
-    let mut reader = TokenReader::new(statement);
-    reader.eat(&["alter", "table"]).then_some(())?;
+/// Consumes `ALTER TABLE [ONLY] name` and returns the name, or `None` for any other statement.
+fn read_altered_table(reader: &mut TokenReader<'_>) -> Option<String> {
+    if !reader.eat(&["alter", "table"]) {
+        return None;
+    }
     reader.eat(&["only"]);
-    Some((reader.qualified_name()?.name, reader))
+    Some(reader.qualified_name()?.name)
+}
+
+/// Whether an action of ALTER TABLE drops or renames something, or changes the type of a column.
+fn is_migration(action: TokenReader<'_>) -> bool {
+    // TYPE is the third to sixth word of `ALTER [COLUMN] name [SET DATA] TYPE`. In an action that
+    // mentions DEFAULT or NULL, the word is more likely the name of a column.
+    let changes_type = action.at(&["alter"])
+        && action.tokens.iter().skip(2).take(4).any(|token| token.text == "type")
+        && !action.tokens.iter().any(|token| token.text == "default" || token.text == "null");
+    action.at(&["drop"]) || action.at(&["rename"]) || changes_type
 }
 
 impl SchemaImporter {
     /// Records a warning, merging those with the same reason.
     fn warn(&mut self, line: u32, object: &str, reason: &str) {
-        if let Some(existing) = self.warnings.iter_mut().find(|it| it.reason == reason) {
+        if let Some(existing) = self.warnings.iter_mut().find(|warning| warning.reason == reason) {
             existing.repeats += 1;
             return;
         }
@@ -191,18 +243,23 @@ impl SchemaImporter {
     /// Returns false, with a warning, if the engine rejects the statement.
     fn add_prerequisite(&mut self, sql: &str, object: &str, line: u32) -> bool {
         let result = self.prerequisites.push(sql.trim_end());
-        result.map_err(|error| self.warn(line, object, &error.message)).is_ok()
+        if let Err(error) = &result {
+            self.warn(line, object, &error.message);
+        }
+        result.is_ok()
     }
 
+    /// Reads `OWNED BY table.column`, if it is next.
     fn read_sequence_owner(&mut self, sequence: &str, reader: &mut TokenReader<'_>, line: u32) {
+        // In a path that ends with a column, the part before the last is the table.
         if reader.eat(&["owned", "by"])
             && let Some(QualifiedName { schema: Some(table), name: column }) =
                 reader.qualified_name()
         {
             let [sequence, table, column] =
                 [sequence, table.as_str(), column.as_str()].map(quote_identifier);
-            self.sequence_owners
-                .push((format!("alter sequence {sequence} owned by {table}.{column}"), line));
+            let sql = format!("alter sequence {sequence} owned by {table}.{column}");
+            self.sequence_owners.push(SequenceOwner { sql, line });
         }
     }
 
@@ -210,9 +267,9 @@ impl SchemaImporter {
         reader.eat(&["if", "not", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
         let start = reader.tokens;
-        // The owning table does not exist yet.
+        // OWNED BY is cut out of the options, because the owning table does not exist yet.
         reader.skip_to(&["owned"]);
-        let before = self.translate(&start[..start.len() - reader.tokens.len()]);
+        let before = self.translate(reader.consumed_since(start));
         self.read_sequence_owner(&name, &mut reader, line);
         let sql = format!(
             "create sequence {} {before} {}",
@@ -220,21 +277,22 @@ impl SchemaImporter {
             self.translate(reader.tokens)
         );
         if self.is_drafting_only {
-            self.sequences.push((name, sql.trim_end().into()));
+            self.sequences.push(SequenceDefinition { name, sql: sql.trim_end().into() });
         } else {
             self.add_prerequisite(&sql, &name, line);
         }
     }
 
+    fn defer(&mut self, statement: &[Token], line: u32) {
+        self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
+    }
+
+    /// Folds a statement into the drafts, defers it, or skips it with a warning.
     fn read_statement(&mut self, statement: &[Token]) {
         let mut reader = TokenReader::new(statement);
-        let line = statement.first().map_or(1, |it| it.line);
+        let line = statement.first().map_or(1, |token| token.line);
         if self.must_keep_order(statement) {
-            self.deferred.push(DeferredStatement {
-                view_name: None,
-                line,
-                tokens: statement.into(),
-            });
+            self.defer(statement, line);
         } else if reader.eat(&["create"]) {
             self.read_create(reader, line);
         } else if reader.eat(&["alter"]) {
@@ -248,15 +306,11 @@ impl SchemaImporter {
             // Deferred, this DROP would remove an object that the input creates only later.
             self.warn(line, "DROP", "skipped: object does not exist yet");
         } else if is_passthrough(statement) {
-            self.deferred.push(DeferredStatement {
-                view_name: None,
-                line,
-                tokens: statement.into(),
-            });
+            self.defer(statement, line);
         } else if reader.at(&["copy"]) {
             self.warn(line, "COPY", "table data is not imported");
         } else {
-            let word = reader.peek().map_or("", |it| it.text.as_str());
+            let word = reader.peek().map_or("", |token| token.text.as_str());
             let reason = if IGNORED_KEYWORDS.contains(&word) {
                 IGNORED_REASON
             } else {
@@ -266,6 +320,7 @@ impl SchemaImporter {
         }
     }
 
+    /// Whether the input so far has created the object that a DROP statement names.
     fn drop_target_exists(&self, mut reader: TokenReader<'_>) -> bool {
         // Skip DROP and the object type.
         reader.next();
@@ -273,11 +328,12 @@ impl SchemaImporter {
         let Some(target) = reader.qualified_name() else { return true };
         let creates_target = |tokens: &[Token]| {
             TokenReader::new(tokens).at(&["create"])
-                && tokens.iter().any(|it| it.text == target.name)
+                && tokens.iter().any(|token| token.text == target.name)
         };
+        let mut indexes = self.drafts.iter().flat_map(|draft| &draft.indexes);
         self.draft_index(&target).is_some()
-            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == target.name)
-            || self.deferred.iter().any(|it| creates_target(&it.tokens))
+            || indexes.any(|index| index.name == target.name)
+            || self.deferred.iter().any(|deferred| creates_target(&deferred.tokens))
     }
 
     /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
@@ -290,28 +346,24 @@ impl SchemaImporter {
     /// - any ALTER TABLE of a table that already has a deferred one.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
-        let follows_deferred_statement = || self.deferred.iter().any(|it| it.view_name.is_none());
+        let mut action = reader;
+        let follows_deferred_statement =
+            || self.deferred.iter().any(|deferred| deferred.view_name.is_none());
         let is_order_dependent = if reader.eat(&["create", "table"]) {
             reader.eat(&["if", "not", "exists"]);
             reader.qualified_name().is_some() && reader.at(&["as"])
-        } else if let Some((table, action)) = split_alter_table(statement) {
-            if self
-                .deferred
-                .iter()
-                .any(|it| split_alter_table(&it.tokens).is_some_and(|(name, _)| name == table))
-            {
+        } else if let Some(table) = read_altered_table(&mut action) {
+            if self.has_deferred_alter(&table) {
                 return true;
             }
+            let is_drafted =
+                || self.drafts.iter().any(|draft| draft.name == table && !draft.is_partition);
             let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-            let is_migration = action.at(&["drop"])
-                || action.at(&["rename"])
-                || action.at(&["alter"])
-                    && action.tokens.iter().skip(2).take(4).any(|it| it.text == "type")
-                    && !action.tokens.iter().any(|it| it.text == "default" || it.text == "null");
-            is_migration && self.drafts.iter().any(|it| it.name == table && !it.is_partition)
-                || native_actions.iter().any(|it| action.at(it))
-                    && follows_deferred_statement()
-                    && !detect::has_foreign_element(reader, &|_| false)
+            let is_native = || {
+                native_actions.iter().any(|words| action.at(words))
+                    && !detect::has_foreign_element(reader, /* is_declared */ &|_| false)
+            };
+            is_migration(action) && is_drafted() || follows_deferred_statement() && is_native()
         } else {
             (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
                 && follows_deferred_statement()
@@ -320,6 +372,14 @@ impl SchemaImporter {
         is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
     }
 
+    fn has_deferred_alter(&self, table: &str) -> bool {
+        self.deferred.iter().any(|deferred| {
+            let altered = read_altered_table(&mut TokenReader::new(&deferred.tokens));
+            altered.as_deref() == Some(table)
+        })
+    }
+
+    /// Reads a statement after its CREATE.
     fn read_create(&mut self, mut reader: TokenReader<'_>, line: u32) {
         let mut prefix = String::from("CREATE");
         // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
@@ -327,19 +387,15 @@ impl SchemaImporter {
         while let Some(token) = reader.next() {
             let keyword = token.text.as_str();
             match keyword {
-                "table" => {
-                    self.create_table(reader, line);
-                    return;
-                }
-                "index" => {
-                    self.create_index(reader, is_unique, line);
-                    return;
-                }
+                "table" => return self.create_table(reader, line),
+                "index" => return self.create_index(reader, is_unique, line),
                 "view" => {
                     if prefix.contains("MATERIALIZED") {
                         let reason = "materialized view imported as a regular view";
-                        let name =
-                            reader.clone().qualified_name().map_or_else(String::new, |it| it.name);
+                        let name = reader
+                            .clone()
+                            .qualified_name()
+                            .map_or_else(String::new, |path| path.name);
                         self.warn(line, &name, reason);
                     }
                     self.create_view(reader, line);
@@ -357,7 +413,7 @@ impl SchemaImporter {
                 | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
                 | "cast" | "operator" | "collation" => {
                     reader.eat(&["if", "not", "exists"]);
-                    let name = reader.qualified_name().map_or_else(String::new, |it| it.name);
+                    let name = reader.qualified_name().map_or_else(String::new, |path| path.name);
                     let reason = format!("CREATE {} is not supported", keyword.to_uppercase());
                     self.warn(line, &name, &reason);
                     return;
@@ -371,6 +427,7 @@ impl SchemaImporter {
         self.warn(line, &prefix, "unrecognized statement");
     }
 
+    /// Defers a view, without the modifiers that stood between CREATE and VIEW.
     fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
         let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
         let mut tokens = alloc::vec![word("create"), word("view")];
@@ -382,24 +439,26 @@ impl SchemaImporter {
         while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
             rest.next();
         }
-        tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
+        tokens.extend_from_slice(rest.consumed_since(reader.tokens));
         // `mysqldump` first defines each view as a placeholder view or table, which this definition
         // replaces.
-        self.drafts.retain(|it| it.source_name != view_name);
-        self.deferred.retain(|it| it.view_name.as_ref() != Some(&view_name));
+        self.drafts.retain(|draft| draft.source_name != view_name);
+        self.deferred.retain(|deferred| deferred.view_name.as_ref() != Some(&view_name));
         self.deferred.push(DeferredStatement { view_name: Some(view_name), line, tokens });
     }
 
     fn find_draft_mut(&mut self, table_name: &QualifiedName) -> Option<&mut TableDraft> {
-        let i = self.draft_index(table_name)?;
-        self.drafts.get_mut(i)
+        let index = self.draft_index(table_name)?;
+        self.drafts.get_mut(index)
     }
 
+    /// The position of a table in `drafts`. A table in the named schema is preferred, but failing
+    /// that, any with the same name will do.
     fn draft_index(&self, table_name: &QualifiedName) -> Option<usize> {
-        let has_name = |it: &TableDraft| it.source_name.name == table_name.name;
-        let exact = self.drafts.iter().position(|it| {
-            has_name(it)
-                && (table_name.schema.is_none() || it.source_name.schema == table_name.schema)
+        let has_name = |draft: &TableDraft| draft.source_name.name == table_name.name;
+        let exact = self.drafts.iter().position(|draft| {
+            has_name(draft)
+                && (table_name.schema.is_none() || draft.source_name.schema == table_name.schema)
         });
         exact.or_else(|| self.drafts.iter().position(has_name))
     }

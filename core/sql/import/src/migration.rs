@@ -1,4 +1,8 @@
-//! Applies DROP, RENAME and changes of type to drafts, for `Definitions`.
+//! Applies DROP, RENAME and changes of type to the drafts.
+//!
+//! A directory of migrations describes a schema by its history. An import leaves such statements
+//! for the engine to run, but `Definitions` runs nothing, and so replays them here. The crate's
+//! documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::draft::TableDraft;
@@ -11,7 +15,9 @@ fn is_named(token: &Token, name: &str) -> bool {
     matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) && token.text == name
 }
 
+/// Removes the constraint or index called `name`.
 fn drop_constraint(draft: &mut TableDraft, name: &str) {
+    // A key that was declared without a name has PostgreSQL's default, such as `t_a_b_key`.
     let matches = |declared: &Option<String>, columns: &[String], suffix: &str| match declared {
         Some(declared) => declared == name,
         None if suffix == "pkey" => name == format!("{}_pkey", draft.name),
@@ -19,50 +25,58 @@ fn drop_constraint(draft: &mut TableDraft, name: &str) {
     };
     draft
         .unique_keys
-        .retain(|it| !matches(&it.name, &it.columns, if it.primary { "pkey" } else { "key" }));
-    draft.foreign_keys.retain(|it| !matches(&it.name, &it.columns, "fkey"));
-    draft.checks.retain(|it| it.name.as_deref() != Some(name));
-    draft.indexes.retain(|it| it.name != name);
+        .retain(|key| !matches(&key.name, &key.columns, if key.primary { "pkey" } else { "key" }));
+    draft.foreign_keys.retain(|key| !matches(&key.name, &key.columns, "fkey"));
+    draft.checks.retain(|check| check.name.as_deref() != Some(name));
+    draft.indexes.retain(|index| index.name != name);
 }
 
+/// Removes a column, with every constraint and index that mentions it.
 fn drop_column(draft: &mut TableDraft, name: &String) {
-    let mentions = |tokens: &[Token]| tokens.iter().any(|it| is_named(it, name));
-    draft.columns.retain(|it| it.name != *name);
-    draft.unique_keys.retain(|it| !it.columns.contains(name));
-    draft.foreign_keys.retain(|it| !it.columns.contains(name));
-    draft.checks.retain(|it| !mentions(&it.condition));
-    draft.indexes.retain(|it| !mentions(&tokenize(&it.definition_sql)));
+    let mentions = |tokens: &[Token]| tokens.iter().any(|token| is_named(token, name));
+    draft.columns.retain(|column| column.name != *name);
+    draft.unique_keys.retain(|key| !key.columns.contains(name));
+    draft.foreign_keys.retain(|key| !key.columns.contains(name));
+    draft.checks.retain(|check| !mentions(&check.condition));
+    draft.indexes.retain(|index| !mentions(&tokenize(&index.definition_sql)));
 }
 
 impl SchemaImporter {
+    /// Applies the rest of a DROP statement. Objects other than tables, indexes and views are
+    /// ignored.
     pub(crate) fn read_drop(&mut self, mut reader: TokenReader<'_>) {
         let kind = reader.eat_any(&["table", "index", "view"]);
         reader.eat(&["concurrently"]);
         reader.eat(&["if", "exists"]);
         for mut item in split_commas(reader.tokens).into_iter().map(TokenReader::new) {
             let Some(path) = item.qualified_name() else { continue };
+            // MySQL writes `DROP INDEX name ON table`, because its index names are unique only per
+            // table.
             let table = item.eat(&["on"]).then(|| item.name()).flatten();
             match kind {
-                Some("table") => self.drafts.retain(|it| it.source_name != path),
-                Some("view") => self.deferred.retain(|it| it.view_name.as_ref() != Some(&path)),
-                Some(_) => self
-                    .drafts
-                    .iter_mut()
-                    .filter(|draft| table.as_ref().is_none_or(|it| *it == draft.name))
-                    .for_each(|draft| draft.indexes.retain(|it| it.name != path.name)),
+                Some("table") => self.drafts.retain(|draft| draft.source_name != path),
+                Some("view") => self.deferred.retain(|view| view.view_name.as_ref() != Some(&path)),
+                Some(_) => {
+                    for draft in &mut self.drafts {
+                        if table.as_ref().is_none_or(|table| *table == draft.name) {
+                            draft.indexes.retain(|index| index.name != path.name);
+                        }
+                    }
+                }
                 None => {}
             }
         }
     }
 
-    /// Applies an action of ALTER TABLE. Returns `None` if it is of another kind.
+    /// Applies an action of ALTER TABLE that drops, renames or changes a type. Returns `None` if
+    /// the action is of another kind or is incomplete.
     pub(crate) fn migrate(
         &mut self,
         draft: &mut TableDraft,
         mut reader: TokenReader<'_>,
     ) -> Option<()> {
         if reader.eat(&["drop", "primary", "key"]) {
-            draft.unique_keys.retain(|it| !it.primary);
+            draft.unique_keys.retain(|key| !key.primary);
         } else if reader.eat(&["drop"]) {
             reader.eat(&["foreign"]);
             let kind = reader.eat_any(&["column", "constraint", "key", "index", "check"]);
@@ -83,20 +97,25 @@ impl SchemaImporter {
             let name = reader.name()?;
             reader.eat(&["set", "data"]);
             reader.eat_any(&["type"])?;
-            draft.columns.iter_mut().find(|it| it.name == name)?.data_type =
-                self.read_type(&mut reader)?;
+            let data_type = self.read_type(&mut reader)?;
+            draft.columns.iter_mut().find(|column| column.name == name)?.data_type = data_type;
         }
         Some(())
     }
 
+    /// Renames a table, also in the foreign keys that refer to it. The caller has taken `draft` out
+    /// of `drafts`, so its own keys are visited separately.
     fn rename_table(&mut self, draft: &mut TableDraft, new: &str) {
         let old = core::mem::replace(&mut draft.source_name.name, new.into());
         draft.name = new.into();
-        let keys = self.drafts.iter_mut().chain([draft]).flat_map(|it| &mut it.foreign_keys);
-        keys.filter(|it| it.referenced_table.name == old)
-            .for_each(|it| it.referenced_table.name = new.into());
+        let keys = self.drafts.iter_mut().chain([draft]).flat_map(|child| &mut child.foreign_keys);
+        for key in keys.filter(|key| key.referenced_table.name == old) {
+            key.referenced_table.name = new.into();
+        }
     }
 
+    /// Renames a column in its table's constraints and indexes, and in the foreign keys that refer
+    /// to it.
     pub(crate) fn rename_column(&mut self, draft: &mut TableDraft, old: &str, new: &str) {
         let rename = |name: &mut String| {
             if *name == old {
@@ -104,23 +123,23 @@ impl SchemaImporter {
             }
         };
         let rename_in = |tokens: &mut [Token]| {
-            for token in tokens.iter_mut().filter(|it| is_named(it, old)) {
+            for token in tokens.iter_mut().filter(|token| is_named(token, old)) {
                 (token.kind, token.text) = (TokenKind::QuotedIdent, new.into());
             }
         };
-        draft.columns.iter_mut().map(|it| &mut it.name).for_each(rename);
-        draft.unique_keys.iter_mut().flat_map(|it| &mut it.columns).for_each(rename);
-        draft.foreign_keys.iter_mut().flat_map(|it| &mut it.columns).for_each(rename);
-        draft.checks.iter_mut().for_each(|it| rename_in(&mut it.condition));
+        draft.columns.iter_mut().map(|column| &mut column.name).for_each(rename);
+        draft.unique_keys.iter_mut().flat_map(|key| &mut key.columns).for_each(rename);
+        draft.foreign_keys.iter_mut().flat_map(|key| &mut key.columns).for_each(rename);
+        draft.checks.iter_mut().for_each(|check| rename_in(&mut check.condition));
         for index in &mut draft.indexes {
             let mut tokens = tokenize(&index.definition_sql);
             rename_in(&mut tokens);
             index.definition_sql = self.translate(&tokens);
         }
         let table = draft.source_name.name.clone();
-        let keys = self.drafts.iter_mut().chain([draft]).flat_map(|it| &mut it.foreign_keys);
-        keys.filter(|it| it.referenced_table.name == table)
-            .flat_map(|it| &mut it.referenced_columns)
+        let keys = self.drafts.iter_mut().chain([draft]).flat_map(|child| &mut child.foreign_keys);
+        keys.filter(|key| key.referenced_table.name == table)
+            .flat_map(|key| &mut key.referenced_columns)
             .for_each(rename);
     }
 }

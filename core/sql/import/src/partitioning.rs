@@ -1,11 +1,10 @@
-//! Derives sharding from PARTITION BY (PostgreSQL, MySQL, CockroachDB), CockroachDB's LOCALITY and
-//! Citus calls.
+//! Derives the distribution of a table from the ways in which other databases divide it:
+//! PARTITION BY in PostgreSQL, MySQL and CockroachDB, CockroachDB's LOCALITY, and Citus calls.
 //!
-//! A *draft* is a table definition that later statements may still amend. `VendorHash` shards by
-//! the source database's own hash function.
-//!
-//! `TokenReader::at` and `eat` match a sequence of words, whereas `eat_any` and `skip_to` match any
-//! one of them. `bracketed` consumes a pair of brackets and returns the tokens between them.
+//! Partitions do not become tables. Their key becomes the shard key, and their bounds are collected
+//! in the draft to become the boundaries between shards. For example, MySQL's
+//! `PARTITION BY RANGE (id)` with partitions below 10, 20 and MAXVALUE becomes
+//! `shard by range (id) at (10, 20)`. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
@@ -18,14 +17,31 @@ use alloc::vec::Vec;
 use shardlab_sql_query::storage::VendorHash;
 use shardlab_sql_value::limits::MAX_SHARD_KEY_COLUMNS;
 
-/// Returns `None` if unbounded.
+/// Caps MySQL's `PARTITIONS n`, which is untrusted and sizes an allocation.
+const MAX_HASH_PARTITIONS: usize = 2_000;
+
+/// The tokens of a range's bound, or `None` if it is unbounded.
 fn range_bound(tokens: &[Token]) -> Option<Vec<Token>> {
-    let is_unbounded = |it: &Token| {
-        it.kind == TokenKind::Word
-            && matches!(it.text.as_str(), "minvalue" | "maxvalue" | "unbounded")
-    };
     // Only the first column of a composite bound is used.
-    split_commas(tokens).first().filter(|it| !it.iter().any(is_unbounded)).map(|it| (*it).into())
+    let bound = *split_commas(tokens).first()?;
+    let is_unbounded =
+        bound.iter().any(|token| token.is_word(&["minvalue", "maxvalue", "unbounded"]));
+    (!is_unbounded).then(|| bound.into())
+}
+
+/// The string in the argument at `index` of a call.
+fn string_argument<'t>(args: &[&'t [Token]], index: usize) -> Option<&'t str> {
+    let arg: &'t [Token] = args.get(index).copied()?;
+    let literal = arg.iter().find(|token| token.kind == TokenKind::StringLiteral)?;
+    Some(literal.text.as_str())
+}
+
+/// The value of the argument `name => value` of a call.
+fn named_argument<'t>(args: &[&'t [Token]], name: &str) -> Option<&'t str> {
+    args.iter().copied().find_map(|arg| match arg {
+        [first, _, .., value] if first.text == name => Some(value.text.as_str()),
+        _ => None,
+    })
 }
 
 /// Returns `None` for any expression but a column.
@@ -50,7 +66,7 @@ impl SchemaImporter {
             "shard",
             "auto_increment",
         ]) {
-            let line = reader.peek().map_or(draft.line, |it| it.line);
+            let line = reader.peek().map_or(draft.line, |token| token.line);
             if reader.eat(&["partition", "by"]) {
                 self.read_partition_by(draft, &mut reader, line);
             } else if reader.eat(&["shard", "by"]) {
@@ -65,8 +81,8 @@ impl SchemaImporter {
                 for parent in parents {
                     let parent = TokenReader::new(parent)
                         .qualified_name()
-                        .and_then(|it| self.find_draft_mut(&it).cloned());
-                    let columns = parent.into_iter().flat_map(|it| it.columns);
+                        .and_then(|path| self.find_draft_mut(&path).cloned());
+                    let columns = parent.into_iter().flat_map(|parent| parent.columns);
                     draft.columns.splice(0..0, columns);
                 }
                 self.warn(
@@ -78,6 +94,7 @@ impl SchemaImporter {
                 // LOCALITY GLOBAL becomes a reference table, which is copied to every shard.
                 draft.distribution = TableDistribution::Reference;
             } else if reader.eat(&["regional", "by", "row"]) {
+                // Each row names its home region in a column, which AS may choose.
                 let column = if reader.eat(&["as"]) { reader.name() } else { None };
                 self.regional_tables.push(draft.source_name.clone());
                 self.partition_by_region(draft, column);
@@ -111,34 +128,26 @@ impl SchemaImporter {
         }
     }
 
-    /// REGIONAL BY ROW: one list partition per region.
+    /// Gives a REGIONAL BY ROW table one list partition for each region.
     fn partition_by_region(&mut self, draft: &mut TableDraft, column: Option<String>) {
         let name = column.unwrap_or_else(|| "crdb_region".into());
-        if !draft.columns.iter().any(|it| it.name == name) {
+        let line = draft.line;
+        let literal = |region: &String| {
+            vec![Token { kind: TokenKind::StringLiteral, text: region.clone(), line }]
+        };
+        if !draft.columns.iter().any(|column| column.name == name) {
             // CockroachDB adds the region column implicitly.
-            let string_token = |text: &String| Token {
-                kind: TokenKind::StringLiteral,
-                text: text.clone(),
-                line: draft.line,
-            };
             draft.columns.push(ColumnDraft {
                 name: name.clone(),
                 data_type: MappedType { name: "text".into(), ..MappedType::default() },
                 not_null: true,
-                default: self.regions.first().map(|it| vec![string_token(it)]),
-                line: draft.line,
+                default: self.regions.first().map(literal),
+                line,
                 ..ColumnDraft::default()
             });
         }
-        draft.partitions = self
-            .regions
-            .iter()
-            .map(|it| {
-                let text =
-                    Token { kind: TokenKind::StringLiteral, text: it.clone(), line: draft.line };
-                PartitionBound::List(vec![vec![text]])
-            })
-            .collect();
+        draft.partitions =
+            self.regions.iter().map(|region| PartitionBound::List(vec![literal(region)])).collect();
         // If the regions are unknown, hashing still colocates each region's rows.
         let has_regions = !self.regions.is_empty();
         draft.distribution = if has_regions {
@@ -148,6 +157,7 @@ impl SchemaImporter {
         };
     }
 
+    /// Reads the method and the key after PARTITION BY, and any partitions that follow.
     fn read_partition_by(
         &mut self,
         draft: &mut TableDraft,
@@ -160,10 +170,11 @@ impl SchemaImporter {
         };
         reader.eat(&["columns"]);
         let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
-        let mut columns: Vec<String> = key_exprs.iter().map_while(|it| column_name(it)).collect();
+        let mut columns: Vec<String> =
+            key_exprs.iter().map_while(|expr| column_name(expr)).collect();
         if key_exprs.is_empty() {
             // MySQL's `KEY ()` means the primary key.
-            let Some(key) = draft.unique_keys.iter().find(|it| it.primary) else {
+            let Some(key) = draft.unique_keys.iter().find(|key| key.primary) else {
                 return self.warn(line, &draft.name, "PARTITION BY KEY skipped: no primary key");
             };
             columns.clone_from(&key.columns);
@@ -189,11 +200,19 @@ impl SchemaImporter {
             "list" => TableDistribution::List(column),
             _ => TableDistribution::Hash(columns),
         };
+        self.read_inline_partitions(draft, reader, line);
+    }
+
+    /// Reads the partitions that MySQL and CockroachDB define within PARTITION BY.
+    fn read_inline_partitions(
+        &mut self,
+        draft: &mut TableDraft,
+        reader: &mut TokenReader<'_>,
+        line: u32,
+    ) {
         if reader.eat(&["partitions"]) {
-            let count = reader.next().and_then(|it| it.text.parse().ok()).unwrap_or(0_usize);
-            // The count is untrusted and sizes an allocation, so cap it; any modest limit would do.
-            draft.partitions =
-                vec![PartitionBound::Hash; count.min(shardlab_sql_value::limits::MAX_COLUMNS)];
+            let count = reader.next().and_then(|token| token.text.parse().ok()).unwrap_or(0_usize);
+            draft.partitions = vec![PartitionBound::Hash; count.min(MAX_HASH_PARTITIONS)];
         }
         if reader.at(&["subpartition"]) {
             self.warn(line, &draft.name, "SUBPARTITION is ignored");
@@ -204,6 +223,7 @@ impl SchemaImporter {
                 reader.next();
             }
         }
+        // With VALUES LESS THAN, each range starts where the previous one ends.
         let mut lower = None;
         for partition in reader.bracketed().map(split_commas).unwrap_or_default() {
             let mut partition = TokenReader::new(partition);
@@ -243,7 +263,7 @@ impl SchemaImporter {
         self.drafts[index] = draft;
     }
 
-    /// FROM … TO …, IN …, WITH … or DEFAULT.
+    /// Reads `FROM … TO …`, `IN …`, `WITH …` or DEFAULT, and adds that partition to `draft`.
     fn read_partition_bound(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
         let partition = if reader.eat(&["from"]) {
             let from = reader.bracketed().and_then(range_bound);
@@ -251,7 +271,7 @@ impl SchemaImporter {
             PartitionBound::Range { lower: from, upper: reader.bracketed().and_then(range_bound) }
         } else if reader.eat(&["in"]) {
             let values = reader.bracketed().map(split_commas).unwrap_or_default();
-            if values.iter().any(|it| it.iter().any(|it| it.text == "default")) {
+            if values.iter().copied().flatten().any(|token| token.text == "default") {
                 PartitionBound::Default
             } else {
                 // Unwrap a parenthesized value.
@@ -273,7 +293,8 @@ impl SchemaImporter {
         draft.partitions.push(partition);
     }
 
-    /// Returns false if the statement is not a Citus distribution call.
+    /// Applies a call such as `SELECT create_distributed_table('users', 'id')`, by which Citus
+    /// shards a table. Returns false if the statement is no such call.
     pub(crate) fn read_citus_call(&mut self, mut reader: TokenReader<'_>, line: u32) -> bool {
         let calls = [
             "create_distributed_table",
@@ -286,27 +307,16 @@ impl SchemaImporter {
         let is_reference = reader.at(&["create_reference_table"]);
         reader.next();
         let args = reader.bracketed().map(split_commas).unwrap_or_default();
-        let string_arg = |index: usize| -> Option<&String> {
-            args.get(index)?
-                .iter()
-                .find(|it| it.kind == TokenKind::StringLiteral)
-                .map(|it| &it.text)
-        };
-        // The string argument holds a possibly quoted table name.
-        let tokens = crate::lexer::tokenize(string_arg(0).map_or("", String::as_str));
+        // The first argument is a string that holds a possibly quoted table name.
+        let tokens = crate::lexer::tokenize(string_argument(&args, 0).unwrap_or_default());
         let path = TokenReader::new(&tokens).qualified_name();
-        let Some(index) = path.as_ref().and_then(|it| self.draft_index(it)) else {
-            let name = path.map_or_else(String::new, |it| it.name);
+        let Some(index) = path.as_ref().and_then(|path| self.draft_index(path)) else {
+            let name = path.map_or_else(String::new, |path| path.name);
             self.warn(line, &name, "cannot distribute a table that does not exist");
             return true;
         };
         let name = self.drafts[index].name.clone();
-        let named_arg = |arg_name: &str| {
-            // A named argument, `name => value`, has at least three tokens.
-            let has_name = |it: &&&[Token]| it.len() > 2 && it[0].text == arg_name;
-            args.iter().find(has_name).and_then(|it| it.last()).map(|it| it.text.as_str())
-        };
-        if named_arg("colocate_with") == Some("none") {
+        if named_argument(&args, "colocate_with") == Some("none") {
             let reason = "colocate_with is ignored; hash-sharded tables are always colocated";
             self.warn(line, &name, reason);
         }
@@ -317,13 +327,13 @@ impl SchemaImporter {
             TableDistribution::Reference
         } else {
             // The positional arguments are the table, the shard key column and the method.
-            let is_third_arg_named = args.get(2).is_some_and(|it| it.len() > 1);
-            let method = named_arg("distribution_type")
-                .or_else(|| string_arg(2).map(String::as_str).filter(|_| !is_third_arg_named));
-            if method.is_some_and(|it| it != "hash") {
+            let is_third_arg_named = args.get(2).is_some_and(|arg| arg.len() > 1);
+            let method = named_argument(&args, "distribution_type")
+                .or_else(|| string_argument(&args, 2).filter(|_| !is_third_arg_named));
+            if method.is_some_and(|method| method != "hash") {
                 self.warn(line, &name, "distribution type is not supported; using hash sharding");
             }
-            match string_arg(1) {
+            match string_argument(&args, 1) {
                 Some(column) => TableDistribution::VendorHash(
                     vec![column.trim_matches('"').into()],
                     VendorHash::Citus,

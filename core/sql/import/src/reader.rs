@@ -1,17 +1,26 @@
 //! A cursor over the tokens of one statement.
+//!
+//! The importer cannot know the whole grammar of every database. Instead of parsing, it looks for
+//! the clauses that it knows and steps over the rest. No method here reports an error.
 
 use crate::lexer::{Token, TokenKind};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The name of an object as the input writes it, such as `public.users`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QualifiedName {
     pub schema: Option<String>,
     pub name: String,
 }
 
+/// A position in a list of tokens. The reader is `Copy`, so a copy can look ahead.
+///
+/// `at` and `eat` match a sequence of words, whereas `eat_any`, `skip_to` and `take_until` match
+/// any one of theirs. A call whose result is ignored skips optional syntax.
 #[derive(Clone, Copy, Debug)]
 pub struct TokenReader<'t> {
+    /// The tokens that have not been consumed yet.
     pub tokens: &'t [Token],
 }
 
@@ -30,6 +39,11 @@ impl<'t> TokenReader<'t> {
         Some(first)
     }
 
+    /// The tokens that have been consumed since `self.tokens` was `start`.
+    pub(crate) fn consumed_since(&self, start: &'t [Token]) -> &'t [Token] {
+        &start[..start.len() - self.tokens.len()]
+    }
+
     /// Whether the next tokens are the keywords or symbols `words`, in this order.
     pub fn at(&self, words: &[&str]) -> bool {
         let matched = |(token, word): (&Token, &&str)| {
@@ -38,6 +52,7 @@ impl<'t> TokenReader<'t> {
         self.tokens.len() >= words.len() && self.tokens.iter().zip(words).all(matched)
     }
 
+    /// Consumes `words` if they are next, in this order.
     pub fn eat(&mut self, words: &[&str]) -> bool {
         let matched = self.at(words);
         if matched {
@@ -50,9 +65,9 @@ impl<'t> TokenReader<'t> {
     /// operand is expected there: in `... WHERE global`, the word is a column.
     pub fn eat_suffix(&mut self, words: &[&str]) -> bool {
         let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
-        let expects_operand = |it: &Token| match it.kind {
-            TokenKind::Symbol => it.text != ")",
-            TokenKind::Word => ["where", "and", "or", "not"].contains(&it.text.as_str()),
+        let expects_operand = |token: &Token| match token.kind {
+            TokenKind::Symbol => token.text != ")",
+            TokenKind::Word => ["where", "and", "or", "not"].contains(&token.text.as_str()),
             _ => false,
         };
         let matched = Self::new(last).at(words) && !before.last().is_some_and(expects_operand);
@@ -77,9 +92,11 @@ impl<'t> TokenReader<'t> {
         Some(path)
     }
 
+    /// Consumes a word or a quoted name.
     pub fn name(&mut self) -> Option<String> {
-        self.peek().filter(|it| matches!(it.kind, TokenKind::Word | TokenKind::QuotedIdent))?;
-        self.next().map(|it| it.text.clone())
+        self.peek()
+            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent))?;
+        self.next().map(|token| token.text.clone())
     }
 
     /// Consumes a balanced bracket pair and returns its contents.
@@ -92,19 +109,19 @@ impl<'t> TokenReader<'t> {
             _ => return None,
         };
         let mut depth = 0_u32;
-        for (i, token) in self.tokens.iter().enumerate() {
+        for (index, token) in self.tokens.iter().enumerate() {
             if token.kind == TokenKind::Symbol && token.text == open {
                 depth += 1;
             } else if token.kind == TokenKind::Symbol && token.text == close {
                 depth -= 1;
                 if depth == 0 {
-                    let inner = &self.tokens[1..i];
-                    self.tokens = &self.tokens[i + 1..];
+                    let inner = &self.tokens[1..index];
+                    self.tokens = &self.tokens[index + 1..];
                     return Some(inner);
                 }
             }
         }
-        // Unclosed bracket: take the rest.
+        // A bracket that is never closed takes the rest.
         let inner = &self.tokens[1..];
         self.tokens = &[];
         Some(inner)
@@ -120,7 +137,7 @@ impl<'t> TokenReader<'t> {
             }
             is_first = false;
         }
-        &start[..start.len() - self.tokens.len()]
+        self.consumed_since(start)
     }
 
     /// Advances to any of `words` outside brackets. Returns false at the end of input.
@@ -149,11 +166,13 @@ fn key_column(tokens: &[Token]) -> Option<String> {
     let name = reader.name()?;
     if reader.at(&["("]) {
         let is_prefix_length =
-            |it: &[Token]| matches!(it, [token] if token.kind == TokenKind::Number);
-        reader.bracketed().filter(|it| is_prefix_length(it))?;
+            matches!(reader.bracketed()?, [token] if token.kind == TokenKind::Number);
+        if !is_prefix_length {
+            return None;
+        }
     }
     // Only words such as `DESC` may follow. Anything else makes the element an expression.
-    if reader.at(&["."]) || reader.peek().is_some_and(|it| it.kind != TokenKind::Word) {
+    if reader.at(&["."]) || reader.peek().is_some_and(|token| token.kind != TokenKind::Word) {
         return None;
     }
     Some(name)

@@ -1,10 +1,12 @@
-//! The generated SQL, which grows only by statements that a scratch cluster has accepted.
+//! The generated SQL, which grows only by statements that a scratch cluster has accepted. The
+//! engine itself thus decides what is supported, and the importer keeps no list of its features.
 
 use alloc::string::String;
 use shardlab_sql::Cluster;
 use shardlab_sql_query::Settings;
 use shardlab_sql_value::SqlResult;
 
+/// A script, and a cluster in the state that running the script leads to.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
     pub(crate) cluster: Cluster,
@@ -18,6 +20,7 @@ impl Default for Script {
 }
 
 impl Script {
+    /// Runs `statement`, and appends it if it succeeds.
     pub(crate) fn push(&mut self, statement: &str) -> SqlResult<()> {
         self.push_if_valid(statement, statement)
     }

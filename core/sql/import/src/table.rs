@@ -1,10 +1,9 @@
-//! CREATE TABLE and CREATE INDEX as PostgreSQL, MySQL and CockroachDB write them.
+//! Reads CREATE TABLE and CREATE INDEX into drafts, as PostgreSQL, MySQL and CockroachDB write
+//! them.
 //!
-//! Statements are collected into drafts: table definitions that later statements may still amend.
-//! Throughout, `object` is the name of the column, constraint or index that a warning refers to.
-//!
-//! On a `TokenReader`, `at` tests for a sequence of words, `eat` consumes it, and `bracketed`
-//! consumes a parenthesized group. A call whose result is discarded skips unneeded syntax.
+//! One reader serves all three, because their extensions rarely conflict. An option that it does
+//! not know is skipped up to the next one that it does. The crate's documentation defines the
+//! terms.
 
 use crate::constraints::read_nulls;
 use crate::draft::{ColumnDraft, IndexDraft, TableDraft};
@@ -54,7 +53,7 @@ fn take_default<'t>(reader: &mut TokenReader<'t>) -> &'t [Token] {
         expects_operand =
             !is_group && (token.kind == TokenKind::Symbol || token.is_word(&["is", "not", "from"]));
     }
-    &start[..start.len() - reader.tokens.len()]
+    reader.consumed_since(start)
 }
 
 /// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
@@ -64,22 +63,26 @@ pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     // Skip the keyword, and then the index name or column type, if there is one.
     rest.next();
-    if rest.peek().is_some_and(|it| it.kind != TokenKind::Symbol) {
+    if rest.peek().is_some_and(|token| token.kind != TokenKind::Symbol) {
         rest.next();
     }
-    let is_number = |it: &Token| it.kind == TokenKind::Number;
+    let is_number = |token: &Token| token.kind == TokenKind::Number;
     rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_number))
 }
 
 impl SchemaImporter {
-    /// Resolves a name clash with a schema prefix. The table in `public` keeps its name.
+    /// The name under which the table `path` is imported. All schemas merge into one, so of two
+    /// tables with the same name, one gets its schema as a prefix. The table in `public` keeps its
+    /// name, even if that means renaming an earlier draft.
     fn unique_table_name(&mut self, path: &QualifiedName) -> String {
         let prefixed = |path: &QualifiedName| match &path.schema {
             Some(schema) if schema != "public" => Some(format!("{schema}_{}", path.name)),
             _ => None,
         };
-        let existing =
-            self.drafts.iter_mut().find(|it| it.name == path.name && it.source_name != *path);
+        let existing = self
+            .drafts
+            .iter_mut()
+            .find(|draft| draft.name == path.name && draft.source_name != *path);
         match (existing, prefixed(path)) {
             (Some(_), Some(name)) => return name,
             (Some(existing), None) => {
@@ -92,6 +95,7 @@ impl SchemaImporter {
         path.name.clone()
     }
 
+    /// Reads the rest of CREATE TABLE into a new draft.
     pub(crate) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "not", "exists"]);
         let Some(source_name) = reader.qualified_name() else {
@@ -134,7 +138,7 @@ impl SchemaImporter {
         draft: &mut TableDraft,
         mut reader: TokenReader<'_>,
     ) {
-        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let line = reader.peek().map_or(draft.line, |token| token.line);
         if self.read_constraint(draft, &mut reader, /* column */ None) {
             return;
         }
@@ -142,8 +146,9 @@ impl SchemaImporter {
         if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
             self.warn(line, &object, "EXCLUDE constraints are not supported");
         } else if reader.eat(&["like"]) {
-            let template = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
-            draft.columns.extend(template.into_iter().flat_map(|it| it.columns));
+            let template =
+                reader.qualified_name().and_then(|path| self.find_draft_mut(&path).cloned());
+            draft.columns.extend(template.into_iter().flat_map(|template| template.columns));
             self.warn(
                 line,
                 &object,
@@ -151,7 +156,7 @@ impl SchemaImporter {
             );
         } else if let Some(index_type) = ["fulltext", "spatial", "inverted", "vector"]
             .into_iter()
-            .find(|it| ["key", "index", "("].iter().any(|next| reader.at(&[it, next])))
+            .find(|kind| ["key", "index", "("].iter().any(|next| reader.at(&[kind, next])))
         {
             self.warn(
                 line,
@@ -170,10 +175,11 @@ impl SchemaImporter {
         }
     }
 
+    /// Reads the name, type and options of a column, and appends it to `draft`.
     pub(crate) fn read_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
-        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let line = reader.peek().map_or(draft.line, |token| token.line);
         let Some(name) = reader.name() else {
-            let lexeme = reader.peek().map_or("", |it| it.text.as_str());
+            let lexeme = reader.peek().map_or("", |token| token.text.as_str());
             self.warn(line, &draft.name, &format!("expected a column name, found `{lexeme}`"));
             return;
         };
@@ -233,8 +239,9 @@ impl SchemaImporter {
                 .then_some("always")?
         };
         let is_identity = reader.eat(&["identity"]);
-        let body =
-            reader.bracketed().map_or_else(String::new, |it| format!(" ({})", self.translate(it)));
+        let body = reader
+            .bracketed()
+            .map_or_else(String::new, |body| format!(" ({})", self.translate(body)));
         // A virtual column has the same values as a stored one.
         reader.eat_any(&["stored", "virtual"]);
         Some(if is_identity {
@@ -244,15 +251,16 @@ impl SchemaImporter {
         })
     }
 
+    /// Reads the rest of CREATE INDEX into the draft of its table.
     pub(crate) fn create_index(&mut self, mut reader: TokenReader<'_>, unique: bool, line: u32) {
         reader.eat(&["concurrently"]);
         reader.eat(&["if", "not", "exists"]);
         let name =
-            if reader.at(&["on"]) { None } else { reader.qualified_name().map(|it| it.name) };
+            if reader.at(&["on"]) { None } else { reader.qualified_name().map(|path| path.name) };
         reader.eat(&["on"]);
         reader.eat(&["only"]);
         let table = reader.qualified_name();
-        let Some(position) = table.as_ref().and_then(|it| self.draft_index(it)) else {
+        let Some(position) = table.as_ref().and_then(|path| self.draft_index(path)) else {
             self.warn(line, &name.unwrap_or_default(), "index skipped: table does not exist");
             return;
         };
@@ -274,20 +282,19 @@ impl SchemaImporter {
         unique: bool,
         line: u32,
     ) {
-        let method = reader
-            .eat(&["using"])
-            .then(|| reader.name())
-            .flatten()
-            .filter(|it| !matches!(it.as_str(), "btree" | "hash"));
-        let mut sql = method.map_or_else(String::new, |it| format!("using {it} "));
+        let method = if reader.eat(&["using"]) { reader.name() } else { None };
+        let mut sql = match method.as_deref() {
+            None | Some("btree" | "hash") => String::new(),
+            Some(method) => format!("using {method} "),
+        };
+        // `columns` is `None` if some key is an expression.
         let keys = reader.clone().bracketed().unwrap_or_default();
         let columns = reader.column_list();
-        sql += &format!(
-            "({})",
-            columns.as_deref().map_or_else(|| self.translate(keys), identifier_list)
-        );
-        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax. INCLUDE saves a global
-        // index from fetching the row from another shard. A local index never has to.
+        let key_sql = columns.as_deref().map_or_else(|| self.translate(keys), identifier_list);
+        sql += &format!("({key_sql})");
+        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is native syntax. INCLUDE saves a global index
+        // from fetching the row from another shard. A local index never has to, so it drops the
+        // clause.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
@@ -300,7 +307,7 @@ impl SchemaImporter {
             sql += &format!(" where {}", self.translate(strip_parens(reader.tokens)));
         }
         sql += scope.unwrap_or_default();
-        let key_name = columns.map_or("expr".into(), |it| it.join("_"));
+        let key_name = columns.map_or("expr".into(), |columns| columns.join("_"));
         let name = name.map_or_else(|| format!("{}_{key_name}_idx", draft.name), String::from);
         draft.indexes.push(IndexDraft { name, unique, definition_sql: sql, line });
     }

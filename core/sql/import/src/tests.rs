@@ -11,8 +11,14 @@ use alloc::vec::Vec;
 use shardlab_sql::Cluster;
 use shardlab_sql_query::Settings;
 
-/// Imports `text`, runs the result on three shards, and returns the SQL and warnings.
-fn import_and_run(text: &str) -> (String, Vec<String>) {
+/// The generated script and the rendered warnings.
+struct Imported {
+    text: String,
+    warnings: Vec<String>,
+}
+
+/// Imports `text`, and checks that the result runs on three shards.
+fn import_and_run(text: &str) -> Imported {
     assert!(needs_import(text), "{text}");
     let imported = import_schema(text);
     let mut cluster = Cluster::new(Settings { shards: 3, ..Settings::default() });
@@ -20,7 +26,8 @@ fn import_and_run(text: &str) -> (String, Vec<String>) {
         panic!("{}", error.render(&imported.sql));
     }
     assert!(!needs_import(&imported.sql), "{}", imported.sql);
-    (imported.sql, imported.warnings.iter().map(crate::ImportWarning::render).collect())
+    let warnings = imported.warnings.iter().map(crate::ImportWarning::render).collect();
+    Imported { text: imported.sql, warnings }
 }
 
 fn assert_contains_all(text: &str, parts: &[&str]) {
@@ -87,7 +94,7 @@ ALTER TABLE ONLY public.lines
 
 #[test]
 fn imports_pg_dump() {
-    let (text, warnings) = import_and_run(DUMP);
+    let Imported { text, warnings } = import_and_run(DUMP);
     assert_eq!(
         text,
         r#"create type state as enum('new', 'paid');
@@ -126,7 +133,7 @@ create view expensive_lines as select o.id, l.price from (orders o join lines l 
 
 #[test]
 fn partitions_determine_sharding() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "CREATE TABLE public.bills (id integer NOT NULL, placed date NOT NULL) PARTITION BY RANGE (placed);
          CREATE TABLE public.b3 (id integer NOT NULL, placed date NOT NULL);
          CREATE TABLE public.b1 (id integer NOT NULL, placed date NOT NULL);
@@ -155,7 +162,7 @@ fn partitions_determine_sharding() {
 
 #[test]
 fn citus_calls_determine_sharding() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         r#"CREATE TABLE companies (id bigint PRIMARY KEY, name text);
         CREATE TABLE public."Ads" (id bigint, company_id bigint, PRIMARY KEY (company_id, id));
         CREATE TABLE states (code text PRIMARY KEY);
@@ -178,7 +185,7 @@ fn citus_calls_determine_sharding() {
 
 #[test]
 fn imports_mysqldump() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "-- MySQL dump 10.13
 /*!40101 SET @saved_cs_client     = @@character_set_client */;
 DROP TABLE IF EXISTS `rental`;
@@ -249,7 +256,7 @@ create view v as select rental.id as id from rental where rental.store = 1;
 
 #[test]
 fn cockroachdb_locality_determines_sharding() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         r#"CREATE DATABASE movr PRIMARY REGION "us-east1" REGIONS "us-east1", "europe-west1";
         CREATE TABLE public.users (
             id UUID NOT NULL DEFAULT gen_random_uuid(),
@@ -280,7 +287,7 @@ fn cockroachdb_locality_determines_sharding() {
 
 #[test]
 fn vitess_vschema_determines_sharding() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         r#"create table customer(customer_id bigint, email varchar(128), primary key(customer_id));
         create table corder(order_id bigint, customer_id bigint, primary key(order_id));
         create table state(code varchar(2), primary key(code));
@@ -328,7 +335,7 @@ fn native_sql_needs_no_import() {
 
 #[test]
 fn terminates_on_cycles_and_truncated_input() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "CREATE TABLE a (id int PRIMARY KEY, b int);
          CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a);
          ALTER TABLE ONLY a ADD FOREIGN KEY (b) REFERENCES b;",
@@ -350,7 +357,7 @@ fn terminates_on_cycles_and_truncated_input() {
 
 #[test]
 fn preserves_native_clauses() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "create extension citus;
         create table a (id int primary key, p int, e text) shard by range (p) at (10, 20);
         create table b (id int, p int) shard by (p) colocate with a;
@@ -372,7 +379,7 @@ fn preserves_native_clauses() {
 
 #[test]
 fn ddl_after_a_query_keeps_its_order() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "create table a (id int primary key, p int); select create_distributed_table('a', 'id');
         begin; insert into a values (1, 2); prepare transaction 'x'; commit prepared 'x';
         select * from a;
@@ -383,7 +390,7 @@ fn ddl_after_a_query_keeps_its_order() {
     );
     let parts =
         ["prepare transaction", "select * from a", "add column z", "by_p", "hash(p)", "table b"];
-    let positions: Vec<_> = parts.iter().map(|it| text.find(it)).collect();
+    let positions: Vec<_> = parts.iter().map(|part| text.find(part)).collect();
     assert!(
         positions[0].is_some() && positions.is_sorted() && warnings.is_empty(),
         "{text}{warnings:?}"
@@ -392,7 +399,7 @@ fn ddl_after_a_query_keeps_its_order() {
 
 #[test]
 fn leading_drops_do_not_remove_imported_tables() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "DROP INDEX public.by_id; DROP TABLE public.a; CREATE TABLE public.a (id int); COMMENT ON TABLE public.a IS 'x';
         CREATE INDEX by_id ON public.a USING btree (id); SELECT count(*) FROM a;",
     );
@@ -406,7 +413,7 @@ fn leading_drops_do_not_remove_imported_tables() {
 
 #[test]
 fn skips_drop_only_for_undefined_objects() {
-    let (text, _) = import_and_run(
+    let Imported { text, .. } = import_and_run(
         "create extension x; drop table a; create table a (id int); drop table b; create table b (id int);
         create table c as select 1 i; drop table c; select * from b;",
     );
@@ -416,7 +423,7 @@ fn skips_drop_only_for_undefined_objects() {
 
 #[test]
 fn imports_columns_added_after_dml_and_a_column_named_global() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "create extension x; create table a (id int primary key, c int, global bool);
         create unique index i on a (c) where global; insert into a values (1, 1, false), (2, 1, false);
         alter table a add column z int; alter table a add constraint k unique (z); select * from a;",
@@ -431,7 +438,7 @@ fn imports_columns_added_after_dml_and_a_column_named_global() {
 
 #[test]
 fn keeps_types_defaults_and_keys_that_need_an_index() {
-    let (text, warnings) = import_and_run(
+    let Imported { text, warnings } = import_and_run(
         "create schema x; create domain year as int check (value > 1900);
         create table m (id uuid default gen_random_uuid() primary key, tags bigint[], y year,
             label character(2) default 'a'::text || E'\\x62', r real default 1e-5);
@@ -471,7 +478,7 @@ fn reports_each_change_to_handwritten_mysql() {
         ("create table t (a text, unique key u (a(9)))", "key on a column prefix"),
         ("set @old = @@unique_checks; create table t (id int)", "settings are ignored"),
     ] {
-        let (text, warnings) = import_and_run(sql);
+        let Imported { text, warnings } = import_and_run(sql);
         assert_contains_all(&text, &["create table t"]);
         assert_contains_all(&warnings.join("\n"), &[warning]);
     }

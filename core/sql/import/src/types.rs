@@ -1,4 +1,9 @@
-//! Passes supported data types through, and maps the others to the closest supported ones.
+//! Maps the data types of other databases to this engine's.
+//!
+//! A type that only has another name is renamed silently, such as `int8` to `bigint`. One that the
+//! engine lacks becomes the closest that it has, with a warning, such as `tinyint` to `smallint`.
+//! Enums and domains are created if the engine accepts them, and otherwise replaced in the same
+//! way. The crate's documentation defines the terms.
 
 use crate::lexer::{Token, TokenKind};
 use crate::reader::{QualifiedName, TokenReader};
@@ -10,13 +15,14 @@ use shardlab_sql_query::types::is_unsupported_type;
 use shardlab_sql_syntax::{parse, quote_identifier};
 use shardlab_sql_value::{Dialect, Type};
 
+/// The type that stands in for a type of the input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MappedType {
     /// The supported type as SQL, with its modifiers.
     pub name: String,
     /// The name of the type that `name` approximates; otherwise empty.
     pub source: String,
-    /// Set unless the type is equivalent to that of the source.
+    /// The warning for the user, unless the type is equivalent to that of the source.
     pub(crate) warning: Option<String>,
     /// The labels of MySQL's inline ENUM.
     pub enum_values: Vec<String>,
@@ -35,6 +41,7 @@ impl MappedType {
         }
     }
 
+    /// The built-in type that `name` starts with, or `None` for an enum or domain.
     pub(crate) fn builtin(&self) -> Option<Type> {
         Type::from_name(self.name.split(['(', ' ']).next()?, Dialect::Postgres)
     }
@@ -81,13 +88,16 @@ pub(crate) fn is_foreign_type(name: &str) -> bool {
 fn string_literals(tokens: &[Token]) -> Vec<String> {
     tokens
         .iter()
-        .filter(|it| it.kind == TokenKind::StringLiteral)
-        .map(|it| it.text.clone())
+        .filter(|token| token.kind == TokenKind::StringLiteral)
+        .map(|token| token.text.clone())
         .collect()
 }
 
+/// Maps a built-in type. `args` are the tokens in its parentheses, which are kept if the engine
+/// accepts them.
 fn map_type(name: &str, args: &[Token]) -> MappedType {
-    let modifiers = args.iter().map(|it| it.text.as_str()).collect::<String>().replace(',', ", ");
+    let modifiers =
+        args.iter().map(|token| token.text.as_str()).collect::<String>().replace(',', ", ");
     let equivalent = match (name, closest_type(name), equivalent_type(name)) {
         ("bit", ..) if matches!(&*modifiers, "" | "1") => {
             return MappedType::approximate(name, "boolean");
@@ -133,6 +143,7 @@ fn read_builtin_type(mut name: &str, reader: &mut TokenReader<'_>) -> MappedType
         }
     }
     let mapped = map_type(name, args);
+    // An unsigned integer needs the next wider type to hold its upper half.
     let widened = match mapped.name.as_str() {
         _ if !is_unsigned => return mapped,
         "smallint" => "integer",
@@ -162,7 +173,7 @@ fn mysql_type(mapped: MappedType) -> MappedType {
 }
 
 impl SchemaImporter {
-    /// Unknown types map to TEXT.
+    /// Reads a type with its modifiers and array bounds. Unknown types map to TEXT.
     pub(crate) fn read_type(&self, reader: &mut TokenReader<'_>) -> Option<MappedType> {
         let path = reader.qualified_name()?;
         let mut mapped =
@@ -180,9 +191,11 @@ impl SchemaImporter {
         Some(mapped)
     }
 
+    /// The declared type with this name, preferably from the same schema.
     fn user_type(&self, path: &QualifiedName) -> Option<&MappedType> {
-        let namesakes = self.user_types.iter().filter(|(it, _)| it.name == path.name);
-        namesakes.max_by_key(|(it, _)| it.schema == path.schema).map(|(_, mapped)| mapped)
+        let namesakes = self.user_types.iter().filter(|(declared, _)| declared.name == path.name);
+        let (_, mapped) = namesakes.max_by_key(|(declared, _)| declared.schema == path.schema)?;
+        Some(mapped)
     }
 
     pub(crate) fn create_type(&mut self, mut reader: TokenReader<'_>, line: u32) {
@@ -193,7 +206,13 @@ impl SchemaImporter {
         if path.name == "crdb_internal_region" {
             self.regions = string_literals(reader.tokens);
         }
-        self.define_type("type", path, &self.translate(reader.tokens), "text", line);
+        self.define_type(
+            "type",
+            path,
+            &self.translate(reader.tokens),
+            /* substitute */ "text",
+            line,
+        );
     }
 
     pub(crate) fn create_domain(&mut self, mut reader: TokenReader<'_>, line: u32) {
@@ -209,6 +228,8 @@ impl SchemaImporter {
         self.define_type("domain", path, definition.trim_end(), &base.name, line);
     }
 
+    /// Runs `CREATE kind path definition`. If the engine rejects it, columns of that type get the
+    /// type `substitute` instead.
     fn define_type(
         &mut self,
         kind: &str,
@@ -218,11 +239,8 @@ impl SchemaImporter {
         line: u32,
     ) {
         let name = quote_identifier(&path.name);
-        let mapped = if self.add_prerequisite(
-            &format!("create {kind} {name} {definition}"),
-            &path.name,
-            line,
-        ) {
+        let sql = format!("create {kind} {name} {definition}");
+        let mapped = if self.add_prerequisite(&sql, &path.name, line) {
             MappedType::exact(&name)
         } else {
             MappedType::approximate(&path.name, substitute)

@@ -6,6 +6,10 @@
 //! ```json
 //! { "vindexes": { "by_id": { "type": "hash" } },
 //!   "tables": { "users": { "column_vindexes": [{ "column": "id", "name": "by_id" }] } } }
+//!
+//! This example shards `users` by the hash of `id`. A *keyspace* is Vitess's name for a database,
+//! and a *lookup vindex* finds the shard of a value in a table. The crate's documentation defines
+//! the other terms.
 //! ```
 
 use crate::SchemaImporter;
@@ -31,7 +35,7 @@ struct Json<'t> {
 }
 
 impl<'t> Json<'t> {
-    /// Locates `children`, which are slices of this value in ascending order.
+    /// Gives each of `children` its line. They must be slices of this value, in ascending order.
     fn locate(self, children: impl Iterator<Item = &'t str>) -> Vec<Self> {
         let (mut counted, mut line) = (0, self.line);
         let locate = |text: &'t str| {
@@ -133,8 +137,10 @@ impl SchemaImporter {
         true
     }
 
+    /// Applies one entry of `tables`. `vindexes` are the keyspace's definitions, by name.
     fn read_vschema_table(&mut self, name: &str, table: Json<'_>, vindexes: &[(String, Json<'_>)]) {
         let kind = table.string("type").unwrap_or_default();
+        // A sequence table is Vitess's own bookkeeping for generated IDs.
         if kind == "sequence" {
             return;
         }
@@ -159,6 +165,7 @@ impl SchemaImporter {
         }
     }
 
+    /// Shards the table at index `draft` by its first vindex.
     fn read_primary_vindex(&mut self, draft: usize, table: &str, vindex: Vindex) {
         let Vindex { kind, column, line, .. } = vindex;
         // `VendorHash` reimplements other databases' hash functions, so that rows are placed as
@@ -179,6 +186,7 @@ impl SchemaImporter {
         self.set_distribution(draft, TableDistribution::Hash(vec![column]));
     }
 
+    /// Adds a global index to the table at index `draft`, if the vindex is a lookup.
     fn read_secondary_vindex(&mut self, draft: usize, table: &str, vindex: &Vindex) {
         if !vindex.kind.contains("lookup") {
             let reason = "secondary vindex skipped; lookups on this column query all shards";
