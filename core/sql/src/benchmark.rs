@@ -1,5 +1,5 @@
-//! Benchmark workload: four queries over 1,000,000 orders and 100,000 users. Shared by the native
-//! and browser benchmarks.
+//! The benchmark of the query engine: four queries over 1,000,000 orders and 100,000 users. The
+//! native and browser benchmarks both use it, so that their times can be compared.
 
 use crate::Cluster;
 use alloc::format;
@@ -19,15 +19,18 @@ pub const QUERIES: [(&str, &str); 4] = [
     ("top 10 by amount", "select id, amount from orders order by amount desc, id limit 10"),
 ];
 
-/// A loaded cluster. Orders are colocated with their users.
+/// An in-process cluster that holds the benchmark's tables. Each order is on its user's shard.
 #[derive(Debug)]
 pub struct OrdersBenchmark(pub Cluster);
 
 impl OrdersBenchmark {
+    /// Creates the tables on `shards` shards, and fills them with the same rows every time.
     #[must_use]
     pub fn new(shards: usize) -> Self {
         let mut cluster =
             Cluster::new(Settings { shards, memory_limit: u64::MAX, ..Settings::default() });
+        // A key that includes the shard key can be checked by each shard alone, which keeps loading
+        // fast.
         let key_constraint = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
         // `uniform(seed, low, high)` is a pseudo-random integer seeded by all three arguments.
         let sql = format!(

@@ -1,20 +1,48 @@
-//! A SQL engine for sharded tables.
+//! A distributed SQL database, written as state machines that do no I/O.
 //!
-//! A statement passes through these modules:
+//! The database has three kinds of node:
 //!
-//! 1. `parse` builds the syntax tree.
-//! 2. `bind` resolves names and types, and builds a logical `plan`.
-//! 3. `optimizer` rewrites the plan.
-//! 4. `distributed_planner` splits it into stages for the shards and the gateway.
-//! 5. `executor` runs the physical operators on either kind of node.
+//! - A [`gateway`] accepts statements from clients, plans them and coordinates their transactions.
+//! - Each [`shard`] stores some of the rows, with their old versions and locks.
+//! - The [`metadata`] service issues timestamps and holds the catalog.
 //!
-//! `gateway` coordinates statements and transactions, `shard` stores rows, versions and locks, and
-//! `metadata` issues timestamps and holds the catalog. `schema_import` translates schemas from other
-//! databases.
+//! [`txn`] defines the transaction state that they exchange. The SQL lab runs the nodes on a
+//! simulated network and replicates them with Raft, whereas [`Cluster`] connects them by function
+//! calls. Parsing, planning and query execution are in the crates below this one, and are
+//! re-exported here.
 //!
 //! Invariants: results do not depend on the number of shards or the sharding scheme, unless an
 //! asynchronously maintained global index lags behind its table. No statement crashes a node: one
 //! that exceeds the `limits` fails with an error.
+//!
+//! # Terms
+//!
+//! `shardlab_sql_query` defines the terms of storage and planning, such as *shard key*, *reference
+//! table*, *row ID*, *stage* and *backing table*. This crate adds those of transactions.
+//!
+//! - The *controller* is the Raft group whose leader runs the metadata service.
+//! - The *oracle* is the logical clock of that service, which issues timestamps. A transaction's ID
+//!   is its start timestamp, and a *snapshot* is a timestamp at which a statement reads.
+//! - The *certifier* is the part of that service that checks SERIALIZABLE transactions.
+//! - A transaction is *live* while its gateway reports it to the service in heartbeats. One that is
+//!   no longer live, but still has locks on a shard, is *abandoned*.
+//! - A *local transaction* is one autocommit statement on one shard, begun without the oracle.
+//! - A *read* is a request that changes nothing on a shard, so one replica can serve it. Every
+//!   other request is a *command*, which all replicas apply in log order.
+//! - A *fragment* is the part of a query plan that a shard executes.
+//! - A *write intent* is an uncommitted write that is stored on a shard.
+//! - The *before image* and *after image* of a write are the row as it was and as it will be.
+//! - A transaction's *participants* are the shards that it has asked to lock or write. The first is
+//!   its *primary*, whose *transaction record* decides whether it commits.
+//! - A transaction numbers its locks and writes with *sequence numbers*, so that it can roll back
+//!   some of them and keep the rest.
+//! - A shard's *closed timestamp* is its promise that any transaction that has not yet prepared
+//!   there will commit later than that.
+//! - A *recheck* evaluates a READ COMMITTED statement again on the latest version of a row that
+//!   another transaction has changed since the snapshot.
+//! - A *probe* looks up keys in a unique index, to find the rows that a write would conflict with.
+//! - A *driver* is the code that delivers the messages between the nodes. A *checker* watches a
+//!   simulated cluster for violations of its guarantees, such as those that a *planted bug* causes.
 //!
 //! # Example
 //!

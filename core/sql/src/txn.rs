@@ -1,4 +1,6 @@
-//! Transaction identifiers and state that gateways, shards and the metadata service exchange.
+//! The transaction state that gateways, shards and the metadata service exchange. The most
+//! important type is [`TxnContext`], which accompanies every request to a shard. The crate root
+//! defines the terms.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -26,6 +28,7 @@ pub struct TxnRef {
     pub primary: Option<usize>,
 }
 
+/// How a transaction has ended. A commit carries its commit timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome {
     Committed(Timestamp),
@@ -37,21 +40,24 @@ pub enum Outcome {
 pub struct SeqSet(Vec<Range<u32>>);
 
 impl SeqSet {
+    /// Adds a range, and merges it with those that it overlaps or touches. For example, inserting
+    /// `3..5` into `[1..3, 7..9]` gives `[1..5, 7..9]`.
     pub(crate) fn insert(&mut self, seqs: Range<u32>) {
         let first = self.0.partition_point(|range| range.end < seqs.start);
         let end = self.0.partition_point(|range| range.start <= seqs.end);
-        let merged =
-            self.0.drain(first..end).fold(seqs, |a, b| a.start.min(b.start)..a.end.max(b.end));
+        let touched = self.0.drain(first..end);
+        let merged = touched
+            .fold(seqs, |merged, range| merged.start.min(range.start)..merged.end.max(range.end));
         self.0.insert(first, merged);
     }
 
     #[must_use]
     pub fn contains(&self, seq: u32) -> bool {
-        self.0
-            .get(self.0.partition_point(|range| range.end <= seq))
-            .is_some_and(|it| it.start <= seq)
+        let candidate = self.0.partition_point(|range| range.end <= seq);
+        self.0.get(candidate).is_some_and(|range| range.start <= seq)
     }
 
+    /// The number of sequence numbers, rather than of ranges.
     pub(crate) fn len(&self) -> usize {
         self.0.iter().map(ExactSizeIterator::len).sum()
     }
@@ -92,6 +98,7 @@ pub struct TxnContext {
 pub struct LiveTxns {
     /// Transactions from this ID on may not have been reported yet, and count as live.
     pub unreported_from: TxnId,
+    /// The running transactions that gateways have listed, and the prepared ones.
     pub reported: BTreeSet<TxnId>,
 }
 
@@ -101,6 +108,7 @@ impl LiveTxns {
         txn >= self.unreported_from || self.reported.contains(&txn)
     }
 
+    /// A lower bound on the IDs of all live transactions.
     pub(crate) fn oldest(&self) -> TxnId {
         self.reported.first().map_or(self.unreported_from, |first| self.unreported_from.min(*first))
     }
@@ -116,6 +124,7 @@ pub struct GcHorizon {
 }
 
 impl GcHorizon {
+    /// The timestamp up to which the changes to `table` may be removed.
     pub(crate) fn for_table(&self, table: &str) -> Timestamp {
         self.feed_cursors
             .get(table)
@@ -123,7 +132,8 @@ impl GcHorizon {
     }
 }
 
-/// A 40001 error for a transaction that a fault or a schema change has ended.
+/// The error for a transaction that a fault or a schema change has ended. Its SQLSTATE is that of a
+/// serialization failure, which tells clients to retry.
 pub(crate) fn restart_error(reason: &str) -> SqlError {
     SqlError::new(SqlState::SerializationFailure, format!("transaction was aborted: {reason}"))
         .hint("the transaction might succeed if retried")

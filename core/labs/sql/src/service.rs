@@ -18,7 +18,8 @@ use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::{
-    Effects, ShardRequest, ShardResponse, ShardStore, TransferBatch, TransferCursor, TxnState,
+    AppliedCommand, Effects, ShardRequest, ShardResponse, ShardStore, TransferBatch,
+    TransferCursor, TxnState,
 };
 use shardlab_sql::txn::{GcHorizon, Outcome, Timestamp};
 
@@ -114,7 +115,7 @@ fn apply_call(
         .served_shard_mut(call.shard)
         .filter(|it| !it.must_wait(&call.context, &call.request))?;
     shard.close(floor);
-    let (response, effects) = shard.apply(&call.context, &call.request);
+    let AppliedCommand { response, effects } = shard.apply(&call.context, &call.request);
     Some(LogOutput::Shard(Rc::new(AppliedCall { call: Rc::clone(call), response, effects })))
 }
 
@@ -200,7 +201,7 @@ impl Service for SqlService {
         cursor: &TransferCursor,
         max_bytes: u64,
     ) -> Option<(TransferBatch, TransferCursor)> {
-        shard.next_transfer_batch(cursor, max_bytes)
+        shard.next_transfer_batch(cursor, max_bytes).map(|step| (step.batch, step.cursor))
     }
 
     fn completed_rounds(cursor: &TransferCursor) -> u32 {

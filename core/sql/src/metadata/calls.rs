@@ -1,8 +1,9 @@
-//! At-most-once execution of the gateways' calls (client sessions; Ongaro's dissertation, section 6.3).
+//! At-most-once execution of the gateways' calls (Ongaro's dissertation, section 6.3).
 //!
-//! A *call* is the requests that one round of a job sends to the metadata service. The network may
-//! deliver a call twice, and arbitrarily late. That is harmful when a request names its target:
-//! a late copy of `COMMIT PREPARED 'x'` would commit whichever transaction is called `x` by then.
+//! A *call* is a batch of requests that a gateway sends to the metadata service in one message. The
+//! network may deliver a call twice, and arbitrarily late. That is harmful when a request names its
+//! target: a late copy of `COMMIT PREPARED 'x'` would commit whichever transaction is called `x` by
+//! then.
 //!
 //! Every call therefore carries a [`CallIdentity`], with which the service handles three cases.
 //!
@@ -13,11 +14,11 @@
 //! 2. **Nobody waits for the call.** Each call also says which earlier ones its gateway still waits
 //!    for. The service ignores the others, and all calls from before the gateway's latest restart.
 //!    This bounds the size of the log.
-//! 3. **The call is older than its target.** If a gateway dies while its call is delayed, the service
-//!    learns nothing more from it. The call's timestamp still shows that the transaction now called
-//!    `x` may have been prepared after the call was sent. The service then executes nothing and
-//!    replies [`MetadataResponse::Outdated`]. A gateway that still waits sends a new call with a
-//!    fresh timestamp, whereas a dead one cannot.
+//! 3. **The call is older than its target.** If a gateway dies while its call is delayed, the
+//!    service learns nothing more from it. The call's timestamp still shows that the transaction
+//!    now called `x` may have been prepared after the call was sent. The service then executes
+//!    nothing and replies [`MetadataResponse::Outdated`]. A gateway that still waits sends a new
+//!    call with a fresh timestamp, whereas a dead one cannot.
 
 use super::{MetadataReply, MetadataRequest, MetadataResponse, MetadataService, SequenceUpdate};
 use crate::txn::Timestamp;
@@ -31,9 +32,10 @@ use shardlab_base::Time;
 #[derive(Clone, Copy, Debug)]
 pub struct Caller {
     pub gateway: usize,
-    /// By the gateway's monotonic clock, which keeps running across restarts.
+    /// The boot time on the gateway's monotonic clock, which keeps running across restarts.
     pub booted_at: Time,
-    /// Random. A gateway has no disk to count its boots on, and may boot twice in one clock tick.
+    /// A random number that tells apart two boots in the same clock tick. A gateway has no disk on
+    /// which it could count them.
     pub nonce: u64,
 }
 
@@ -61,6 +63,7 @@ struct GatewayCalls {
     callers: BTreeMap<u64, CallerCalls>,
 }
 
+/// The calls of one `Caller` that it may still be waiting for.
 #[derive(Clone, Debug, Default)]
 struct CallerCalls {
     first_pending: u64,

@@ -1,6 +1,17 @@
-//! Tracks the running transactions through gateway heartbeats.
+//! Tracks which transactions are running, through the heartbeats of the gateways.
 //!
-//! Declaring a running transaction abandoned is safe: its record decides the outcome either way.
+//! A gateway that crashes leaves its transactions' locks on the shards, and their snapshots would
+//! hold back garbage collection for ever. Each gateway therefore reports its transactions
+//! periodically, and each report renews its *lease*. A transaction is live if a gateway with a
+//! current lease has listed it, or if it is too new to have been listed. Prepared transactions need
+//! no gateway.
+//!
+//! For example, gateway A lists transaction 10 and says that its report is complete below ID 15.
+//! Gateway B lists nothing below 20. The live transactions are then 10 and all from 15 on. If A
+//! stays silent until its lease expires, only those from 20 on remain.
+//!
+//! A gateway that is merely slow can lose its lease too. That is safe, because the transaction
+//! record on the primary shard decides the outcome either way.
 
 use super::{GatewayReport, MetadataResponse, MetadataService};
 use crate::txn::{LiveTxns, Timestamp};
@@ -8,12 +19,20 @@ use alloc::rc::Rc;
 use shardlab_base::Time;
 use shardlab_sql_query::statistics::Estimates;
 
+/// A gateway's report and its arrival time, at which the gateway's lease begins.
+#[derive(Clone, Debug)]
+pub(super) struct ReceivedReport {
+    pub(super) received_at: Time,
+    pub(super) report: Rc<GatewayReport>,
+}
+
 impl MetadataService {
+    /// Stores a report, unless a later one has overtaken it, and answers with the cluster's news.
     pub(super) fn heartbeat(&mut self, report: &Rc<GatewayReport>, now: Time) -> MetadataResponse {
-        if let Some(latest) =
-            self.reports.get_mut(report.gateway).filter(|(_, it)| it.seq < report.seq)
+        if let Some(latest) = self.reports.get_mut(report.gateway)
+            && latest.report.seq < report.seq
         {
-            *latest = (now, Rc::clone(report));
+            *latest = ReceivedReport { received_at: now, report: Rc::clone(report) };
         }
         for txn in &report.serializable_commits {
             // Fails if the certifier has already forgotten the transaction.
@@ -23,15 +42,20 @@ impl MetadataService {
             Estimates::merge(&mut self.estimates, estimates);
         }
         self.expire_txns(now);
+        // A grant begins like a transaction, so a schema change holds it back too.
+        let is_grant = report.wants_grant
+            && matches!(self.begin(/* mode */ None, now), Ok(MetadataResponse::Timestamp(_)));
+        let first_report = self.current_reports(now).next();
         MetadataResponse::Gossip {
-            is_grant: report.wants_grant
-                && matches!(self.begin(None, now), Ok(MetadataResponse::Timestamp(_))),
+            is_grant,
             estimates: Rc::clone(&self.estimates),
             decided: self.decided_prepared(),
-            is_worker: self.current_reports(now).next().is_some_and(|it| Rc::ptr_eq(it, report)),
+            is_worker: first_report.is_some_and(|first| Rc::ptr_eq(first, report)),
         }
     }
 
+    /// Returns the live transactions, once every gateway has reported after seeing the timestamp
+    /// `since`.
     pub(super) fn survey(&mut self, since: Timestamp, now: Time) -> MetadataResponse {
         if self.current_reports(now).any(|report| report.informed_at < since) {
             return MetadataResponse::RetryLater;
@@ -42,12 +66,15 @@ impl MetadataService {
 
     /// The reports of the gateways whose lease has not expired.
     pub(super) fn current_reports(&self, now: Time) -> impl Iterator<Item = &Rc<GatewayReport>> {
-        let current =
-            self.reports.iter().filter(move |(at, _)| now.since(*at) <= self.config.gateway_lease);
-        current.map(|(_, report)| report)
+        self.reports
+            .iter()
+            .filter(move |latest| now.since(latest.received_at) <= self.config.gateway_lease)
+            .map(|latest| &latest.report)
     }
 
-    /// Recomputes the live set. Within a term, a transaction that has left it never returns.
+    /// Recomputes the live transactions, and removes the others from the waits-for graph, the
+    /// certifier and the schema lock. Within a Raft term, a transaction that has stopped being live
+    /// never becomes live again.
     pub(super) fn expire_txns(&mut self, now: Time) {
         let unreported_from = self.current_reports(now).map(|it| it.live.unreported_from).min();
         let reported = self.current_reports(now).flat_map(|it| it.live.reported.iter().copied());

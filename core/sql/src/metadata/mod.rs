@@ -1,8 +1,27 @@
-//! The metadata service: timestamp oracle, catalog, sequences, deadlock detector and SSI certifier.
+//! The metadata service, which makes the decisions that need a view of the whole cluster.
 //!
-//! The service runs on the leader of one Raft group. Only `Metadata` is replicated. The rest is
-//! rebuilt after a failover or fails safe: gateways report their transactions and lock waits again,
-//! and serializable transactions that the new leader does not know are aborted.
+//! Gateways do not talk to each other, and each shard knows only its own rows. Whatever they must
+//! agree on is therefore kept in this one service, which answers the [`MetadataRequest`]s of the
+//! gateways. The crate root defines the terms.
+//!
+//! | Module | Subject |
+//! | --- | --- |
+//! | this one | The timestamp oracle, deadlock detection, row IDs and change feed cursors |
+//! | `liveness` | Which transactions are still running |
+//! | `ssi` | The certifier of SERIALIZABLE transactions |
+//! | `schema_lock` | Changes of the catalog |
+//! | `sequences` | The positions of SQL sequences |
+//! | `prepared` | The transactions of PREPARE TRANSACTION |
+//! | `calls` | Protection against duplicated and delayed requests |
+//!
+//! The service runs on the leader of one Raft group. Only [`Metadata`] is replicated, so most
+//! requests need no consensus round. The rest is rebuilt after a failover or fails safe: gateways
+//! report their transactions and lock waits again, and serializable transactions that the new
+//! leader does not know are aborted.
+//!
+//! For example, a timestamp is the Raft term followed by a counter. If the leader of term 3 crashes
+//! after issuing 3.900, its successor in term 4 begins at 4.1. Time moves forwards although the
+//! counter was lost.
 
 mod calls;
 mod liveness;
@@ -16,6 +35,7 @@ pub use calls::{CallIdentity, Caller};
 pub use sequences::SequenceUpdate;
 pub(crate) use ssi::predicate_locks;
 pub use ssi::{PredicateLock, WrittenRow};
+pub(crate) use wire::ReportSeq;
 pub use wire::{
     DecidedTxn, GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants,
     PreparedTxn, SerializableMode,
@@ -33,7 +53,7 @@ use shardlab_sql_query::sequence::SequenceId;
 use shardlab_sql_query::statistics::Estimates;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-/// The replicated state.
+/// The part of the service's state that is replicated, and so survives a failover.
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
     /// Grows with every change. A reply may be sent only once the revision it saw is durable.
@@ -41,11 +61,14 @@ pub struct Metadata {
     pub catalog: Rc<Catalog>,
     /// The number of logical shards that must exist, including one that resharding is filling.
     pub required_shards: usize,
-    /// The first unreserved row ID of each table.
+    /// The first unreserved row ID of each table, by `Table::created_at`.
     row_ids: BTreeMap<Timestamp, i64>,
     sequence_states: BTreeMap<SequenceId, sequences::SequenceState>,
+    /// When `setval` last moved each sequence.
     setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
+    /// By change feed, the timestamp up to which its consumer has acknowledged the changes.
     feed_cursors: BTreeMap<String, Timestamp>,
+    /// The transactions of PREPARE TRANSACTION, by the names that their clients gave them.
     prepared: BTreeMap<String, prepared::Registration>,
     schema_lock: schema_lock::SchemaLock,
     /// The recent calls that changed this state.
@@ -63,17 +86,29 @@ impl Metadata {
         self.schema_lock.holder().is_some()
     }
 
-    /// The name, table and cursor of each change feed.
-    pub fn feeds(&self) -> impl Iterator<Item = (&str, &str, Timestamp)> {
+    /// The position of each change feed in the catalog.
+    pub fn feeds(&self) -> impl Iterator<Item = FeedPosition<'_>> {
         self.catalog.feeds.iter().map(|(name, feed)| {
-            let cursor = self.feed_cursors.get(name).copied().unwrap_or_default();
-            (name.as_str(), feed.table.as_str(), cursor.max(feed.created_at))
+            let acknowledged = self.feed_cursors.get(name).copied().unwrap_or_default();
+            let cursor = acknowledged.max(feed.created_at);
+            FeedPosition { name: name.as_str(), table: feed.table.as_str(), cursor }
         })
     }
 }
 
+/// How far the consumer of a change feed has read.
+#[derive(Clone, Copy, Debug)]
+pub struct FeedPosition<'m> {
+    pub name: &'m str,
+    pub table: &'m str,
+    /// The consumer still needs the changes after this timestamp.
+    pub cursor: Timestamp,
+}
+
+/// The parameters of the service, which are the same for every leader.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceConfig {
+    /// The number of gateways in the cluster.
     pub gateways: usize,
     /// The transactions of a gateway that is silent for longer are considered abandoned.
     pub gateway_lease: Duration,
@@ -81,6 +116,7 @@ pub struct ServiceConfig {
     pub drain_timeout: Duration,
 }
 
+/// The service during one leader's term. All fields but `durable` are lost in a failover.
 #[derive(Clone, Debug)]
 pub struct MetadataService {
     config: ServiceConfig,
@@ -91,13 +127,16 @@ pub struct MetadataService {
     clock: Timestamp,
     /// No transaction has a higher ID.
     last_txn: TxnId,
-    /// The latest report of each gateway, with its arrival time.
-    reports: Vec<(Time, Rc<GatewayReport>)>,
+    /// The latest report of each gateway, indexed by the gateway's number.
+    reports: Vec<liveness::ReceivedReport>,
     live: LiveTxns,
+    /// The waits-for graph: the transactions that block each waiting one.
     waits_for: BTreeMap<TxnId, Vec<TxnId>>,
     ssi: ssi::SsiTracker,
     drain: schema_lock::Drain,
+    /// How often the drain of the current schema change has timed out.
     postponed_drains: u32,
+    /// The planner's statistics, merged from the reports of all gateways.
     estimates: Rc<Estimates>,
 }
 
@@ -106,13 +145,16 @@ impl MetadataService {
     #[must_use]
     pub fn new(config: ServiceConfig, durable: Rc<Metadata>, term: u32, now: Time) -> Self {
         let clock = Timestamp { term, ..Timestamp::ZERO };
+        // An empty report counts every transaction as live. Each gateway thus has one lease period
+        // to report to the new leader before its transactions are abandoned.
+        let empty_report = liveness::ReceivedReport { received_at: now, report: Rc::default() };
         Self {
             config,
             calls: durable.calls.clone(),
             durable,
             clock,
             last_txn: clock,
-            reports: vec![(now, Rc::default()); config.gateways],
+            reports: vec![empty_report; config.gateways],
             live: LiveTxns::default(),
             waits_for: BTreeMap::new(),
             ssi: ssi::SsiTracker::default(),
@@ -122,6 +164,7 @@ impl MetadataService {
         }
     }
 
+    /// The state that the driver must replicate before it sends the replies that depend on it.
     #[must_use]
     pub fn durable(&self) -> &Rc<Metadata> {
         &self.durable
@@ -220,6 +263,8 @@ impl MetadataService {
         }
     }
 
+    /// Starts a transaction whose ID is the current timestamp, unless a schema change is holding
+    /// new ones back. `mode` is `None` below SERIALIZABLE.
     fn begin(&mut self, mode: Option<SerializableMode>, now: Time) -> SqlResult<MetadataResponse> {
         if self.is_draining(now) {
             return Ok(MetadataResponse::RetryLater);
@@ -236,7 +281,8 @@ impl MetadataService {
         Ok(MetadataResponse::Timestamp(self.clock))
     }
 
-    /// The transaction that closes a cycle is the victim.
+    /// Replaces the edges from `txn` in the waits-for graph. If a search from its blockers leads
+    /// back to `txn`, the new edges would close a cycle, and `txn` fails as the deadlock's victim.
     fn wait_for(&mut self, txn: TxnId, blockers: &[TxnId]) -> SqlResult<()> {
         self.waits_for.remove(&txn);
         let (mut stack, mut seen) = (blockers.to_vec(), BTreeSet::new());
@@ -255,7 +301,8 @@ impl MetadataService {
     }
 
     fn advance_feed(&mut self, name: &str, acknowledged: Timestamp) -> SqlResult<Timestamp> {
-        let Some((.., cursor)) = self.durable.feeds().find(|(feed, ..)| *feed == name) else {
+        let feed = self.durable.feeds().find(|feed| feed.name == name);
+        let Some(FeedPosition { cursor, .. }) = feed else {
             return Err(restart_error("the change feed was dropped"));
         };
         if acknowledged > cursor {
@@ -264,13 +311,14 @@ impl MetadataService {
         Ok(cursor.max(acknowledged))
     }
 
+    /// The oldest versions that a live transaction, a stale read or a change feed may still need.
     pub(crate) fn gc_horizon(&self, now: Time) -> GcHorizon {
         let stale_snapshots = self.current_reports(now).filter_map(|it| it.stale_snapshot);
         let mut horizon = GcHorizon {
             oldest_snapshot: stale_snapshots.fold(self.live.oldest(), Ord::min),
             ..GcHorizon::default()
         };
-        for (_, table, cursor) in self.durable.feeds() {
+        for FeedPosition { table, cursor, .. } in self.durable.feeds() {
             let slowest = horizon.feed_cursors.entry(table.into()).or_insert(cursor);
             *slowest = cursor.min(*slowest);
         }

@@ -1,4 +1,10 @@
-//! The registry of PREPARE TRANSACTION. A registered transaction stays live without a gateway.
+//! The registry of the transactions that PREPARE TRANSACTION has detached from their sessions.
+//!
+//! Any session on any gateway may later finish such a transaction by name, so the service stores
+//! what is needed for that, and keeps the transaction live meanwhile. An entry is first registered,
+//! then decided by COMMIT PREPARED or ROLLBACK PREPARED, and forgotten once a gateway has carried
+//! out the decision. Replies to heartbeats list the decided entries, so that another gateway can
+//! take over if the deciding one crashes.
 
 use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn};
 use crate::txn::{Timestamp, TxnId, restart_error};
@@ -8,6 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// The entry of one prepared transaction.
 #[derive(Clone, Debug)]
 pub(super) struct Registration {
     txn: Rc<PreparedTxn>,
@@ -38,12 +45,12 @@ impl MetadataService {
         self.prepared_ids().any(|id| id == txn)
     }
 
-    /// Whether a serializable transaction may yet commit whose reads this leader never saw.
+    /// Whether a serializable transaction was prepared under an earlier leader. It may yet commit,
+    /// but this leader's certifier does not know what it read.
     pub(super) fn has_uncertified_prepared(&self) -> bool {
-        self.durable
-            .prepared
-            .values()
-            .any(|it| it.txn.is_serializable && it.id().term != self.clock.term)
+        self.durable.prepared.values().any(|registration| {
+            registration.txn.is_serializable && registration.id().term != self.clock.term
+        })
     }
 
     pub(super) fn prepared_at(&self, name: &str) -> Option<Timestamp> {
@@ -76,6 +83,8 @@ impl MetadataService {
         Ok(())
     }
 
+    /// Records the decision. Repeating it succeeds, but for the opposite decision the transaction
+    /// counts as gone already.
     pub(super) fn decide_prepared(&mut self, name: &str, commit: bool) -> SqlResult<DecidedTxn> {
         let registration = self.durable_mut().prepared.get_mut(name);
         let Some(registration) = registration.filter(|it| it.decision != Some(!commit)) else {

@@ -1,8 +1,17 @@
-//! Serializes schema changes, and drains other transactions before each takes effect.
+//! Lets one schema change run at a time, and gives it a moment without other transactions.
 //!
-//! New transactions are held back rather than rejected, like Vitess's buffering during a cut-over.
-//! If an open transaction outlasts the drain timeout, traffic resumes until that one has ended.
-//! The timeout then doubles, so that overlapping long transactions cannot starve the change.
+//! No transaction may span two versions of the catalog. The holder of the *schema lock* therefore
+//! *drains* the cluster before it commits: the service makes new transactions wait, like Vitess's
+//! buffering during a cut-over, until the open ones have ended. One idle transaction could then
+//! stall all traffic, so a drain has a timeout. After it, traffic resumes until the transactions
+//! that were open have ended, and the drain starts again. The timeout doubles each time, so that
+//! overlapping long transactions cannot starve the change.
+//!
+//! For example, with a timeout of 500 ms, an ALTER TABLE meets a transaction that stays open for 3
+//! s. New transactions wait for the first 500 ms and then proceed. When the long one ends, they
+//! wait again for up to 1 s, and the change commits as soon as the short ones have finished.
+//!
+//! `gateway::ddl::schema_change` is the gateway's side of the protocol.
 
 use super::{MetadataResponse, MetadataService};
 use crate::txn::{Outcome, Timestamp, TxnId, restart_error};
@@ -11,6 +20,7 @@ use shardlab_base::Time;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// The replicated state of the lock that a schema change holds from planning until it ends.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SchemaLock {
     /// The latest holder. Holders have increasing IDs, so a delayed request cannot regain the lock.
@@ -31,6 +41,7 @@ impl SchemaLock {
     }
 }
 
+/// The progress of the lock holder's drain. It is not replicated, so a failover resets it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Drain {
     #[default]
@@ -44,6 +55,7 @@ pub(super) enum Drain {
 }
 
 impl MetadataService {
+    /// Grants the lock if it is free. Otherwise tells anyone but its holder to try again later.
     pub(super) fn lock_schema(&mut self, txn: TxnId) -> MetadataResponse {
         let lock = self.durable.schema_lock;
         if lock.holder().is_none() && txn > lock.latest {
@@ -56,10 +68,10 @@ impl MetadataService {
     }
 
     fn check_schema_lock(&self, txn: TxnId) -> SqlResult<()> {
-        match self.durable.schema_lock.holder() == Some(txn) {
-            true => Ok(()),
-            false => Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled")),
+        if self.durable.schema_lock.holder() == Some(txn) {
+            return Ok(());
         }
+        Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled"))
     }
 
     pub(super) fn continue_schema_change(
@@ -89,18 +101,26 @@ impl MetadataService {
         oldest.filter(|txn| !self.is_prepared(*txn))
     }
 
+    /// Whether new transactions must wait.
     pub(super) fn is_draining(&mut self, now: Time) -> bool {
-        let timeout =
-            self.config.drain_timeout.0.saturating_mul(2_u64.saturating_pow(self.postponed_drains));
+        self.postpone_overdue_drain(now);
+        matches!(self.drain, Drain::Started(_) | Drain::Complete(_))
+    }
+
+    fn postpone_overdue_drain(&mut self, now: Time) {
+        let backoff = 2_u64.saturating_pow(self.postponed_drains);
+        let timeout = self.config.drain_timeout.0.saturating_mul(backoff);
         if matches!(self.drain, Drain::Started(since) if now.since(since).0 >= timeout) {
             self.postponed_drains += 1;
             self.drain = Drain::Postponed(self.last_txn);
         }
-        matches!(self.drain, Drain::Started(_) | Drain::Complete(_))
     }
 
+    /// Answers one poll of the lock's holder, `txn`, with the timestamp at which the drain
+    /// completed, or else with `RetryLater`.
     pub(super) fn drain(&mut self, txn: TxnId, now: Time) -> SqlResult<MetadataResponse> {
         self.check_schema_lock(txn)?;
+        // Whether all transactions up to the ID `last` have ended, apart from the change itself.
         let have_ended = |last: TxnId| {
             self.live.unreported_from > last
                 && self.live.reported.range(..=last).all(|id| *id == txn)
@@ -112,15 +132,17 @@ impl MetadataService {
             Drain::Postponed(last) if have_ended(last) => Drain::Started(now),
             Drain::Postponed(_) | Drain::Started(_) => self.drain,
         };
-        self.is_draining(now);
+        self.postpone_overdue_drain(now);
         Ok(match self.drain {
             Drain::Complete(timestamp) => MetadataResponse::Timestamp(timestamp),
             _ => MetadataResponse::RetryLater,
         })
     }
 
+    /// Installs the new catalog and releases the lock. This is the commit point of a schema change.
     pub(super) fn commit_schema(&mut self, txn: TxnId, catalog: &Rc<Catalog>) -> SqlResult<()> {
         self.check_schema_lock(txn)?;
+        // A new leader knows nothing of the drain, and may have admitted transactions since.
         if !matches!(self.drain, Drain::Complete(drained) if drained <= catalog.version) {
             return Err(restart_error("the controller failed over during the schema change"));
         }
@@ -128,6 +150,7 @@ impl MetadataService {
         let durable = self.durable_mut();
         durable.catalog = Rc::clone(catalog);
         durable.schema_lock = SchemaLock { latest: txn, held_since: None, last_committed: txn };
+        // Forget the counters and cursors of the objects that were dropped.
         durable.sequence_states.retain(|id, _| catalog.sequences.values().any(|it| it.id == *id));
         Rc::make_mut(&mut durable.setval_times)
             .retain(|id, _| durable.sequence_states.contains_key(id));
@@ -138,16 +161,20 @@ impl MetadataService {
         Ok(())
     }
 
-    /// Only the latest commit needs a record, because each schema change waits until its
+    /// Releases the lock if `txn` holds it, and returns the outcome of `txn`, which may have
+    /// committed already.
+    ///
+    /// Only the latest commit needs to be remembered, because each schema change waits until its
     /// predecessor has ended on all shards.
     pub(super) fn abort_schema_change(&mut self, txn: TxnId) -> Outcome {
         if self.durable.schema_lock.holder() == Some(txn) {
             self.durable_mut().schema_lock.held_since = None;
             self.drain = Drain::Off;
         }
-        match self.durable.schema_lock.last_committed == txn {
-            true => Outcome::Committed(self.durable.catalog.version),
-            false => Outcome::Aborted,
+        if self.durable.schema_lock.last_committed == txn {
+            Outcome::Committed(self.durable.catalog.version)
+        } else {
+            Outcome::Aborted
         }
     }
 

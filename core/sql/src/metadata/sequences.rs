@@ -1,4 +1,6 @@
-//! The current positions of sequences, which are not transactional.
+//! The current positions of SQL sequences. Gateways reserve values here in blocks, and hand them
+//! out to `nextval` (see `gateway::dml::sequence_calls`). As in PostgreSQL, an update takes effect
+//! at once and is not undone if its transaction rolls back.
 
 use super::{MetadataResponse, MetadataService};
 use crate::txn::restart_error;
@@ -6,24 +8,29 @@ use alloc::rc::Rc;
 use shardlab_sql_query::sequence::{Position, Sequence};
 use shardlab_sql_value::SqlResult;
 
+/// A change that a gateway requests to the position of a sequence.
 #[derive(Clone, Copy, Debug)]
 pub enum SequenceUpdate {
     /// Reserves this many values.
     Reserve(i64),
-    /// `setval`.
+    /// Moves the sequence for `setval`, which invalidates all earlier reservations.
     Set(Position),
     /// Gives back the unused end of a reservation, unless later values have been reserved.
     Release { used_until: Position, reserved_until: Position },
 }
 
+/// The replicated state of one sequence. Its definition is in the catalog.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SequenceState {
     position: Position,
+    /// The `Sequence::restart_count` that `position` belongs to. A restart changes only the
+    /// catalog, and the next update notices the difference and resets the position.
     restart_count: u64,
 }
 
 impl MetadataService {
-    /// Responds with the position before the update.
+    /// Applies `update`, and responds with the position before it. `sequence` is the gateway's copy
+    /// of the definition, which must still be current.
     pub(super) fn update_sequence(
         &mut self,
         sequence: &Sequence,

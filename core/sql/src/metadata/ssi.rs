@@ -1,31 +1,38 @@
 //! Serializable snapshot isolation (SSI; Cahill, Röhm and Fekete, 2008), with the commit ordering
 //! and read-only optimizations of Ports and Grittner (2012).
 //!
-//! A transaction that reads data without seeing a concurrent write to it has an rw-conflict out to
-//! the writer. Every serialization anomaly contains a dangerous structure `in -> pivot -> out` of
-//! two such edges in which `out` commits first. One of the three is aborted, so false positives are
-//! possible.
+//! Snapshot isolation allows results that no serial order could produce. To prevent them, each
+//! SERIALIZABLE transaction reports what it reads and writes, and the certifier looks for
+//! *rw-conflicts*. A transaction that reads data without seeing a concurrent write to it has an
+//! rw-conflict *out* to the writer, and must precede the writer in any serial order. Every anomaly
+//! contains a *dangerous structure* `in -> pivot -> out` of two such edges in which `out` commits
+//! first. The certifier aborts one of the three without looking for a whole cycle, so false
+//! positives are possible.
+//!
+//! For example, T1 and T2 both read that two doctors are on call, and each takes a different one
+//! off call. Each misses the other's write, which gives `T1 -> T2 -> T1`. When T1 commits, the
+//! pivot T2 is *doomed*: its next request to the certifier fails.
 //!
 //! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
 //! themselves. They also match rows that are inserted later, which catches phantoms.
 
 use super::SerializableMode;
-use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
-use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState};
-
 use crate::txn::{Timestamp, TxnId, restart_error};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::contents::{ValueVisitor, visit_expr};
+use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
 use shardlab_sql_query::optimizer::compile_scalar;
 use shardlab_sql_query::plan::{LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState};
 use shardlab_sql_value::{Row, Value};
 
 const SERIALIZATION_FAILURE: &str =
     "could not serialize access due to read/write dependencies among transactions";
 
-/// A SIREAD lock on the rows of a table that satisfy all conditions.
+/// A record that a transaction has read the rows of a table that satisfy all `conditions`. Like
+/// PostgreSQL's SIREAD locks, it blocks nobody.
 #[derive(Clone, Debug)]
 pub struct PredicateLock {
     table: Rc<str>,
@@ -34,9 +41,15 @@ pub struct PredicateLock {
     row_id: Option<Value>,
 }
 
-/// A table and a row's before or after image. `None` is an unknown row and matches every predicate.
-pub type WrittenRow = (Rc<str>, Option<Row>);
+/// The before or after image of a row that a transaction has written.
+#[derive(Clone, Debug)]
+pub struct WrittenRow {
+    pub(crate) table: Rc<str>,
+    /// `None` if the gateway does not have the image, which then matches every predicate.
+    pub(crate) image: Option<Row>,
+}
 
+/// A node of the conflict graph.
 #[derive(Clone, Debug, Default)]
 struct SsiTxn {
     predicate_locks: Vec<PredicateLock>,
@@ -46,7 +59,8 @@ struct SsiTxn {
     /// Writers that must serialize after this transaction.
     out_conflicts: Vec<TxnId>,
 
-    /// Exact for a two-phase commit, and an upper bound for a one-phase commit.
+    /// Set once the transaction has committed. A one-phase commit takes its timestamp from its
+    /// shard, so this is then only an upper bound.
     commit_ts: Option<Timestamp>,
     /// The lower bound for a one-phase commit, like PostgreSQL's `prepareSeqNo`.
     certified_at: Option<Timestamp>,
@@ -112,8 +126,18 @@ fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
 }
 
 impl SsiTxn {
+    /// A lower bound on the commit timestamp; `None` if the commit has not begun.
     fn earliest_commit(&self) -> Option<Timestamp> {
         self.certified_at.or(self.commit_ts)
+    }
+
+    fn is_abortable(&self) -> bool {
+        self.commit_ts.is_none() && !self.doomed && !self.prepared
+    }
+
+    /// Whether a transaction that reads at `snapshot` does not see this one's writes.
+    fn is_invisible_at(&self, snapshot: Timestamp) -> bool {
+        self.commit_ts.is_none_or(|commit| commit > snapshot)
     }
 }
 
@@ -126,12 +150,14 @@ impl PredicateLock {
         Self { table: table.into(), conditions: Vec::new(), row_id: row.last().cloned() }
     }
 
-    fn covers(&self, (table, row): &WrittenRow) -> bool {
-        self.table == *table
-            && row.as_ref().is_none_or(|row| {
-                self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
-                    && may_satisfy(row, &self.conditions, Dialect::Postgres)
-            })
+    /// Whether the write may have changed the result of the read.
+    fn covers(&self, written: &WrittenRow) -> bool {
+        if self.table != written.table {
+            return false;
+        }
+        let Some(row) = &written.image else { return true };
+        self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
+            && may_satisfy(row, &self.conditions, Dialect::Postgres)
     }
 }
 
@@ -200,22 +226,27 @@ impl SsiTracker {
 
     /// Returns the other transactions that are invisible to this one's snapshot.
     fn concurrent(&self, txn_id: TxnId) -> Vec<TxnId> {
-        let is_concurrent = |it: &SsiTxn| it.commit_ts.is_none_or(|commit| commit > txn_id);
-        let others = self.txns.iter().filter(|(other, it)| **other != txn_id && is_concurrent(it));
-        others.map(|(other, _)| *other).collect()
+        let others =
+            self.txns.iter().filter(|(id, other)| **id != txn_id && other.is_invisible_at(txn_id));
+        others.map(|(id, _)| *id).collect()
     }
 
+    /// Records the edge at both of its ends.
     fn add_rw_conflict(&mut self, reader: TxnId, writer: TxnId) {
-        for (endpoint, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
-            if let Some(txn) = self.txns.get_mut(&endpoint) {
-                let list = if is_reader { &mut txn.out_conflicts } else { &mut txn.in_conflicts };
-                if !list.contains(&other) {
-                    list.push(other);
-                }
-            }
+        if let Some(txn) = self.txns.get_mut(&reader)
+            && !txn.out_conflicts.contains(&writer)
+        {
+            txn.out_conflicts.push(writer);
+        }
+        if let Some(txn) = self.txns.get_mut(&writer)
+            && !txn.in_conflicts.contains(&reader)
+        {
+            txn.in_conflicts.push(reader);
         }
     }
 
+    /// Records new reads and writes of a transaction, with the rw-conflicts that they cause. Fails
+    /// if the transaction is doomed.
     pub(super) fn certify(
         &mut self,
         txn_id: TxnId,
@@ -261,31 +292,35 @@ impl SsiTracker {
         }
     }
 
+    /// The transaction with this ID, unless it is doomed and so can be part of no anomaly.
+    fn undoomed(&self, txn_id: TxnId) -> Option<&SsiTxn> {
+        self.txns.get(&txn_id).filter(|txn| !txn.doomed)
+    }
+
     /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
     fn find_victim(&self) -> Option<TxnId> {
-        let is_abortable = |it: &SsiTxn| it.commit_ts.is_none() && !it.doomed && !it.prepared;
-        for (pivot_id, pivot) in self.txns.iter().filter(|(_, it)| !it.doomed) {
+        for (pivot_id, pivot) in self.txns.iter().filter(|(_, txn)| !txn.doomed) {
             for out_id in &pivot.out_conflicts {
-                let Some(out_txn) = self.txns.get(out_id).filter(|it| !it.doomed) else { continue };
+                let Some(out_txn) = self.undoomed(*out_id) else { continue };
                 // If `out_txn` is uncommitted, `MAX` orders it after every committed transaction
                 // but ties with the uncommitted ones, which it may still precede.
                 let out_commit = out_txn.earliest_commit().unwrap_or(Timestamp::MAX);
-                if pivot.commit_ts.is_some_and(|it| it < out_commit) {
+                let commits_before_out =
+                    |txn: &SsiTxn| txn.commit_ts.is_some_and(|commit| commit < out_commit);
+                if commits_before_out(pivot) {
                     continue;
                 }
                 for in_id in &pivot.in_conflicts {
-                    let Some(in_txn) = self.txns.get(in_id).filter(|it| !it.doomed) else {
-                        continue;
-                    };
-                    let commits_after_out = in_txn.commit_ts.is_none_or(|it| it >= out_commit);
+                    let Some(in_txn) = self.undoomed(*in_id) else { continue };
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
-                    let is_read_only =
-                        in_txn.read_only || in_txn.commit_ts.is_some() && in_txn.writes.is_empty();
-                    if !commits_after_out || is_read_only && out_commit > *in_id {
+                    let is_read_only = in_txn.read_only
+                        || (in_txn.commit_ts.is_some() && in_txn.writes.is_empty());
+                    let is_safe_reader = is_read_only && out_commit > *in_id;
+                    if commits_before_out(in_txn) || is_safe_reader {
                         continue;
                     }
-                    if is_abortable(out_txn) {
+                    if out_txn.is_abortable() {
                         // The structure is harmless until `out_txn` commits, so normally wait. But
                         // prepared transactions cannot be aborted. If the pivot is prepared, and
                         // `in_txn` is too or is `out_txn` itself, no victim would be left by then.
@@ -294,10 +329,10 @@ impl SsiTracker {
                         }
                         continue;
                     }
-                    if is_abortable(pivot) {
+                    if pivot.is_abortable() {
                         return Some(*pivot_id);
                     }
-                    if is_abortable(in_txn) {
+                    if in_txn.is_abortable() {
                         return Some(*in_id);
                     }
                 }
@@ -327,6 +362,7 @@ impl SsiTracker {
         Ok(now)
     }
 
+    /// Calls `abort` for every transaction that is no longer live.
     pub(super) fn abort_unless(&mut self, is_live: impl Fn(TxnId) -> bool, clock: &mut Timestamp) {
         self.deferred.retain(|id, _| is_live(*id));
         let ended: Vec<TxnId> = self.txns.keys().copied().filter(|id| !is_live(*id)).collect();
@@ -356,18 +392,14 @@ impl SsiTracker {
 
     /// Drops committed transactions that every active snapshot sees, except as noted below.
     fn collect_garbage(&mut self) {
-        let oldest_active = self
-            .txns
-            .iter()
-            .find(|(_, it)| it.commit_ts.is_none())
-            .map_or(Timestamp::MAX, |(id, _)| *id);
-        let is_concurrent =
-            |txn: &SsiTxn| txn.commit_ts.is_none_or(|commit| commit > oldest_active);
+        let oldest_active = self.txns.iter().find(|(_, txn)| txn.commit_ts.is_none());
+        let oldest_snapshot = oldest_active.map_or(Timestamp::MAX, |(id, _)| *id);
+        let is_concurrent = |txn: &SsiTxn| txn.is_invisible_at(oldest_snapshot);
         // Also keep the writers to which a retained transaction has an out-conflict: a new reader
         // can still make that transaction a pivot, with such a writer as `out`.
-        let concurrent = self.txns.values().filter(|it| is_concurrent(it));
+        let concurrent = self.txns.values().filter(|txn| is_concurrent(txn));
         let out_conflicts: Vec<TxnId> =
-            concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
-        self.txns.retain(|txn_id, it| is_concurrent(it) || out_conflicts.contains(txn_id));
+            concurrent.flat_map(|txn| txn.out_conflicts.iter().copied()).collect();
+        self.txns.retain(|txn_id, txn| is_concurrent(txn) || out_conflicts.contains(txn_id));
     }
 }

@@ -1,4 +1,5 @@
-//! Requests to the metadata service. `calls` makes them safe to duplicate and delay.
+//! The requests that gateways send to the metadata service, and its replies. `calls` makes them
+//! safe to duplicate and delay. The crate root defines the terms.
 
 use super::{PredicateLock, SequenceUpdate, WrittenRow};
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
@@ -12,11 +13,13 @@ use shardlab_sql_query::sequence::{Position, Sequence, SequenceId};
 use shardlab_sql_query::statistics::Estimates;
 use shardlab_sql_value::SqlResult;
 
+/// A request from a gateway to the metadata service.
 #[derive(Clone, Debug)]
 pub enum MetadataRequest {
     /// Asks only for the timestamp that every reply carries.
     Timestamp,
-    /// Starts a transaction, whose ID and first snapshot are the reply's timestamp.
+    /// Starts a transaction, whose ID and first snapshot are the reply's timestamp. The mode is
+    /// `None` below SERIALIZABLE.
     Begin(Option<SerializableMode>),
     /// Reports a serializable transaction's reads and writes to the SSI certifier.
     Certify {
@@ -41,12 +44,12 @@ pub enum MetadataRequest {
     UpdateSequence(Rc<Sequence>, SequenceUpdate),
     /// Reserves a block of row IDs that reaches at least `count` values beyond `min_end`.
     Allocate {
-        /// `Table::created_at`.
+        /// Identifies the table by its `Table::created_at`.
         table: Timestamp,
         min_end: i64,
         count: i64,
     },
-    /// PREPARE TRANSACTION.
+    /// Stores a transaction under the name that PREPARE TRANSACTION gave it.
     RegisterPrepared {
         name: String,
         txn: Rc<PreparedTxn>,
@@ -56,6 +59,7 @@ pub enum MetadataRequest {
         name: String,
         commit: bool,
     },
+    /// Removes a prepared transaction whose decision has been carried out.
     ForgetPrepared(TxnId),
     /// Acquires the lock that serializes schema changes.
     LockSchema(TxnId),
@@ -71,12 +75,14 @@ pub enum MetadataRequest {
         txn: TxnId,
         catalog: Rc<Catalog>,
     },
+    /// Takes the schema lock from its holder, whose next request then fails.
     CancelSchemaChange,
     /// Advances a change feed's cursor to at least `acknowledged`, and returns the cursor.
     AdvanceFeed {
         name: String,
         acknowledged: Timestamp,
     },
+    /// Renews the gateway's lease. The response is `Gossip`.
     Heartbeat(Rc<GatewayReport>),
     /// Returns the live transactions, once every gateway has reported after receiving a reply with
     /// at least this timestamp.
@@ -85,10 +91,12 @@ pub enum MetadataRequest {
     Retention,
 }
 
+/// What a SERIALIZABLE transaction has declared about itself, which spares it some aborts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SerializableMode {
     ReadWrite,
     ReadOnly,
+    /// The transaction is read-only, and waits for a snapshot on which it cannot be aborted.
     Deferrable,
 }
 
@@ -122,22 +130,34 @@ impl DecidedTxn {
     }
 }
 
+/// Orders the reports of one gateway, even across its restarts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ReportSeq {
+    /// Grows with each restart of the gateway.
+    pub(crate) incarnation: u64,
+    /// The number of reports made since that restart.
+    pub(crate) count: u64,
+}
+
+/// The content of a heartbeat, chiefly the transactions that a gateway is running.
 #[derive(Clone, Debug, Default)]
 pub struct GatewayReport {
     pub gateway: usize,
-    /// Orders the gateway's reports: its boot time, then a counter.
-    pub(crate) seq: (u64, u64),
+    pub(crate) seq: ReportSeq,
     /// The timestamp of the latest reply that the gateway has received.
     pub(crate) informed_at: Timestamp,
     pub(crate) live: LiveTxns,
+    /// The gateway runs local transactions, and needs a timestamp to derive their IDs from.
     pub(crate) wants_grant: bool,
     /// Serializable commits since the last report, which may overtake their `CommitSerializable`.
     pub(crate) serializable_commits: Vec<TxnId>,
     /// The oldest snapshot that stale reads may use.
     pub(crate) stale_snapshot: Option<Timestamp>,
+    /// The gateway's planner statistics, which the service passes on to the other gateways.
     pub(crate) estimates: Option<Rc<Estimates>>,
 }
 
+/// The result of a successful `MetadataRequest`.
 #[derive(Clone, Debug)]
 pub enum MetadataResponse {
     Done,
@@ -147,12 +167,17 @@ pub enum MetadataResponse {
     Outdated,
     Timestamp(Timestamp),
     Outcome(Outcome),
+    /// The row IDs that `Allocate` has reserved.
     Block(Range<i64>),
+    /// The position of the sequence before `UpdateSequence`.
     SequencePosition(Position),
     Decided(DecidedTxn),
+    /// The result of `Survey`.
     Live(LiveTxns),
+    /// The response to a heartbeat.
     Gossip {
         estimates: Rc<Estimates>,
+        /// The prepared transactions that have been decided but not finished.
         decided: Vec<DecidedTxn>,
         /// The gateway is the first live one, which does the cluster's background work.
         is_worker: bool,
@@ -165,6 +190,7 @@ pub enum MetadataResponse {
     },
 }
 
+/// A response, together with the news that every reply brings to its gateway.
 #[derive(Clone, Debug)]
 pub struct MetadataReply {
     /// Later than every timestamp issued before the request was sent.

@@ -1,8 +1,19 @@
-//! Applies commands: locks, write intents and the participant's side of atomic commit.
+//! Applies commands to a shard: locks, writes, and the participant's side of atomic commit.
 //!
-//! Every command is idempotent, because gateways retransmit across leader changes and migrations.
+//! A transaction becomes *active* on a shard with its first command. Its writes stay apart from the
+//! table as write intents, under the protection of its locks. A commit moves them into the table,
+//! and an abort discards them. Either way, the shard releases the locks and keeps a transaction
+//! record with the outcome. The crate root defines these terms.
+//!
+//! Gateways retransmit across leader changes and migrations, so a command may arrive twice or late.
+//! The shard therefore remembers the sequence number and response of each active transaction's
+//! latest command, and answers for an ended transaction from its record.
+//!
+//! For example, a transaction sends a write with sequence number 3, and the response is lost. The
+//! second copy gets the stored response and writes nothing. A third copy that arrives after command
+//! 4 is refused, and one that arrives after the commit is told the outcome.
 
-use super::intents::ShardTxn;
+use super::intents::{LastCommand, ShardTxn, StagedSchema};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
@@ -42,7 +53,7 @@ impl Effects {
     }
 }
 
-/// A granted lock on a row.
+/// A row lock that a command was granted, as reported in `Effects`.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct RowLock {
     pub table: Rc<str>,
@@ -52,16 +63,19 @@ pub struct RowLock {
     pub seq: u32,
 }
 
+/// The result of `ShardStore::apply`.
+#[derive(Clone, Debug)]
+pub struct AppliedCommand {
+    pub response: ShardResponse,
+    pub effects: Effects,
+}
+
 impl ShardStore {
     /// Applies a command for which `must_wait` is false.
-    pub fn apply(
-        &mut self,
-        context: &TxnContext,
-        request: &ShardRequest,
-    ) -> (ShardResponse, Effects) {
+    pub fn apply(&mut self, context: &TxnContext, request: &ShardRequest) -> AppliedCommand {
         let mut effects = Effects::default();
         let response = self.apply_into(context, request, &mut effects);
-        (response, effects)
+        AppliedCommand { response, effects }
     }
 
     /// Like `apply`, but records into the caller's `effects`.
@@ -77,6 +91,7 @@ impl ShardStore {
         self.apply_once(context, request, effects).unwrap_or_else(ShardResponse::Failed)
     }
 
+    /// Executes a command, unless its transaction has ended or the command is a duplicate.
     fn apply_once(
         &mut self,
         context: &TxnContext,
@@ -85,6 +100,8 @@ impl ShardStore {
     ) -> SqlResult<ShardResponse> {
         let id = context.txn.id;
         let is_finish = matches!(request, ShardRequest::Finish(_) | ShardRequest::AbortUnprepared);
+        // An ended transaction is answered from its record. After an abort, that applies only to
+        // requests for the outcome, and `check_context` below fails all others.
         if let Some(record) = self.state.records.get(&id)
             && (is_finish || record.receipt.outcome != Some(Outcome::Aborted))
         {
@@ -99,6 +116,8 @@ impl ShardStore {
             }
             return Ok(self.finish(id, Outcome::Aborted, Receipt::default(), effects));
         }
+        // Garbage collection may have removed the record of an earlier copy of this command, so the
+        // shard cannot claim that the transaction was aborted.
         let is_known = self.state.active.contains_key(&id) || self.state.records.contains_key(&id);
         if request.commits_in_one_phase() && !is_known && id < self.state.oldest_txn {
             let message = "the outcome is unknown because the transaction record has expired";
@@ -111,23 +130,26 @@ impl ShardStore {
         }
         let txn = self.txn_mut(context);
         txn.was_sent_writes |= request.is_write();
-        let last_seq = txn.last_command.as_ref().map_or(0, |(seq, _)| *seq);
+        // Refuse a delayed command, and answer a retransmitted one with the stored response.
+        let last_seq = txn.last_command.as_ref().map_or(0, |last| last.seq);
         if context.seq < last_seq || txn.rolled_back.contains(context.seq) {
             return Err(restart_error("the command was superseded"));
         }
-        if let Some((_, response)) = txn.last_command.as_ref().filter(|_| context.seq == last_seq)
+        if let Some(last) = &txn.last_command
+            && context.seq == last.seq
             && !context.settings.bugs.reapply_retransmissions
         {
-            return Ok(response.clone());
+            return Ok(last.response.clone());
         }
         let response =
             self.execute(context, request, effects).unwrap_or_else(ShardResponse::Failed);
         if let Some(txn) = self.state.active.get_mut(&id) {
-            txn.last_command = Some((context.seq, response.clone()));
+            txn.last_command = Some(LastCommand { seq: context.seq, response: response.clone() });
         }
         Ok(response)
     }
 
+    /// The transaction's state on this shard. A transaction that has none yet becomes active.
     pub(super) fn txn_mut(&mut self, context: &TxnContext) -> &mut ShardTxn {
         self.state
             .active
@@ -135,6 +157,7 @@ impl ShardStore {
             .or_insert_with(|| ShardTxn::new(context.txn.clone()))
     }
 
+    /// Discards the intents and locks that the gateway has rolled back since its previous command.
     fn release_rolled_back(&mut self, context: &TxnContext) {
         let txn = self.txn_mut(context);
         // The set only grows, so a smaller one comes from a delayed command.
@@ -159,6 +182,8 @@ impl ShardStore {
             ShardRequest::Write { writes, claim_keys, commit } => {
                 for write in writes {
                     effects.rows_processed += write.rows.len() as u64;
+                    // Charge for all rows first, so that a cancellation does not interrupt the
+                    // write.
                     for position in 0..write.rows.len() {
                         report_write_progress(context.settings.budget, position)?;
                     }
@@ -174,15 +199,22 @@ impl ShardStore {
             }
             ShardRequest::AlterColumn { name, exists } => {
                 self.alter_column(name, *exists)?;
-                return Ok(self.complete_write(context, true, Receipt::default(), effects));
+                return Ok(self.complete_write(
+                    context,
+                    /* commit */ true,
+                    Receipt::default(),
+                    effects,
+                ));
             }
             ShardRequest::Prepare => return Ok(self.prepare(context)),
             ShardRequest::Commit { timestamp, one_phase, deadline, forget } => {
-                forget.iter().for_each(|id| self.pin_record(*id, false));
+                forget.iter().for_each(|id| self.pin_record(*id, /* is_pinned */ false));
                 self.close(*timestamp);
                 if deadline.is_some_and(|deadline| self.state.closed >= deadline) {
                     return Err(restart_error("its SSI certification expired"));
                 }
+                // No prepare phase has made readers wait for a one-phase commit, so it must come
+                // after every snapshot that the shard has served.
                 let timestamp = if *one_phase { self.state.closed.successor() } else { *timestamp };
                 let response = self.finish(
                     context.txn.id,
@@ -190,6 +222,7 @@ impl ShardStore {
                     Receipt::default(),
                     effects,
                 );
+                // After two phases, the other participants depend on this record.
                 self.pin_record(context.txn.id, !one_phase);
                 return Ok(response);
             }
@@ -203,7 +236,8 @@ impl ShardStore {
                 }
             }
             ShardRequest::StageSchema { version, ops } => {
-                self.txn_mut(context).staged_schema = Some((*version, ops.clone()));
+                let staged = StagedSchema { version: *version, ops: ops.clone() };
+                self.txn_mut(context).staged_schema = Some(staged);
             }
             _ => return Err(protocol_error()),
         }
@@ -231,6 +265,8 @@ impl ShardStore {
         ShardResponse::Locks(statuses)
     }
 
+    /// Tries to acquire one lock, and with `wait` joins its queue if it is held. For a row, the
+    /// status also tells whether the row has changed since the transaction's snapshot.
     pub(super) fn lock(
         &mut self,
         context: &TxnContext,
@@ -266,35 +302,37 @@ impl ShardStore {
     fn claim_keys(&mut self, context: &TxnContext, write: &TableWrite) -> SqlResult<bool> {
         let table = Rc::clone(self.require_partition(&write.table)?.table());
         self.cache_own_writes(context, &write.table);
-        let deleted: BTreeSet<i64> =
-            write.rows.iter().filter(|(_, it)| it.row().is_none()).map(|(id, _)| *id).collect();
-        for (position, index) in table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
-            let keys = write.rows.iter().filter_map(|(_, it)| it.row()).map(|row| index.key(row));
-            let mut keys: Vec<Vec<Value>> =
-                keys.filter(|key| !key.iter().any(Value::is_null)).collect();
+        let deletions = write.rows.iter().filter(|(_, new)| new.row().is_none());
+        let deleted: BTreeSet<i64> = deletions.map(|(id, _)| *id).collect();
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique)
+        {
+            let new_rows = write.rows.iter().filter_map(|(_, new)| new.row());
+            // A key with a NULL never conflicts.
+            let mut keys: Vec<Vec<Value>> = new_rows
+                .map(|row| index.key(row))
+                .filter(|key| !key.iter().any(Value::is_null))
+                .collect();
             keys.sort();
+            // Uniqueness concerns the latest rows, even those that the snapshot does not see.
             let exists = self.with_table(context, &write.table, Timestamp::MAX, |view| {
                 for (count, key) in keys.iter().enumerate() {
                     report_write_progress(context.settings.budget, count)?;
-                    if view
-                        .look_up(position, key)?
-                        .iter()
-                        .any(|row| !deleted.contains(&row_id(row)))
-                    {
+                    let rows_with_key = view.look_up(position, key)?;
+                    if rows_with_key.iter().any(|row| !deleted.contains(&row_id(row))) {
                         return Ok(true);
                     }
                 }
                 Ok(false)
             })?;
-            if exists || keys.windows(2).any(|pair| pair[0] == pair[1]) {
+            let is_written_twice = keys.windows(2).any(|pair| pair[0] == pair[1]);
+            if exists || is_written_twice {
                 return Ok(false);
             }
             for key in keys {
                 let target =
                     LockTarget::Key { key, index: position, table: Rc::clone(&write.table) };
-                if self
-                    .state
-                    .locks
+                let locks = &mut self.state.locks;
+                if locks
                     .try_acquire(context.txn.id, &target, LockMode::Update, context.seq)
                     .is_err()
                 {
@@ -305,6 +343,8 @@ impl ShardStore {
         Ok(true)
     }
 
+    /// Builds the response to a successful write. With `commit`, the transaction also commits in
+    /// one phase, just after the closed timestamp.
     pub(super) fn complete_write(
         &mut self,
         context: &TxnContext,
@@ -323,6 +363,9 @@ impl ShardStore {
         )
     }
 
+    /// Votes to commit. From now on, reads that may see the transaction's writes wait for its
+    /// outcome.
+    ///
     /// The reported row counts anticipate the commit, because the client's next statement may be
     /// planned before the second phase has completed.
     fn prepare(&mut self, context: &TxnContext) -> ShardResponse {
@@ -339,10 +382,13 @@ impl ShardStore {
         ShardResponse::Receipt(Rc::new(Receipt { row_counts, ..Receipt::default() }))
     }
 
+    /// The sizes of these tables here, which gateways use as planner statistics.
     fn row_counts<'t>(&self, tables: impl Iterator<Item = &'t Rc<str>>) -> RowCounts {
-        let tables =
-            tables.filter_map(|it| Some((Rc::clone(it), self.partition(it)?.len() as u64)));
-        RowCounts { version: self.state.applied_commands, tables: tables.collect() }
+        let counts = tables.filter_map(|table| {
+            let row_count = self.partition(table)?.len() as u64;
+            Some((Rc::clone(table), row_count))
+        });
+        RowCounts { version: self.state.applied_commands, tables: counts.collect() }
     }
 
     /// Ends a transaction. Even an unknown one gets a record, which rejects its delayed commands.
@@ -371,6 +417,7 @@ impl ShardStore {
         ShardResponse::Receipt(receipt)
     }
 
+    /// Moves the transaction's writes into the tables, and records each in the version history.
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
         for table in txn.tables() {
             for (row_id, write) in txn.writes(table) {
@@ -387,8 +434,10 @@ impl ShardStore {
         }
     }
 
+    /// Carries out the schema change that the transaction has staged, if any, and adds the rows
+    /// that it has imported.
     fn commit_schema(&mut self, txn: &ShardTxn, effects: &mut Effects) {
-        let Some((version, ops)) = &txn.staged_schema else { return };
+        let Some(StagedSchema { version, ops }) = &txn.staged_schema else { return };
         self.state.schema_version = *version;
         for op in ops {
             effects.rows_processed += self.apply_schema_op(op) as u64;

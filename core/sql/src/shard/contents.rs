@@ -1,20 +1,24 @@
 //! Enumerates the user data in messages and stores, for checkers that trace where it goes.
+//!
+//! Each `visit_values` calls its visitor with slices of values. The visitor also gets the name of
+//! the table if the slice is one of that table's rows, and `None` for anything else, such as a key,
+//! a result row or a constant in a plan.
 
 use super::{Change, LockTarget, SchemaOp, ShardRequest, ShardResponse, ShardStore, TransferBatch};
-use crate::metadata::MetadataRequest;
+use crate::metadata::{MetadataRequest, WrittenRow};
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::contents::{ValueVisitor, visit_constants};
 use shardlab_sql_value::Value;
 
 impl MetadataRequest {
-    /// The catalog of a schema change is left to [`Catalog::visit_values`].
+    /// Skips the new catalog of a schema change, which has a `visit_values` of its own.
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
         match self {
             Self::Certify { reads, writes, .. } => {
                 reads.iter().for_each(|lock| lock.visit_values(visit));
-                for (table, row) in writes {
-                    visit(Some(table), row.as_deref().unwrap_or_default());
+                for WrittenRow { table, image } in writes {
+                    visit(Some(table), image.as_deref().unwrap_or_default());
                 }
             }
             Self::Heartbeat(report) => {
@@ -44,7 +48,7 @@ impl Change {
 }
 
 impl ShardRequest {
-    /// Of a plan, the constants are visited.
+    /// Includes the constants in a plan, which may be user data too.
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
         match self {
             Self::Run { fragment, inputs, .. } => {

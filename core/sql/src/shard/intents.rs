@@ -1,4 +1,9 @@
-//! The uncommitted state of one transaction on one shard.
+//! The uncommitted state of one transaction on one shard, chiefly its write intents.
+//!
+//! Intents stay apart from the table until the commit, so other transactions never see them and an
+//! abort has nothing to undo. Each carries the sequence number of its command, which allows a
+//! partial rollback. For example, a transaction writes a row under number 1, sets a savepoint and
+//! writes the row again under 2. Both intents are kept, so that rolling back 2 exposes the first.
 
 use super::read_view::Overlay;
 use super::wire::{ITEM_BYTES, row_bytes};
@@ -11,34 +16,56 @@ use shardlab_sql_query::catalog::Table;
 use shardlab_sql_value::Row;
 use smallvec::SmallVec;
 
-/// A transaction's writes to one row with their sequence numbers, oldest first. Overwritten ones
-/// are kept, because a rollback to a savepoint may expose them again.
-type IntentChain = SmallVec<[(u32, RowWrite); 1]>;
+/// An uncommitted write to one row, with the sequence number of the command that made it.
+#[derive(Clone, Debug)]
+struct Intent {
+    seq: u32,
+    write: RowWrite,
+}
 
-/// Fewer intents are indexed anew by each statement that reads their table.
+/// A transaction's writes to one row, oldest first.
+type IntentChain = SmallVec<[Intent; 1]>;
+
+/// The number of written rows in a table from which the transaction caches their overlay. With
+/// fewer, each statement that reads the table builds it anew.
 const MIN_CACHED_INTENTS: usize = 32;
 
+/// A transaction's latest command, which the shard remembers in order to answer retransmissions.
+#[derive(Clone, Debug)]
+pub(super) struct LastCommand {
+    pub(super) seq: u32,
+    pub(super) response: ShardResponse,
+}
+
+/// The steps of a schema change, which take effect when its transaction commits.
+#[derive(Clone, Debug)]
+pub(super) struct StagedSchema {
+    /// The version of the new catalog.
+    pub(super) version: Timestamp,
+    pub(super) ops: Vec<SchemaOp>,
+}
+
+/// A transaction that is active on a shard. Its locks are in the shard's lock table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShardTxn {
     pub(super) txn: TxnRef,
     /// By table and row ID.
     intents: BTreeMap<Rc<str>, BTreeMap<i64, IntentChain>>,
-    /// Indexed copies of `intents`, without which a long transaction would take quadratic time.
+    /// By table, an indexed copy of the intents for reads to use. Without this cache, a long
+    /// transaction would take quadratic time.
     overlays: BTreeMap<Rc<str>, Rc<Overlay>>,
-    /// The rows locked for writing, with the locks' sequence numbers. A statement locks all its rows
-    /// before writing any, but uniqueness checks wait as if it wrote them one by one.
+    /// The rows locked for writing, with the locks' sequence numbers. A statement locks all its
+    /// rows before writing any, but uniqueness checks wait as if it wrote them one by one.
     pub(super) write_locks: BTreeMap<LockTarget, u32>,
     pub(super) rolled_back: SeqSet,
     /// The gateway has sent a write, even if a blocked one, and so will ask this shard to prepare.
     pub(super) was_sent_writes: bool,
-    /// Set by the prepare phase. The commit timestamp will be later.
+    /// The shard's closed timestamp at the prepare phase. The commit timestamp will be later.
     pub(super) prepared_at: Option<Timestamp>,
-    /// The sequence number and response of the latest command, for answering retransmissions.
-    pub(super) last_command: Option<(u32, ShardResponse)>,
+    pub(super) last_command: Option<LastCommand>,
     /// Rows that resharding has copied here, by table and row ID.
     pub(super) imported: BTreeMap<Rc<str>, BTreeMap<i64, Row>>,
-    /// The catalog version of a prepared schema change, and its steps.
-    pub(super) staged_schema: Option<(Timestamp, Vec<SchemaOp>)>,
+    pub(super) staged_schema: Option<StagedSchema>,
 }
 
 impl ShardTxn {
@@ -50,14 +77,16 @@ impl ShardTxn {
         let chains = self.intents.entry(Rc::clone(&write.table)).or_default();
         for (row_id, row) in &write.rows {
             let chain = chains.entry(*row_id).or_default();
-            chain.retain(|(written, _)| *written != seq);
-            chain.push((seq, row.clone()));
+            // Within one command, the last write to a row replaces the earlier ones.
+            chain.retain(|intent| intent.seq != seq);
+            chain.push(Intent { seq, write: row.clone() });
         }
         if let Some(overlay) = self.overlays.get_mut(&write.table).map(Rc::make_mut) {
             write.rows.iter().for_each(|(row_id, write)| overlay.set(*row_id, write.row()));
         }
     }
 
+    /// Builds the table's entry in `overlays`, if the transaction has written enough rows to it.
     pub(super) fn cache_overlay(&mut self, table: &Rc<Table>) {
         let name = table.name.as_str();
         if self.intents.get(name).is_some_and(|it| it.len() >= MIN_CACHED_INTENTS)
@@ -69,7 +98,7 @@ impl ShardTxn {
         }
     }
 
-    /// The cached equivalent of `writes_except`.
+    /// The cached overlay for `writes_except(table, rolled_back)`, if there is one.
     pub(super) fn overlay(&self, table: &str, rolled_back: &SeqSet) -> Option<&Rc<Overlay>> {
         self.overlays.get(table).filter(|_| *rolled_back == self.rolled_back)
     }
@@ -90,7 +119,7 @@ impl ShardTxn {
         self.write_locks.retain(|_, seq| !rolled_back.contains(*seq));
         for chains in self.intents.values_mut() {
             chains.retain(|_, chain| {
-                chain.retain(|(seq, _)| !rolled_back.contains(*seq));
+                chain.retain(|intent| !rolled_back.contains(intent.seq));
                 !chain.is_empty()
             });
         }
@@ -109,33 +138,37 @@ impl ShardTxn {
         self.intents.get(table).is_some_and(|chains| chains.contains_key(&row_id))
     }
 
+    /// Whether the transaction has written the row, or has locked it in order to.
     pub(super) fn is_writing(&self, table: &str, row_id: i64) -> bool {
         self.has_written(table, row_id)
             || self.write_locks.contains_key(&LockTarget::Row { row_id, table: table.into() })
     }
 
-    /// The latest write to each row of a table.
+    /// The latest write to each row of a table, by row ID.
     pub(super) fn writes(&self, table: &str) -> impl Iterator<Item = (i64, &RowWrite)> {
         self.writes_except(table, &self.rolled_back)
     }
 
-    /// Like `writes`, for a read that may have overtaken a `Release` command.
+    /// Like `writes`, but ignores the sequence numbers in `rolled_back`. A read brings its own set,
+    /// because it may have overtaken the `Release` command that tells the shard.
     pub(super) fn writes_except(
         &self,
         table: &str,
         rolled_back: &SeqSet,
     ) -> impl Iterator<Item = (i64, &RowWrite)> {
         self.intents.get(table).into_iter().flatten().filter_map(|(row_id, chain)| {
-            let (_, write) = chain.iter().rfind(|(seq, _)| !rolled_back.contains(*seq))?;
-            Some((*row_id, write))
+            let latest = chain.iter().rfind(|intent| !rolled_back.contains(intent.seq))?;
+            Some((*row_id, &latest.write))
         })
     }
 
+    /// The simulated size of this state.
     pub(super) fn bytes(&self) -> u64 {
         let intents =
             self.tables().flat_map(|table| self.writes(table)).filter_map(|(_, it)| it.row());
         let imported = self.imported.values().flat_map(BTreeMap::values);
-        let staged = self.staged_schema.iter().flat_map(|(_, ops)| ops).flat_map(SchemaOp::rows);
+        let staged =
+            self.staged_schema.iter().flat_map(|staged| &staged.ops).flat_map(SchemaOp::rows);
         ITEM_BYTES + intents.chain(imported).chain(staged).map(|row| row_bytes(row)).sum::<u64>()
     }
 }

@@ -1,7 +1,13 @@
 //! The columns of the catalog that one shard lacks during a rolling schema change.
 //!
-//! Rows have the same layout on all shards. A column that a shard lacks keeps its slot there, like
-//! a dropped attribute in PostgreSQL, and the shard rejects every statement that names it.
+//! An operator can add a column to the catalog with `ALTER TABLE ... RESERVE COLUMN`, and then to
+//! one shard at a time with `ON SHARD s0 ALTER TABLE ... ADD COLUMN`. Dropping works shard by shard
+//! too. In between, a statement that names the column succeeds on some shards and fails on others,
+//! as it would on separately managed databases.
+//!
+//! Rows still have the same layout on all shards. A column that a shard lacks keeps its slot there,
+//! like a dropped attribute in PostgreSQL, and the shard merely rejects the statements that name
+//! it.
 
 use super::{ShardRequest, ShardStore};
 use alloc::format;
@@ -13,6 +19,7 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// The end of the error message for a column that the catalog has and the shard lacks.
 pub const MISSING_ON_SHARD: &str = "does not exist on this shard";
 
+/// Identifies a column by name rather than by position, which DROP COLUMN would change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ColumnName {
     pub table: String,
@@ -25,12 +32,16 @@ impl ColumnName {
     }
 }
 
+/// The reason why a shard lacks a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Absence {
+    /// The column has yet to be added here.
     Reserved,
+    /// The column was dropped here. It cannot be added again, since its old values would reappear.
     Dropped,
 }
 
+/// Whether the request scans or writes the table.
 fn accesses(request: &ShardRequest, table: &str) -> bool {
     let scans = |fragment: &PhysicalPlan| {
         let mut found = false;
@@ -46,6 +57,7 @@ fn accesses(request: &ShardRequest, table: &str) -> bool {
 }
 
 impl ShardStore {
+    /// Fails if the statement names a column that this shard lacks, and the request uses its table.
     pub(super) fn check_columns(
         &self,
         named: &[TableColumn],
@@ -64,7 +76,8 @@ impl ShardStore {
         Ok(())
     }
 
-    /// Idempotent, so that a client can retry after an unknown outcome.
+    /// Adds the column to this shard if `exists` is set, and drops it otherwise. Both are
+    /// idempotent, so that a client can retry after an unknown outcome.
     pub(super) fn alter_column(&mut self, name: &ColumnName, exists: bool) -> SqlResult<()> {
         let absent = &mut self.state.absent_columns;
         if !exists {

@@ -1,7 +1,16 @@
-//! Shard storage and row placement.
+//! A shard: the rows of one part of the database, and the transactions in progress on them.
 //!
-//! The gateway and a shard communicate only through `ShardRequest` and `ShardResponse` values,
-//! independent of any transport.
+//! [`ShardStore`] is a deterministic state machine, so a driver can replicate it by applying the
+//! same commands to every copy. A gateway communicates with it only through the [`ShardRequest`]
+//! and [`ShardResponse`] values of `wire`. The crate root defines the terms.
+//!
+//! - `store` defines the state. The committed rows are in `partition` and `time_partitions`, and
+//!   the uncommitted ones in `intents`.
+//! - `reads` serves snapshot reads, through the views of `read_view`.
+//! - `commands` locks, writes and commits. `modify` runs a whole UPDATE or DELETE.
+//! - `transfer` copies a whole shard to another Raft group, whereas `relocation` copies some rows
+//!   to other shards. `local_schema` lets the columns of one shard differ from the catalog.
+//! - `contents` and `reference` give checkers access to the data.
 
 mod commands;
 mod contents;
@@ -18,14 +27,17 @@ mod time_partitions;
 mod transfer;
 mod wire;
 
-pub use commands::{Effects, RowLock};
+pub use commands::{AppliedCommand, Effects, RowLock};
 pub use local_schema::{ColumnName, MISSING_ON_SHARD};
 pub use modify::Modification;
 pub use partition::TablePartition;
 pub use read_view::{ReadView, TableReadView};
+pub use reads::ServedRead;
+pub use reference::RowImages;
+pub(crate) use relocation::IndexOfTable;
 pub use relocation::Relocation;
 pub use store::{ShardStore, TxnState};
-pub use transfer::{TransferBatch, TransferCursor};
+pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub use wire::{
     Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, RowWrite,
     SchemaOp, ShardRequest, ShardResponse, TableWrite, WireSize,

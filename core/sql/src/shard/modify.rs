@@ -1,4 +1,15 @@
-//! UPDATE and DELETE pushed down to a shard, which finds, locks and writes the rows in one command.
+//! Runs an UPDATE or DELETE that the gateway has pushed down (see `gateway::dml::pushdown`).
+//!
+//! In one command, the shard finds the target rows at the transaction's snapshot, locks them in row
+//! ID order and records their new versions as write intents. A row may have changed since the
+//! snapshot. Under READ COMMITTED the shard then rechecks it at its latest version, and at stricter
+//! levels the statement fails. The crate root defines these terms.
+//!
+//! For example, `UPDATE t SET n = n + 1 WHERE id = 7` finds n = 5 at its snapshot, but another
+//! transaction has since committed n = 8. The recheck finds 8, so the shard writes 9.
+//!
+//! A statement that spans several shards neither waits nor rechecks here, because only the gateway
+//! can keep its locks in order. The shard answers `Conflict`, and the gateway takes over.
 
 use super::partition::report_write_progress;
 use super::{
@@ -16,11 +27,14 @@ use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
 use shardlab_sql_value::{Row, SqlResult, Value};
 
+/// An UPDATE or DELETE in the form in which a shard executes it.
 #[derive(Clone, Debug)]
 pub struct Modification {
     pub table: Rc<Table>,
-    /// Yields the target rows. For an UPDATE, the row ID is followed by the assigned values.
+    /// The query for the target rows. Each holds old values and the row ID. For an UPDATE, the
+    /// assigned values follow, and then any joined columns that RETURNING needs.
     pub(crate) fragment: PhysicalPlan,
+    /// The position of the row ID in the rows of `fragment`.
     pub(crate) row_id_position: usize,
     /// The columns that an UPDATE assigns; `None` for a DELETE.
     pub assigned: Option<Vec<usize>>,
@@ -78,6 +92,7 @@ impl Modification {
 }
 
 impl ShardStore {
+    /// Executes the statement. Nothing is written unless all target rows could be locked.
     pub(super) fn modify(
         &mut self,
         context: &TxnContext,
@@ -88,13 +103,14 @@ impl ShardStore {
         let mode =
             if modification.assigned.is_some() { LockMode::NoKeyUpdate } else { LockMode::Update };
         let mut rows = self.target_rows(context, modification, effects)?;
+        // Lock the rows, and collect the IDs of those that have changed since the snapshot.
         let mut changed = Vec::new();
         for row_id in rows.iter().map(|row| modification.row_id(row)) {
             let target = LockTarget::Row { row_id, table: Rc::clone(&table) };
             let status = self.lock(
                 context,
                 &LockRequest { target, mode, seq: context.seq, is_for_write: true },
-                modification.is_single_shard,
+                /* wait */ modification.is_single_shard,
                 effects,
             );
             let is_blocked = !status.blockers.is_empty();
@@ -103,10 +119,12 @@ impl ShardStore {
                 _ if !modification.is_single_shard => return Ok(ShardResponse::Conflict),
                 Some(change) if !modification.is_read_committed => return Err(change.error()),
                 _ if is_blocked => return Ok(ShardResponse::Blocked(status.blockers)),
+                // Only the gateway can follow a row to another shard.
                 Some(ConcurrentChange::Moved(_)) => return Ok(ShardResponse::Conflict),
                 _ => changed.push(row_id),
             }
         }
+        // Recheck the changed rows. Those that no longer match the query drop out.
         if !changed.is_empty() {
             let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
             let recheck = TxnContext {
@@ -118,6 +136,7 @@ impl ShardStore {
                 self.target_rows(&recheck, modification, effects)?.into_iter().filter(is_changed),
             );
         }
+        // Compute the new versions and record them.
         let mut receipt = Receipt { modified_rows: rows.len(), ..Receipt::default() };
         let memory = self.memory_allowance(context);
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };

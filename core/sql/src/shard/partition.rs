@@ -1,26 +1,28 @@
 //! The latest committed rows of one table on one shard, with their B-tree indexes.
 //!
 //! The trees are persistent, so Raft snapshots and simulation checkpoints share unchanged rows.
+//!
+//! A table with time partitions keeps its rows in one child `TablePartition` for each range of time
+//! (see `time_partitions`). Methods named `own_*` ignore the children, and those named `pruned_*`
+//! visit only the children in a given range. Iterators yield the entries of the trees, as pairs of
+//! a key and a row.
 
 use super::time_partitions::Children;
-use shardlab_sql_query::storage::chunk::{Chunk, ChunkCache};
-use shardlab_sql_query::storage::row_id;
-
-use shardlab_sql_query::catalog::{Index, Table};
-use shardlab_sql_value::SqlState;
-
-use shardlab_sql_query::executor::report_progress;
-use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
-use shardlab_sql_value::{Row, SqlError, SqlResult, Value};
-
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::{Bound, Range};
 use shardlab_base::BudgetRef;
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::report_progress;
+use shardlab_sql_query::storage::chunk::{Chunk, ChunkCache};
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 use shardlab_storage::{CowTree, OrderedStore};
 
-/// The indexed values and the row ID. The first value is inline, which saves cache misses.
+/// The key of an index entry: the indexed values, and the row ID to keep equal ones apart. The
+/// first value is stored inline, which saves cache misses in comparisons.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct IndexKey {
     first: Value,
@@ -29,7 +31,8 @@ pub(crate) struct IndexKey {
 }
 
 impl IndexKey {
-    /// Without values, the key precedes all others of the same or a higher row ID.
+    /// A key with fewer values than its index precedes all entries that begin with those values, so
+    /// it can serve as the start of a range scan.
     fn new<'v>(values: impl Iterator<Item = &'v Value>, row_id: i64) -> Self {
         let mut values = values.cloned().peekable();
         let first = values.next().unwrap_or(Value::Null);
@@ -47,7 +50,7 @@ pub struct TablePartition {
     table: Rc<Table>,
     /// Rows by ID. The ID is also each row's last value.
     rows: CowTree<i64, Row>,
-    /// Parallel to `table.indexes`.
+    /// One tree for each entry of `table.indexes`, in the same order.
     indexes: Vec<CowTree<IndexKey, Row>>,
     /// Holds all rows of a table with time partitions, whose `rows` and `indexes` stay empty.
     pub(super) children: Children,
@@ -106,6 +109,7 @@ impl TablePartition {
         &self.table
     }
 
+    /// The rows from `row_id` on, in row ID order.
     pub(super) fn rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, &Row)> {
         self.pruned_rows_from(ALL_PARTITIONS, row_id)
     }
@@ -127,7 +131,8 @@ impl TablePartition {
         own.or_else(|| self.children.all().rev().find_map(|child| child.row(row_id)))
     }
 
-    /// Builds column vectors. A shared partition is copied only if some are missing.
+    /// Builds the columnar copies of these columns. Takes the `Rc`, so that a partition that is
+    /// shared with a checkpoint is cloned only if some copies are missing.
     pub(super) fn materialize(this: &mut Rc<Self>, columns: &[usize]) {
         if !this.chunks.is_materialized(this.rows.len() as usize, columns) {
             let Self { chunks, rows, .. } = Rc::make_mut(this);
@@ -188,7 +193,8 @@ impl TablePartition {
         self.pruned_index_range(ALL_PARTITIONS, index, prefix, low, high)
     }
 
-    /// The entries are ordered only within each time partition.
+    /// Like `index_range`, but only for the time partitions in `time_range`. The entries are
+    /// ordered only within each of those.
     pub(super) fn pruned_index_range<'p>(
         &'p self,
         time_range: Range<i64>,
@@ -217,13 +223,12 @@ impl TablePartition {
             ));
         };
         let start_key = IndexKey::new(prefix.iter().chain(low), i64::MIN);
-        Ok(rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, row)).take_while(
-            move |(key, _)| {
-                let mut values = key.values();
-                prefix.iter().all(|it| values.next() == Some(it))
-                    && high.is_none_or(|high| values.next().is_some_and(|it| it <= high))
-            },
-        ))
+        let entries = rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, row));
+        Ok(entries.take_while(move |(key, _)| {
+            let mut values = key.values();
+            let has_prefix = prefix.iter().all(|expected| values.next() == Some(expected));
+            has_prefix && high.is_none_or(|high| values.next().is_some_and(|value| value <= high))
+        }))
     }
 
     /// Inserts, updates or deletes a row without checking constraints, and returns the old version.
@@ -242,6 +247,7 @@ impl TablePartition {
         self.bytes = self.bytes + new.map_or(0, row_bytes) - old.as_ref().map_or(0, row_bytes);
         for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
             let new = new.filter(|row| index.includes_row(row));
+            // If the new entry has overwritten one, the key is unchanged and the old entry is gone.
             let overwritten =
                 new.and_then(|new| entries.put((index_key(index, new), Rc::clone(new))));
             if let (Some(old), None) = (&old, overwritten)
@@ -274,9 +280,9 @@ impl TablePartition {
 
     /// Deletes the rows that do not belong on `shard`, and returns the number of rows examined.
     pub(super) fn prune(&mut self, shard: usize, shard_count: usize) -> usize {
-        let foreign =
-            self.rows().filter(|row| !self.table.shards_holding(row, shard_count).contains(&shard));
-        let (foreign, examined): (Vec<i64>, _) = (foreign.map(row_id).collect(), self.len());
+        let examined = self.len();
+        let belongs_here = |row: &Row| self.table.shards_holding(row, shard_count).contains(&shard);
+        let foreign: Vec<i64> = self.rows().filter(|row| !belongs_here(row)).map(row_id).collect();
         for row_id in foreign {
             self.replace(row_id, None);
         }

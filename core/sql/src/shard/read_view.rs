@@ -1,5 +1,13 @@
-//! Read views: the latest committed rows, overlaid with older versions and the transaction's own
-//! writes.
+//! Presents a shard's tables to the executor as one statement should see them.
+//!
+//! A shard stores only the latest committed rows in its trees, but a statement must see its
+//! snapshot and its transaction's own writes. Copying a table for that would be too slow. The few
+//! rows that differ go into an *overlay* instead, and a scan merges the overlay with the *base*
+//! table. `reads` decides what the overlay contains.
+//!
+//! For example, the base has rows 1, 2 and 3. Since the snapshot, row 2 was updated and row 3
+//! inserted. The overlay hides both and holds the old version of row 2, so a scan yields row 1 from
+//! the base and row 2 from the overlay.
 
 use super::ShardStore;
 use super::partition::TablePartition;
@@ -19,6 +27,7 @@ use shardlab_sql_value::{Row, SqlResult, Value};
 /// Versions that replace the latest committed ones, by row ID. `None` hides the row.
 pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<&'r Row>>;
 
+/// The rows of one table that a statement sees differently from their latest committed versions.
 #[derive(Clone, Debug)]
 pub(super) struct Overlay {
     /// IDs of the overridden base rows.
@@ -32,6 +41,7 @@ impl Overlay {
         Self { hidden_row_ids: BTreeSet::new(), partition: TablePartition::empty(Rc::clone(table)) }
     }
 
+    /// Replaces the base row with this ID by `row`, or hides it if `row` is `None`.
     pub(super) fn set(&mut self, row_id: i64, row: Option<&Row>) {
         self.hidden_row_ids.insert(row_id);
         self.partition.replace(row_id, row);
@@ -47,7 +57,8 @@ impl Overlays {
         self.0.contains_key(table)
     }
 
-    /// The rows in `own_writes` take precedence over `overrides`.
+    /// Adds the overlay for a table. `own_writes` is the transaction's cached overlay, whose rows
+    /// take precedence over `overrides`.
     pub(super) fn insert(
         &mut self,
         table: &Rc<Table>,
@@ -69,7 +80,8 @@ impl Overlays {
 pub struct ReadView<'s> {
     pub(super) store: &'s ShardStore,
     pub(super) overlays: &'s Overlays,
-    /// Like `overlays`, but leaving the rechecked rows at their latest version.
+    /// Set during a recheck. Like `overlays`, but leaves the rechecked rows at their latest
+    /// version.
     pub(super) recheck_overlays: Option<&'s Overlays>,
 }
 
@@ -83,6 +95,8 @@ pub struct TableReadView<'s> {
 }
 
 impl<'s> ReadView<'s> {
+    /// A recheck sees newer rows only in the scans whose rows the statement locks. Any other scan,
+    /// such as that of a subquery, keeps to the snapshot.
     fn for_role(self, role: ScanRole) -> Self {
         match (role, self.recheck_overlays) {
             (ScanRole::Locked, Some(overlays)) => Self { overlays, ..self },
@@ -154,6 +168,7 @@ fn merge_scan<'r, K: Ord + 'r>(
 }
 
 impl TableReadView<'_> {
+    /// The rows that have `key` in the index at position `index`.
     pub(super) fn look_up(&self, index: usize, key: &[Value]) -> SqlResult<Vec<Row>> {
         let mut found = Vec::new();
         self.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {

@@ -1,4 +1,17 @@
-//! Snapshot reads, and the conditions under which a request must wait.
+//! Serves snapshot reads, and decides when a request must wait for another transaction.
+//!
+//! The tables hold the latest committed rows, and the version history holds the before image of
+//! each recent change. To read at a snapshot, the shard undoes the later changes in an overlay (see
+//! `read_view`), and adds the transaction's own write intents. If a row went from a to b at
+//! timestamp 12 and to c at 15, a read at 10 sees a, the before image of the first later change.
+//!
+//! The intents of other transactions are normally ignored, because they will commit after the
+//! snapshot. A prepared transaction is the exception. If it prepared here when the closed timestamp
+//! was 8, it may already have committed at 9 on its primary shard, and a read at 10 must see that.
+//! `must_wait` therefore holds back the reads that its writes could affect until the outcome
+//! arrives.
+//!
+//! The crate root defines the terms.
 
 use super::intents::ShardTxn;
 use super::read_view::{Overlays, ReadView, RowOverrides};
@@ -21,18 +34,23 @@ use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlResult};
 
+/// The result of `ShardStore::read`.
+#[derive(Clone, Debug)]
+pub struct ServedRead {
+    pub response: ShardResponse,
+    /// The work that the read took, which the driver may charge as CPU time.
+    pub rows_processed: u64,
+}
+
 impl ShardStore {
     /// Whether the request depends on another transaction's next command. The caller must hold it
     /// back until this is false.
     #[must_use]
     pub fn must_wait(&self, context: &TxnContext, request: &ShardRequest) -> bool {
         if let ShardRequest::AwaitLock(blockers) = request {
-            return self
-                .state
-                .locks
-                .waits_for(context.txn.id)
-                .iter()
-                .eq(blockers.iter().map(|it| &it.id));
+            // The gateway must hear of any change of blockers, to update the deadlock detector.
+            let current_blockers = self.state.locks.waits_for(context.txn.id);
+            return current_blockers.iter().eq(blockers.iter().map(|blocker| &blocker.id));
         }
         self.other_txns(context).any(|other| self.depends_on(other, context, request))
     }
@@ -41,31 +59,44 @@ impl ShardStore {
         self.state.active.values().filter(|other| other.txn.id != context.txn.id)
     }
 
+    /// Whether the result of the request depends on how the transaction `other` ends.
     fn depends_on(&self, other: &ShardTxn, context: &TxnContext, request: &ShardRequest) -> bool {
+        // The request was planned with a catalog whose commit has not reached this shard yet.
         if other
             .staged_schema
             .as_ref()
-            .is_some_and(|(version, _)| *version == context.schema_version)
+            .is_some_and(|staged| staged.version == context.schema_version)
         {
             return true;
         }
-        // A prepared transaction may already have committed at its primary.
+        // A prepared transaction may already have committed at its primary. Local transactions and
+        // rechecks read the latest rows, so they would see that commit whatever its timestamp.
         let is_prepared = other.prepared_at.is_some();
-        let may_be_visible = other.prepared_at.is_some_and(|at| {
-            at < context.snapshot || context.txn.id.is_local() || !context.recheck_rows.is_empty()
-        }) && !context.settings.bugs.read_past_prepared;
+        let reads_latest = context.txn.id.is_local() || !context.recheck_rows.is_empty();
+        let may_be_visible = other
+            .prepared_at
+            .is_some_and(|prepared_at| prepared_at < context.snapshot || reads_latest)
+            && !context.settings.bugs.read_past_prepared;
         match request {
-            ShardRequest::Run { fragment, .. } => may_be_visible && self.scans_writes_of(other, fragment, context),
-            ShardRequest::Modify(modification) => may_be_visible && self.scans_writes_of(other, &modification.fragment, context),
-            ShardRequest::Changes { table, .. } => may_be_visible && other.writes(table).next().is_some(),
+            ShardRequest::Run { fragment, .. } => {
+                may_be_visible && self.scans_writes_of(other, fragment, context)
+            }
+            ShardRequest::Modify(modification) => {
+                may_be_visible && self.scans_writes_of(other, &modification.fragment, context)
+            }
+            ShardRequest::Changes { table, .. } => {
+                may_be_visible && other.writes(table).next().is_some()
+            }
             ShardRequest::Export { .. } | ShardRequest::Verify { .. } => may_be_visible,
             ShardRequest::Probe { table, index, keys } if is_prepared => {
-                let Some(index) = self.partition(table).and_then(|it| it.table().indexes.get(*index)) else { return false };
+                let Some(partition) = self.partition(table) else { return false };
+                let Some(index) = partition.table().indexes.get(*index) else { return false };
                 self.images(other, table).any(|row| keys.contains(&index.key(row).into()))
             }
             // A row that is moving here is locked only on the shard that it left.
             ShardRequest::Lock { locks, .. } if is_prepared => locks.iter().any(|lock| {
-                matches!(&lock.target, LockTarget::Row { row_id, table } if other.has_written(table, *row_id))
+                let LockTarget::Row { row_id, table } = &lock.target else { return false };
+                other.has_written(table, *row_id)
                     && self.state.locks.holders(&lock.target).all(|holder| holder != other.txn.id)
             }),
             // Index entries and copies of reference rows are also locked on another shard, where
@@ -86,6 +117,8 @@ impl ShardStore {
         })
     }
 
+    /// Whether a row that `txn` has written may match a scan of `fragment`, before or after the
+    /// write.
     fn scans_writes_of(
         &self,
         txn: &ShardTxn,
@@ -102,7 +135,8 @@ impl ShardStore {
         overlaps
     }
 
-    /// Moves a local transaction's snapshot to the closed timestamp, which covers every commit here.
+    /// Moves a local transaction's snapshot to the closed timestamp, which covers every commit
+    /// here.
     pub(super) fn resolve_snapshot<'c>(&self, context: &'c TxnContext) -> Cow<'c, TxnContext> {
         if !context.txn.id.is_local() || context.settings.bugs.stale_local_snapshots {
             return Cow::Borrowed(context);
@@ -111,8 +145,8 @@ impl ShardStore {
         Cow::Owned(TxnContext { snapshot, conflict_snapshot: snapshot, ..context.clone() })
     }
 
-    /// Serves a read, and also returns the number of rows processed. Only caches are modified.
-    pub fn read(&mut self, context: &TxnContext, request: &ShardRequest) -> (ShardResponse, u64) {
+    /// Serves a read for which `must_wait` is false. Only caches are modified.
+    pub fn read(&mut self, context: &TxnContext, request: &ShardRequest) -> ServedRead {
         let context = &*self.resolve_snapshot(context);
         let meter = context.settings.meter();
         let response = self.check_context(context, request).and_then(|()| match request {
@@ -155,7 +189,7 @@ impl ShardStore {
                 .sum(),
             _ => meter.rows_processed(),
         };
-        (response.unwrap_or_else(ShardResponse::Failed), rows_processed)
+        ServedRead { response: response.unwrap_or_else(ShardResponse::Failed), rows_processed }
     }
 
     /// The stored rows that a query, UPDATE or DELETE would scan now; `None` for other requests.
@@ -175,19 +209,20 @@ impl ShardStore {
         Some(meter.into_scan_log())
     }
 
-    /// Rejects a transaction that the rest of the cluster has given up on.
+    /// Rejects a transaction that the rest of the cluster has given up on, or whose statement was
+    /// planned with another version of the catalog.
     pub(super) fn check_context(
         &self,
         context: &TxnContext,
         request: &ShardRequest,
     ) -> SqlResult<()> {
         let (state, id) = (&self.state, context.txn.id);
+        // Stale reads all have the ID zero, so only their snapshot can be too old.
         let is_expired =
             id < state.oldest_txn && id != TxnId::ZERO && !state.active.contains_key(&id);
-        if is_expired
-            || state.records.contains_key(&id)
-            || context.conflict_snapshot < state.oldest_snapshot
-        {
+        let has_ended = state.records.contains_key(&id);
+        let lacks_versions = context.conflict_snapshot < state.oldest_snapshot;
+        if is_expired || has_ended || lacks_versions {
             return Err(restart_error("its gateway lost contact with the controller"));
         }
         // A shard that resharding is about to add has no schema yet.
@@ -208,6 +243,8 @@ impl ShardStore {
         ids.iter().filter_map(|id| Some(self.state.active.get(id)?.txn.clone())).collect()
     }
 
+    /// Executes a plan fragment at the transaction's snapshot. `inputs` holds the outputs of
+    /// earlier stages, by stage index.
     pub(super) fn run(
         &mut self,
         context: &TxnContext,
@@ -252,6 +289,7 @@ impl ShardStore {
     /// budget. An amount in proportion to the shard's own data is added, so that a query does not
     /// fail merely because most of its rows are on one shard.
     pub(super) fn memory_allowance(&self, context: &TxnContext) -> MemoryBudget {
+        // A generous allowance for the values that a statement computes from each stored row.
         const BYTES_PER_STORED_ROW: u64 = 1024;
         let limit = context.settings.memory_limit;
         let share = (limit / context.fan_out.max(1) as u64).saturating_mul(2);
@@ -277,6 +315,7 @@ impl ShardStore {
         });
     }
 
+    /// The overlays for all tables that `fragment` scans.
     fn overlays(
         &mut self,
         context: &TxnContext,
@@ -317,6 +356,7 @@ impl ShardStore {
         for change in self.changes_after(table, snapshot) {
             overrides.entry(change.row_id).or_insert(change.before.as_ref());
         }
+        // A recheck reads its rows at their latest version, so their changes are not undone.
         let rechecked = context
             .recheck_rows
             .iter()
@@ -324,6 +364,7 @@ impl ShardStore {
         for row_id in rechecked.flat_map(|(_, row_ids)| row_ids) {
             overrides.remove(row_id);
         }
+        // Add the transaction's own writes, from its cached overlay if that is usable.
         let mut cached = None;
         if let Some(txn) = self.state.active.get(&context.txn.id) {
             let mut hidden = context.rolled_back.clone();
@@ -360,6 +401,7 @@ impl ShardStore {
         )
     }
 
+    /// Looks up the latest rows with these keys, whether or not the snapshot sees them.
     fn probe(
         &self,
         context: &TxnContext,
@@ -381,6 +423,8 @@ impl ShardStore {
         })
     }
 
+    /// The latest commit to a row that the transaction's `conflict_snapshot` does not see. `None`
+    /// if there is none, or if the transaction has written the row since.
     pub(super) fn concurrent_change(
         &self,
         context: &TxnContext,

@@ -1,4 +1,6 @@
-//! Direct access to the shard of a checker's reference database.
+//! Direct access to the rows of a shard, bypassing transactions. Checkers use it to fill and
+//! inspect the reference database on which they replay statements (see
+//! `gateway::cluster::reference`).
 
 use super::ShardStore;
 use super::partition::report_write_progress;
@@ -6,8 +8,17 @@ use super::store::unknown_table;
 use shardlab_base::BudgetRef;
 use shardlab_sql_value::{Row, SqlResult};
 
+/// A row before and after a write.
+#[derive(Clone, Copy, Debug)]
+pub struct RowImages<'r> {
+    /// `None` for an insert.
+    pub before: Option<&'r Row>,
+    /// `None` for a delete.
+    pub after: Option<&'r Row>,
+}
+
 impl ShardStore {
-    /// Returns the table's new row count.
+    /// Stores each row under its ID, or deletes that ID for `None`. Returns the new row count.
     pub(crate) fn overwrite_rows(
         &mut self,
         table: &str,
@@ -23,9 +34,12 @@ impl ShardStore {
     }
 
     /// The before and after image of each uncommitted write to a table.
-    pub fn intents(&self, table: &str) -> impl Iterator<Item = (Option<&Row>, Option<&Row>)> {
+    pub fn intents(&self, table: &str) -> impl Iterator<Item = RowImages<'_>> {
         let writes = self.state.active.values().flat_map(move |txn| txn.writes(table));
         let partition = self.partition(table);
-        writes.map(move |(row_id, write)| (partition.and_then(|it| it.row(row_id)), write.row()))
+        writes.map(move |(row_id, write)| RowImages {
+            before: partition.and_then(|partition| partition.row(row_id)),
+            after: write.row(),
+        })
     }
 }

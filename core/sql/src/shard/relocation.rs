@@ -1,4 +1,13 @@
-//! Copying rows between shards, for resharding and asynchronous indexes.
+//! The shard's side of copying rows to other shards, for resharding and asynchronous indexes.
+//!
+//! A `Relocation` says which copies a row needs, and on which shards. The gateway has each source
+//! shard *export* the rows that need any, a page at a time, and has the target shards *import* the
+//! copies (see `gateway::resharding`).
+//!
+//! Before the copies take effect, they are verified without being sent again. Each shard adds up a
+//! hash of every copy that its rows call for, and subtracts the hash of every copy that it has
+//! imported. For example, if row 7 moves from s0 to s4, then s0 reports its hash h and s4 reports
+//! -h. If the copy is missing, outdated or on the wrong shard, the reports do not add up to zero.
 
 use super::{ShardResponse, ShardStore};
 use crate::txn::TxnContext;
@@ -17,12 +26,27 @@ const PAGE_ROWS: u64 = 500;
 #[derive(Clone, Debug)]
 pub struct Relocation {
     pub source: Rc<Table>,
+    /// The number of shards in the cluster beforehand.
     pub(crate) source_shards: usize,
     /// The source with a new placement, or the backing table of `index`.
     pub(crate) target: Rc<Table>,
+    /// The number of shards in the cluster afterwards.
     pub(crate) target_shards: usize,
-    /// The global index whose entries are derived, with the definition of its table.
-    pub(crate) index: Option<(Rc<Table>, Index)>,
+    /// The global index whose entries are derived; `None` if the rows themselves are copied.
+    pub(crate) index: Option<IndexOfTable>,
+}
+
+/// An index, with the definition of the table that it indexes.
+#[derive(Clone, Debug)]
+pub(crate) struct IndexOfTable {
+    pub(crate) table: Rc<Table>,
+    pub(crate) index: Index,
+}
+
+/// A row of a relocation's target, and the shard that must receive it.
+pub(crate) struct RowCopy {
+    pub(crate) shard: usize,
+    pub(crate) row: Row,
 }
 
 impl Relocation {
@@ -31,16 +55,17 @@ impl Relocation {
         if self.source.is_reference() { 1 } else { self.source_shards }
     }
 
-    /// The copies to make of a source row, each with its shard. A row that stays needs none.
-    pub(crate) fn copies(&self, row: &Row) -> impl Iterator<Item = (usize, Row)> {
-        let (copy, present) = match &self.index {
-            Some((table, index)) => (index.global_entry(table, row), 0..0),
+    /// The copies to make of a source row. A shard that already holds the row needs none, and a row
+    /// that a partial index excludes has no entry to copy.
+    pub(crate) fn copies(&self, row: &Row) -> impl Iterator<Item = RowCopy> {
+        let (copy, current_shards) = match &self.index {
+            Some(IndexOfTable { table, index }) => (index.global_entry(table, row), 0..0),
             None => (Some(Rc::clone(row)), self.source.shards_holding(row, self.source_shards)),
         };
         let shards = self.target.shards_holding(row, self.target_shards);
         shards
-            .filter(move |shard| !present.contains(shard))
-            .filter_map(move |shard| Some((shard, copy.clone()?)))
+            .filter(move |shard| !current_shards.contains(shard))
+            .filter_map(move |shard| Some(RowCopy { shard, row: copy.clone()? }))
     }
 }
 
@@ -49,6 +74,7 @@ fn copy_checksum(table: &str, shard: usize, row: &Row) -> u64 {
 }
 
 impl ShardStore {
+    /// Scans up to `PAGE_ROWS` rows from `from_row_id` on, and returns those that need a copy.
     pub(super) fn export(
         &self,
         context: &TxnContext,
@@ -63,14 +89,17 @@ impl ShardStore {
                     return Ok(RowFlow::Stop);
                 }
                 scanned += 1;
-                rows.extend(relocation.copies(row).next().map(|_| Rc::clone(row)));
+                if relocation.copies(row).next().is_some() {
+                    rows.push(Rc::clone(row));
+                }
                 Ok(RowFlow::Continue)
             })
         })?;
         Ok(ShardResponse::Page { rows, scanned, next_row_id })
     }
 
-    /// The results of all shards add up to zero if every copy is complete and up to date.
+    /// Computes this shard's term of the checksum. `shard` is its own number, which it does not
+    /// store.
     pub(super) fn verify(
         &self,
         context: &TxnContext,
@@ -81,20 +110,21 @@ impl ShardStore {
         for relocation in relocations.iter().filter(|it| shard < it.shards_to_read()) {
             self.with_table(context, &relocation.source.name, context.snapshot, |view| {
                 view.scan(&mut |row| {
-                    for (target, copy) in relocation.copies(row) {
-                        sum =
-                            sum.wrapping_add(copy_checksum(&relocation.target.name, target, &copy));
+                    for copy in relocation.copies(row) {
+                        let checksum =
+                            copy_checksum(&relocation.target.name, copy.shard, &copy.row);
+                        sum = sum.wrapping_add(checksum);
                     }
                     Ok(RowFlow::Continue)
                 })
             })?;
         }
-        for (table, rows) in
-            self.state.active.get(&context.txn.id).iter().flat_map(|it| &it.imported)
-        {
-            sum = rows
-                .values()
-                .fold(sum, |sum, row| sum.wrapping_sub(copy_checksum(table, shard, row)));
+        if let Some(txn) = self.state.active.get(&context.txn.id) {
+            for (table, rows) in &txn.imported {
+                for row in rows.values() {
+                    sum = sum.wrapping_sub(copy_checksum(table, shard, row));
+                }
+            }
         }
         Ok(ShardResponse::Checksum(sum))
     }

@@ -1,7 +1,16 @@
 //! The replicated state of one shard: rows, old versions, locks and transaction records.
 //!
-//! **Invariant:** a transaction that is not yet prepared commits above `closed`. A read at or below
-//! that timestamp is therefore repeatable on any replica, once it has waited for the prepared ones.
+//! The tables hold only the latest committed version of each row. Each commit also appends its
+//! changes, with their before images, to the table's *history*, which serves both as an undo log
+//! for reads at older snapshots and as the change feed. Garbage collection trims the history and
+//! the transaction records once the metadata service reports that nobody needs them. For example,
+//! if the oldest running transaction began at 10 and no feed lags, the changes up to 10 can go.
+//!
+//! `commands` and `reads` implement the requests, and the crate root defines the terms.
+//!
+//! **Invariant:** a transaction that is not yet prepared commits above the closed timestamp. A read
+//! at or below that timestamp is therefore repeatable on any replica, once it has waited for the
+//! prepared ones.
 
 use super::intents::ShardTxn;
 use super::local_schema::{Absence, ColumnName};
@@ -18,6 +27,7 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// The recent changes of one table, by row ID.
 pub(super) type TableHistory = VersionHistory<i64, Timestamp, Rc<Change>>;
 
+/// One replica's copy of a shard, with that shard's part of every table.
 #[derive(Clone, Debug, Default)]
 pub struct ShardStore {
     /// The latest committed rows. Clones of the store share the tables that neither has changed.
@@ -28,23 +38,28 @@ pub struct ShardStore {
     pub row_at_a_time: bool,
 }
 
-/// Everything but rows and versions. A migration transfers it at cut-over.
+/// All state of a shard but its rows and their history. When the shard moves to another Raft group,
+/// this is sent last and in one piece (see `transfer`).
 #[derive(Clone, Debug, Default)]
 pub struct TxnState {
+    /// The transactions that have sent a command here and have not ended.
     pub(super) active: BTreeMap<TxnId, ShardTxn>,
     pub(super) locks: LockTable<LockTarget, TxnId>,
     pub(super) records: BTreeMap<TxnId, TxnRecord>,
+    /// The closed timestamp, which never decreases.
     pub(super) closed: Timestamp,
     /// Earlier snapshots may have lost versions to garbage collection.
     pub(super) oldest_snapshot: Timestamp,
     /// Earlier transactions may not start here, since their records may be gone.
     pub(super) oldest_txn: TxnId,
     pub(super) schema_version: Timestamp,
+    /// The columns of the catalog that this shard lacks (see `local_schema`).
     pub(super) absent_columns: BTreeMap<ColumnName, Absence>,
     /// The `Change::seq` of the latest change.
     pub(super) last_seq: u64,
     /// The highest `Change::seq` that garbage collection has removed.
     pub(super) collected_seq: u64,
+    /// The number of commands applied, by which gateways tell newer row counts from older ones.
     pub(super) applied_commands: u64,
 }
 
@@ -57,13 +72,14 @@ pub(super) struct TxnRecord {
 }
 
 impl TxnState {
+    /// The simulated size, for the disk and network models.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let items = self.locks.keys().len() + self.records.len();
         ITEM_BYTES * items as u64 + self.active.values().map(ShardTxn::bytes).sum::<u64>()
     }
 
-    /// For a planted bug.
+    /// Discards the locks, for the planted bug in which a moving shard loses them.
     #[must_use]
     pub fn without_locks(self) -> Self {
         Self { locks: LockTable::default(), ..self }
@@ -103,6 +119,7 @@ impl ShardStore {
         self.history.values().flat_map(|history| history.iter())
     }
 
+    /// The retained changes of a table that `snapshot` does not see, oldest first.
     pub(super) fn changes_after(
         &self,
         table: &str,
@@ -158,6 +175,7 @@ impl ShardStore {
         self.history.retain(|table, history| {
             Rc::make_mut(history).collect_garbage(horizon.for_table(table), |change| {
                 state.collected_seq = state.collected_seq.max(change.seq);
+                // An insert replaced no row, so removing its change drops no old version.
                 collected += u64::from(change.before.is_some());
             });
             history.oldest().is_some()
@@ -165,7 +183,7 @@ impl ShardStore {
         collected
     }
 
-    /// Returns the number of rows processed.
+    /// Carries out one step of a schema change, and returns the number of rows processed.
     pub(crate) fn apply_schema_op(&mut self, op: &SchemaOp) -> usize {
         match op {
             SchemaOp::Define(table) => {

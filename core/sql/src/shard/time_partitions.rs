@@ -1,4 +1,12 @@
-//! The time partitions of one table on one shard. Each has its own rows and indexes.
+//! The storage of a table with time partitions on one shard.
+//!
+//! `PARTITION BY RANGE (column) EVERY width` divides the rows into equal ranges of one column. Each
+//! range has its own rows and indexes, so a scan can skip the ranges that its conditions exclude,
+//! and old data can be dropped without visiting a row. Old partitions can also move to the *cold
+//! tier*, which stands for cheaper storage that is slower to read.
+//!
+//! For example, with a width of 10, the values 3, 12 and 17 are in the partitions that start at 0
+//! and 10. A scan for values above 15 visits only the second.
 
 use super::{ShardRequest, ShardStore, TablePartition};
 use alloc::collections::BTreeMap;
@@ -9,7 +17,8 @@ use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::Row;
 
-/// A partition is created by its first row, and stored as an unpartitioned table.
+/// The time partitions of a table, by the start of their range. A partition is created by its first
+/// row, and stored as an unpartitioned table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Children(BTreeMap<i64, Rc<TablePartition>>);
 
@@ -17,6 +26,7 @@ fn child_schema(table: &Table) -> Rc<Table> {
     Rc::new(Table { time_partitions: None, ..table.clone() })
 }
 
+/// The range of partitions that may hold a row which satisfies `conditions`.
 pub(super) fn prune(table: &Table, conditions: &[PhysicalExpr]) -> Range<i64> {
     table
         .time_partitions
@@ -41,6 +51,7 @@ impl Children {
         range: Range<i64>,
         row_id: i64,
     ) -> impl Iterator<Item = (&i64, &Row)> {
+        // A k-way merge: by row ID, each partition's next row and an iterator over its others.
         let mut heads = BTreeMap::new();
         for mut rest in self.range(range).map(|child| child.own_rows_from(row_id)) {
             heads.extend(rest.next().map(|(id, row)| (id, (row, rest))));
@@ -63,11 +74,13 @@ impl Children {
         old
     }
 
-    /// Returns the number of rows indexed or copied to the cold tier. Dropped rows are not visited.
+    /// Applies a new definition of the table, which may drop partitions or move them to the cold
+    /// tier. Returns the number of rows indexed or moved; dropped rows cost nothing.
     pub(super) fn set_schema(&mut self, old: &Table, new: &Table) -> usize {
         let Some((before, after)) = old.time_partitions.zip(new.time_partitions) else { return 0 };
         self.0 = self.0.split_off(&after.start);
-        let (schema, archived) = (child_schema(new), before.cold_before..after.cold_before);
+        let schema = child_schema(new);
+        let archived = before.cold_before..after.cold_before;
         let work = self.0.iter_mut().map(|(start, child)| {
             let copied = if archived.contains(start) { child.len() } else { 0 };
             copied + Rc::make_mut(child).set_schema(Rc::clone(&schema))

@@ -1,8 +1,16 @@
 //! Copies a whole shard to another Raft group while it is being written.
 //!
-//! Round 0 scans the latest rows. Later rounds send the retained changes in the order in which they
-//! were applied, which both repairs that scan and transfers the old versions. `TxnState` follows at
-//! cut-over.
+//! Stopping all writes for the whole copy would take too long, so the source sends batches in
+//! *rounds*. Round 0 scans the latest rows. Later rounds send the retained changes in the order in
+//! which they were applied, which both repairs that scan and transfers the old versions. Writes
+//! stop only for the *cut-over*, in which the last changes and the `TxnState` follow.
+//!
+//! For example, the scan starts after change 40 and copies row 1, which change 41 then updates. The
+//! next round sends the retained changes 38 to 41. The destination adds all four to its history,
+//! but applies only 41 to its rows.
+//!
+//! The copy starts over if the schema changes, or if garbage collection removes a change that the
+//! destination still needs.
 
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, SchemaOp, ShardStore, TxnState};
@@ -24,16 +32,32 @@ pub struct TransferCursor {
     schema_version: Option<Timestamp>,
     /// The scan reflects all changes up to this sequence number.
     scan_seq: u64,
-    /// The table and row ID at which the scan continues.
-    scan_position: Option<(Rc<str>, i64)>,
+    /// Where the scan continues; `None` if it is not in progress.
+    scan_position: Option<ScanPosition>,
     /// Changes up to this sequence number have been sent.
     sent_seq: u64,
 }
 
+/// A position in the scan of all tables, which proceeds by table name and then by row ID.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct ScanPosition {
+    table: Rc<str>,
+    row_id: i64,
+}
+
+/// A batch, and the cursor from which the next one follows.
+#[derive(Clone, Debug)]
+pub struct TransferStep {
+    pub batch: TransferBatch,
+    pub cursor: TransferCursor,
+}
+
+/// One message of a copy, which holds either scanned rows or changes.
 #[derive(Clone, Debug, Default)]
 pub struct TransferBatch {
     /// If set, the copy starts over with these empty tables.
     schema: Option<Vec<Rc<Table>>>,
+    /// The scanned rows, each with the name of its table.
     pub(super) rows: Vec<(Rc<str>, Row)>,
     pub(super) changes: Vec<Rc<Change>>,
     /// Changes up to this sequence number are sent only as old versions, and are not replayed.
@@ -41,6 +65,7 @@ pub struct TransferBatch {
 }
 
 impl Hash for TransferBatch {
+    /// Hashes only the sizes, since hashing every row of a shard would be slow.
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.schema.is_some(), self.rows.len(), self.changes.len()).hash(state);
     }
@@ -79,19 +104,22 @@ impl ShardStore {
         &self,
         cursor: &TransferCursor,
         max_bytes: u64,
-    ) -> Option<(TransferBatch, TransferCursor)> {
-        let (mut batch, mut cursor, state) =
-            (TransferBatch::default(), cursor.clone(), &self.state);
+    ) -> Option<TransferStep> {
+        let state = &self.state;
+        let mut batch = TransferBatch::default();
+        let mut cursor = cursor.clone();
         let copied_seq = cursor.scan_seq.max(cursor.sent_seq);
         if copied_seq > state.last_seq || cursor.schema_version > Some(state.schema_version) {
             return None;
         }
-        if cursor.schema_version != Some(state.schema_version) || state.collected_seq > copied_seq {
+        let has_current_schema = cursor.schema_version == Some(state.schema_version);
+        let has_missed_changes = state.collected_seq > copied_seq;
+        if !has_current_schema || has_missed_changes {
             batch.schema = Some(self.partitions.values().map(|it| Rc::clone(it.table())).collect());
             cursor = TransferCursor {
                 schema_version: Some(state.schema_version),
                 scan_seq: state.last_seq,
-                scan_position: Some((Rc::default(), i64::MIN)),
+                scan_position: Some(ScanPosition { table: Rc::default(), row_id: i64::MIN }),
                 ..TransferCursor::default()
             };
         }
@@ -104,23 +132,23 @@ impl ShardStore {
             cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
             cursor.round += u32::from(cursor.sent_seq == state.last_seq);
         }
-        Some((batch, cursor))
+        Some(TransferStep { batch, cursor })
     }
 
-    /// Returns the position of the first row that did not fit.
+    /// Adds the rows from `start` on to the batch, and returns the position of the first row that
+    /// did not fit.
     fn scan_into(
         &self,
         batch: &mut TransferBatch,
-        (first_table, first_row_id): &(Rc<str>, i64),
+        start: &ScanPosition,
         max_bytes: u64,
-    ) -> Option<(Rc<str>, i64)> {
+    ) -> Option<ScanPosition> {
         let mut bytes = 0;
-        for (table, partition) in self.partitions.range(Rc::clone(first_table)..) {
-            for (id, row) in
-                partition.rows_from(if table == first_table { *first_row_id } else { i64::MIN })
-            {
+        for (table, partition) in self.partitions.range(Rc::clone(&start.table)..) {
+            let first_row_id = if *table == start.table { start.row_id } else { i64::MIN };
+            for (id, row) in partition.rows_from(first_row_id) {
                 if bytes > max_bytes {
-                    return Some((Rc::clone(table), *id));
+                    return Some(ScanPosition { table: Rc::clone(table), row_id: *id });
                 }
                 bytes += row_bytes(row);
                 batch.rows.push((Rc::clone(table), Rc::clone(row)));
@@ -129,7 +157,8 @@ impl ShardStore {
         None
     }
 
-    /// Returns the sequence number up to which the batch is complete.
+    /// Adds the changes after `after_seq` to the batch, and returns the sequence number up to which
+    /// it is complete.
     fn changes_into(&self, batch: &mut TransferBatch, after_seq: u64, max_bytes: u64) -> u64 {
         let mut changes: Vec<&Rc<Change>> =
             self.changes().filter(|it| it.seq > after_seq).collect();
@@ -145,6 +174,7 @@ impl ShardStore {
         self.state.last_seq
     }
 
+    /// Whether the batches up to `cursor` contain all rows and changes of this shard.
     #[must_use]
     pub fn is_transferred(&self, cursor: &TransferCursor) -> bool {
         cursor.schema_version == Some(self.state.schema_version)
@@ -152,6 +182,7 @@ impl ShardStore {
             && cursor.sent_seq == self.state.last_seq
     }
 
+    /// Applies a batch at the destination.
     pub fn ingest(&mut self, batch: &TransferBatch) {
         if let Some(tables) = &batch.schema {
             *self = Self::default();
@@ -159,16 +190,19 @@ impl ShardStore {
                 self.apply_schema_op(&SchemaOp::Define(Rc::clone(table)));
             }
         }
-        let scanned = batch.rows.iter().map(|(table, row)| (table, row_id(row), Some(row)));
-        let replayed = batch.changes.iter().filter(|it| it.seq > batch.scan_seq);
-        for (table, row_id, row) in
-            scanned.chain(replayed.map(|it| (&it.table, it.row_id, it.after.row())))
-        {
+        for (table, row) in &batch.rows {
             if let Some(partition) = self.partition_mut(table) {
-                partition.replace(row_id, row);
+                partition.replace(row_id(row), Some(row));
             }
         }
-        batch.changes.iter().for_each(|change| self.record_change(Rc::clone(change)));
+        for change in &batch.changes {
+            if change.seq > batch.scan_seq
+                && let Some(partition) = self.partition_mut(&change.table)
+            {
+                partition.replace(change.row_id, change.after.row());
+            }
+            self.record_change(Rc::clone(change));
+        }
     }
 
     #[must_use]

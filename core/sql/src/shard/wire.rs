@@ -1,7 +1,5 @@
-//! Requests from gateways to shards, their responses, and their simulated sizes.
-//!
-//! A *read* changes nothing, so one replica can serve it. Every other request is a *command*, which
-//! all replicas apply in log order.
+//! Requests from gateways to shards, their responses, and their simulated sizes. The crate root
+//! defines the terms.
 
 use super::{ColumnName, Modification, Relocation};
 use crate::txn::{Outcome, Timestamp, TxnId, TxnRef};
@@ -15,6 +13,8 @@ use shardlab_sql_query::executor::{PhysicalPlan, RowBlock, StageOutput};
 use shardlab_sql_query::statistics::RowCounts;
 use shardlab_sql_value::{Row, SqlError, SqlState, Value};
 
+/// A request to one shard, which always comes with a `TxnContext`. The variants up to `Verify` are
+/// reads, and the others are commands.
 #[derive(Clone, Debug)]
 pub enum ShardRequest {
     /// Executes a plan fragment, given the outputs of earlier stages by stage index.
@@ -32,7 +32,7 @@ pub enum ShardRequest {
     Changes { table: String, after: Timestamp },
     /// Scans one page of a table for the rows that resharding copies.
     Export { relocation: Rc<Relocation>, from_row_id: i64 },
-    /// Subtracts the checksum of the rows that `shard` imported from that of those it exports.
+    /// Computes the shard's term of the checksum with which resharding verifies its copies.
     Verify { relocations: Vec<Rc<Relocation>>, shard: usize },
 
     /// Acquires locks in order. With `wait`, stops at the first conflict and joins its queue.
@@ -61,7 +61,8 @@ pub enum ShardRequest {
         /// Earlier transactions whose records no participant needs any more.
         forget: Vec<TxnId>,
     },
-    /// Ends the transaction with this outcome unless it already has one, and returns the actual one.
+    /// Ends the transaction with this outcome unless it already has one, and returns the actual
+    /// one.
     Finish(Outcome),
     /// Aborts the transaction if it was sent writes and has not prepared. Returns any outcome.
     AbortUnprepared,
@@ -97,6 +98,7 @@ pub enum SchemaOp {
     },
 }
 
+/// Something that a transaction can lock in a shard's lock table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockTarget {
     Row {
@@ -113,6 +115,7 @@ pub enum LockTarget {
     Feed(Rc<str>),
 }
 
+/// A request for one lock, as part of `ShardRequest::Lock`.
 #[derive(Clone, Debug)]
 pub struct LockRequest {
     pub target: LockTarget,
@@ -123,10 +126,12 @@ pub struct LockRequest {
     pub is_for_write: bool,
 }
 
+/// The result of a `LockRequest`.
 #[derive(Clone, Debug, Default)]
 pub struct LockStatus {
     /// Empty if the lock was granted.
     pub blockers: Vec<TxnRef>,
+    /// Set if the target is a row that has changed since the transaction's snapshot.
     pub change: Option<ConcurrentChange>,
 }
 
@@ -164,6 +169,7 @@ impl RowWrite {
     }
 }
 
+/// The writes of one command to one table.
 #[derive(Clone, Debug)]
 pub struct TableWrite {
     pub table: Rc<str>,
@@ -183,6 +189,7 @@ pub struct Change {
     pub after: RowWrite,
 }
 
+/// A row that `ShardRequest::Probe` has found, with what the prober must know about other writers.
 #[derive(Clone, Debug)]
 pub struct ProbedRow {
     pub row: Row,
@@ -197,7 +204,9 @@ pub struct ProbedRow {
 pub struct Receipt {
     /// Set if the transaction has ended on the shard.
     pub outcome: Option<Outcome>,
+    /// The sizes of the written tables on this shard, for the planner's statistics.
     pub row_counts: RowCounts,
+    /// The number of rows that a `Modify` has updated or deleted.
     pub modified_rows: usize,
     /// The result of a pushed-down RETURNING clause, with row IDs.
     pub returned: Vec<(i64, Row)>,
@@ -205,21 +214,24 @@ pub struct Receipt {
     pub images: Vec<Row>,
 }
 
+/// A shard's answer to a `ShardRequest`.
 #[derive(Clone, Debug)]
 pub enum ShardResponse {
     Done,
     Rows(Vec<Row>),
-    /// One row per GROUP BY group.
+    /// The aggregate states that the shard has computed, one row for each group.
     PartialAggregates(RowBlock),
     Probed(Vec<ProbedRow>),
     Changes(Vec<Rc<Change>>),
-    /// Exported rows, and the row ID at which the next page starts.
+    /// The answer to `Export`: the rows that need a copy, the number of rows scanned to find them,
+    /// and the row ID at which the next page starts, if there is one.
     Page {
         rows: Vec<Row>,
         scanned: u64,
         next_row_id: Option<i64>,
     },
     Checksum(u64),
+    /// The status of each lock that the shard attempted, in the order requested.
     Locks(Vec<LockStatus>),
     Receipt(Rc<Receipt>),
     /// The transaction is queued for a lock behind these transactions.
@@ -239,7 +251,7 @@ pub(super) fn row_bytes(row: &[Value]) -> u64 {
     ROW_HEADER_BYTES + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 
-/// The payload of a message.
+/// The simulated size of a message, and the number of rows in it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct WireSize {
     pub rows: u64,
@@ -247,6 +259,7 @@ pub struct WireSize {
 }
 
 impl WireSize {
+    /// The size of a message that carries these rows.
     fn of<'r, R: AsRef<[Value]> + ?Sized + 'r>(rows: impl IntoIterator<Item = &'r R>) -> Self {
         rows.into_iter().fold(Self::items(0), |size, row| Self {
             rows: size.rows + 1,
@@ -254,6 +267,7 @@ impl WireSize {
         })
     }
 
+    /// The size of a message that carries `count` small items, such as locks, and no rows.
     fn items(count: usize) -> Self {
         Self { rows: 0, bytes: HEADER_BYTES + ITEM_BYTES * count as u64 }
     }

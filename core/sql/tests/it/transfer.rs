@@ -35,11 +35,11 @@ struct Transfer {
 
 impl Transfer {
     fn copy_batch(&mut self, cluster: &Cluster) {
-        let (batch, cursor) = cluster.shards()[0]
+        let step = cluster.shards()[0]
             .next_transfer_batch(&self.cursor, 200)
             .expect("the source is up to date");
-        self.copy.ingest(&batch);
-        self.cursor = cursor;
+        self.copy.ingest(&step.batch);
+        self.cursor = step.cursor;
     }
 }
 

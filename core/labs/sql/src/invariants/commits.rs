@@ -81,7 +81,7 @@ fn describe(outcome: Outcome, witness: Option<usize>) -> String {
 fn finish(store: &mut ShardStore, txn: TxnId, outcome: Outcome) -> Option<Effects> {
     let txn = store.active_txns().find(|active| active.id == txn)?.clone();
     let context = TxnContext { txn, ..TxnContext::default() };
-    Some(store.apply(&context, &ShardRequest::Finish(outcome)).1)
+    Some(store.apply(&context, &ShardRequest::Finish(outcome)).effects)
 }
 
 impl CommitChecker {

@@ -33,7 +33,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{EntryData, Index, Term};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ShardCommand;
-use shardlab_sql::shard::{ShardRequest, ShardResponse, ShardStore};
+use shardlab_sql::shard::{AppliedCommand, ShardRequest, ShardResponse, ShardStore};
 use shardlab_sql::txn::TxnId;
 
 /// The share of one shard in a transaction's commit.
@@ -251,7 +251,7 @@ fn would_leave_intents(store: &ShardStore, call: &Rc<ShardCall>) -> bool {
     if !call.request.is_write() || store.must_wait(&call.context, &call.request) {
         return false;
     }
-    let (response, effects) = store.clone().apply(&call.context, &call.request);
+    let AppliedCommand { response, effects } = store.clone().apply(&call.context, &call.request);
     leaves_intents(&AppliedCall { call: Rc::clone(call), response, effects })
 }
 

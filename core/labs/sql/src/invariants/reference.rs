@@ -22,6 +22,7 @@ use shardlab_base::BudgetRef;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::Query;
 use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::shard::RowImages;
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Reply, SqlError, SqlResult, SqlState, Value};
@@ -233,8 +234,10 @@ impl Reference {
             let changes = commits
                 .changes(txn)
                 .filter(|(shard, it)| *it.table == **name && versions.is_original(*shard));
-            let (removed, written) =
-                split_images(changes.map(|(_, it)| (it.before.as_ref(), it.after.row())));
+            let (removed, written) = split_images(changes.map(|(_, change)| RowImages {
+                before: change.before.as_ref(),
+                after: change.after.row(),
+            }));
             let (expected_removed, expected_written) =
                 split_images(self.cluster.shards()[0].intents(name));
             check_same_rows(written, expected_written)
@@ -264,11 +267,11 @@ fn compare_errors(actual: &SqlError, expected: &SqlError) -> Finding {
 
 /// The before images and the after images, without their row IDs.
 fn split_images<'r>(
-    writes: impl Iterator<Item = (Option<&'r Row>, Option<&'r Row>)>,
+    writes: impl Iterator<Item = RowImages<'r>>,
 ) -> (Vec<&'r [Value]>, Vec<&'r [Value]>) {
     let columns = |row: &'r Row| &row[..row.len() - 1];
     let (mut removed, mut written) = (Vec::new(), Vec::new());
-    for (before, after) in writes {
+    for RowImages { before, after } in writes {
         removed.extend(before.map(columns));
         written.extend(after.map(columns));
     }

@@ -5,7 +5,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
-use shardlab_sql::metadata::Metadata;
+use shardlab_sql::metadata::{FeedPosition, Metadata};
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 
@@ -39,7 +39,7 @@ impl FeedLag {
     pub(super) fn on_metadata(&mut self, metadata: &Metadata, at: Time) {
         self.peak = self.peak.max(self.lag(at));
         let mut old = core::mem::take(&mut self.feeds);
-        for (name, table, cursor) in metadata.feeds() {
+        for FeedPosition { name, table, cursor } in metadata.feeds() {
             let mut commits = old.remove(name).map(|it| it.commits).unwrap_or_default();
             while commits.pop_front_if(|(timestamp, _)| *timestamp <= cursor).is_some() {}
             self.feeds.insert(name.into(), Backlog { table: table.into(), cursor, commits });

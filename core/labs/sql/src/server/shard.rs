@@ -249,8 +249,8 @@ fn serve_read(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessCo
     let Some(store) = server.served_shard_mut(pending.group, call.shard) else {
         return reject_as_follower(server, pending, ctx);
     };
-    let (response, rows) = store.read(&call.context, &call.request);
-    server.handler.requests.respond(pending, response, rows, ctx);
+    let read = store.read(&call.context, &call.request);
+    server.handler.requests.respond(pending, read.response, read.rows_processed, ctx);
 }
 
 fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
@@ -266,7 +266,7 @@ fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContex
         && let Some(mut copy) = server.served_shard(group, call.shard).cloned()
     {
         copy.close(floor);
-        let (response, _) = copy.apply(&call.context, &call.request);
+        let response = copy.apply(&call.context, &call.request).response;
         server.handler.requests.respond(&pending, response, 0, ctx);
     }
     server.propose(group, LogCommand::Shard { call, floor }, Token::Shard(pending), ctx);
