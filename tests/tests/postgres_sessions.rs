@@ -88,8 +88,8 @@ impl Trial<'_> {
         if unblocked.len() > 1 {
             return Some(TrialOutcome::Race);
         }
-        unblocked.iter().find_map(|(session, reply)| {
-            self.compare_response(*session as usize - 1, &format_reply(reply))
+        unblocked.iter().find_map(|resumed| {
+            self.compare_response(resumed.session as usize - 1, &format_reply(&resumed.result))
         })
     }
 }

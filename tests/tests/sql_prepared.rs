@@ -62,7 +62,7 @@ fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
     if sql == "?" {
         return cluster
             .resume_next_blocked()
-            .map_or("waits".into(), |(_, reply)| format_reply(reply));
+            .map_or("waits".into(), |resumed| format_reply(resumed.result));
     }
     let statements = parse(sql, Dialect::Postgres).expect(sql);
     let (statement, ..) = &statements[0];

@@ -39,10 +39,10 @@ pub(crate) fn encode(output: &mut BytesMut, value: &Value, data_type: Type) -> S
         (Type::Decimal(_), _) => numeric::encode(output, &text()),
         (Type::SmallInt, Value::Integer(number)) => output.put_i16(*number as i16),
         (Type::Integer | Type::Oid, Value::Integer(number)) => output.put_i32(*number as i32),
-        (
-            _,
-            Value::Integer(it) | Value::Time(it) | Value::Timestamp(it) | Value::TimestampTz(it),
-        ) => output.put_i64(*it),
+        (_, Value::Integer(number)) => output.put_i64(*number),
+        (_, Value::Time(micros) | Value::Timestamp(micros) | Value::TimestampTz(micros)) => {
+            output.put_i64(*micros);
+        }
         (_, Value::Boolean(truth)) => output.put_u8((*truth).into()),
         (_, Value::Float4(number)) => output.put_f32(*number),
         (_, Value::Real(number)) => output.put_f64(*number),
@@ -88,7 +88,7 @@ pub(crate) fn decode(mut bytes: &[u8], data_type: Type) -> SqlResult<Value> {
         Type::Real => Value::Real(f64::from_be_bytes(take(input)?)),
         Type::Decimal(_) => Value::text(&numeric::decode(input)?),
         Type::Uuid => Value::text(&format!("{:032x}", u128::from_be_bytes(take(input)?))),
-        Type::Date => Value::Date(check_range(i32::from_be_bytes(take(input)?), 1)?),
+        Type::Date => Value::Date(take_date(input)?),
         Type::Timestamp => Value::Timestamp(take_timestamp(input)?),
         Type::TimestampTz => Value::TimestampTz(take_timestamp(input)?),
         Type::Time => match i64::from_be_bytes(take(input)?) {
@@ -135,6 +135,10 @@ pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> SqlResult<[u8; N]> {
     input.split_off(..N).and_then(|it| it.try_into().ok()).ok_or_else(invalid)
 }
 
+fn take_date(input: &mut &[u8]) -> SqlResult<i32> {
+    check_range(i32::from_be_bytes(take(input)?), /* units_per_day */ 1)
+}
+
 fn take_timestamp(input: &mut &[u8]) -> SqlResult<i64> {
     check_range(i64::from_be_bytes(take(input)?), MICROS_PER_DAY)
 }
@@ -147,6 +151,7 @@ fn check_range<T: Copy + Into<i64>>(time: T, units_per_day: i64) -> SqlResult<T>
     Err(unsupported("a binary date outside the years 1 to 9999"))
 }
 
+/// The error for a malformed binary value.
 pub(crate) fn invalid() -> SqlError {
     SqlError::new(SqlState::InvalidBinaryRepresentation, "incorrect binary data format")
 }

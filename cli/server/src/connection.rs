@@ -7,6 +7,8 @@
 //!
 //! An error in a statement skips the rest of its batch and aborts the transaction, but the
 //! connection stays open. A message that cannot be decoded ends the connection.
+//!
+//! The crate root defines *batch*, *block* and *pipeline*.
 
 use crate::driver_queries;
 use crate::engine::{Engine, wait_for};
@@ -196,7 +198,8 @@ impl<'e> Connection<'e> {
         }
         for (statement, span) in &statements {
             let text = &text[span.start as usize..span.end as usize];
-            let reply = self.run_statement(statement, text, statements.len() > 1).await?;
+            let is_batched = statements.len() > 1;
+            let reply = self.run_statement(statement, text, is_batched).await?;
             let columns = reply.columns.iter().zip(&reply.column_types);
             let fields: Vec<_> =
                 columns.map(|(name, it)| Field::new(name, *it, Format::Text)).collect();

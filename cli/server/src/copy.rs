@@ -9,12 +9,13 @@
 
 use crate::connection::Connection;
 use crate::response::protocol_error;
-use crate::types::utf8;
+use crate::types::{Format, utf8};
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::copy::CopyInResponse;
 use shardlab_sql::parse::statement::{CopyData, CopyIn, CopyOptions, Insert, Statement};
 use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
 
+/// Bounds the memory that one COPY can take, since its data is held in full.
 const MAX_COPY_BYTES: usize = 256 << 20;
 /// An optional last line that marks the end of the data.
 const END_MARKER: &str = "\\.";
@@ -31,7 +32,8 @@ impl Connection<'_> {
         // Copying nothing validates the statement before the client sends its data.
         self.run_on_cluster(&insert(copy, String::new())).await?;
         let width = self.copy_width(copy);
-        self.send(&CopyInResponse::new(0, width as i16, vec![0; width]));
+        let column_formats = vec![Format::Text as i16; width];
+        self.send(&CopyInResponse::new(Format::Text as i8, width as i16, column_formats));
         self.flush().await;
         let text = to_csv(utf8(&self.receive_copy_data().await?)?, &copy.options)?;
         let reply = self.run_on_cluster(&insert(copy, text)).await?;
@@ -43,7 +45,10 @@ impl Connection<'_> {
     fn copy_width(&self, copy: &CopyIn) -> usize {
         let cluster = self.cluster();
         let table = cluster.gateway().catalog().tables.get(&copy.table.text);
-        table.filter(|_| copy.columns.is_empty()).map_or(copy.columns.len(), |it| it.columns.len())
+        match table {
+            Some(table) if copy.columns.is_empty() => table.columns.len(),
+            _ => copy.columns.len(),
+        }
     }
 
     async fn receive_copy_data(&mut self) -> SqlResult<Vec<u8>> {
@@ -98,26 +103,47 @@ fn split_unescaped(bytes: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
 /// control characters (`\n`). Any other escaped character stands for itself.
 fn unescape(mut field: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(field.len());
-    loop {
-        let (byte, rest) = match field {
-            [] => return bytes,
-            [b'\\', b'0'..=b'7', ..] => take_digits(&field[1..], 8, 3),
-            [b'\\', b'x', digit, ..] if digit.is_ascii_hexdigit() => {
-                take_digits(&field[2..], 16, 2)
+    while let Some(&first) = field.split_off_first() {
+        if first != b'\\' {
+            bytes.push(first);
+            continue;
+        }
+        let byte = match field {
+            [] => first,
+            [b'0'..=b'7', ..] => {
+                take_digits(&mut field, /* radix */ 8, /* max_digits */ 3)
             }
-            [b'\\', letter, rest @ ..] => {
-                let position = b"bfnrtv".iter().position(|it| it == letter);
-                (position.map_or(*letter, |it| b"\x08\x0c\n\r\t\x0b"[it]), rest)
+            [b'x', digit, ..] if digit.is_ascii_hexdigit() => {
+                field = &field[1..];
+                take_digits(&mut field, /* radix */ 16, /* max_digits */ 2)
             }
-            [byte, rest @ ..] => (*byte, rest),
+            [letter, rest @ ..] => {
+                field = rest;
+                control_character(*letter)
+            }
         };
         bytes.push(byte);
-        field = rest;
+    }
+    bytes
+}
+
+/// The byte that a backslash followed by `letter` stands for.
+fn control_character(letter: u8) -> u8 {
+    match letter {
+        b'b' => 0x08,
+        b'f' => 0x0c,
+        b'n' => b'\n',
+        b'r' => b'\r',
+        b't' => b'\t',
+        b'v' => 0x0b,
+        other => other,
     }
 }
 
-/// Reads up to `max_digits` leading digits. Returns the byte that they encode and the rest.
-fn take_digits(bytes: &[u8], radix: u32, max_digits: usize) -> (u8, &[u8]) {
-    let digits = bytes.iter().take(max_digits).map_while(|it| char::from(*it).to_digit(radix));
-    (digits.clone().fold(0, |code, digit| code * radix + digit) as u8, &bytes[digits.count()..])
+/// Removes up to `max_digits` leading digits from `input`, and returns the byte that they encode.
+fn take_digits(input: &mut &[u8], radix: u32, max_digits: usize) -> u8 {
+    let bytes = *input;
+    let digits = bytes.iter().take(max_digits).map_while(|byte| char::from(*byte).to_digit(radix));
+    *input = &bytes[digits.clone().count()..];
+    digits.fold(0, |code, digit| code * radix + digit) as u8
 }

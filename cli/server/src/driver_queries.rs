@@ -19,6 +19,7 @@ const ASYNCPG_TYPES: &str = "WITH RECURSIVE typeinfo_tree(";
 /// The query with which psycopg 3 looks up a type by name.
 const PSYCOPG_TYPE: &str = "SELECT typname AS name, oid, typarray AS array_oid, \
     oid::regtype::text AS regtype, typdelim AS delimiter FROM pg_type t WHERE t.oid = to_regtype($1)";
+/// The query with which psycopg 2 asks whether the `hstore` extension is installed.
 const PSYCOPG2_HSTORE: &str = "SELECT t.oid, typarray FROM pg_type t JOIN pg_namespace ns \
     ON typnamespace = ns.oid WHERE typname = 'hstore';";
 /// The substitute for `PSYCOPG_TYPE`, which takes the same parameter and returns no rows.
@@ -39,11 +40,14 @@ const NAME_QUERY_EDITS: [(&str, &str); 5] = [
     ("obj_description(c.oid, 'pg_class')", "NULL::text"),
 ];
 /// `NAMES_START` and `NAMES_END` enclose the generated WITH clause, so that `refresh` can find it.
+/// 2200 is the OID that PostgreSQL gives the schema `public`.
 const NAMES_START: &str = "WITH pg_namespace (oid, nspname) AS (VALUES (2200, 'public'))";
 const NAMES_END: &str = "/* end of catalog */";
 
 /// Returns the SQL to run instead of `text`, or `None` if `text` is not a known driver query.
 pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
+    // Drivers format their queries differently, so the comparison ignores the kind and amount of
+    // white space.
     let starts_with = |prefix: &str| {
         let mut words = text.split_whitespace();
         prefix.split(' ').all(|it| words.next() == Some(it))
@@ -83,6 +87,7 @@ pub(crate) fn check_arguments(text: &str, arguments: &[Value]) -> SqlResult<()> 
 /// Prefixes `query` with a WITH clause that defines `pg_namespace`, `pg_class` and `pg_type`.
 fn with_names(query: &str, catalog: &Catalog) -> String {
     let indexes = catalog.tables.values().flat_map(|it| &it.indexes);
+    // The letters are PostgreSQL's `relkind` for a table, a view, a sequence and an index.
     let relations = [
         select_names('r', catalog.tables.keys()),
         select_names('v', catalog.views.keys()),
@@ -108,8 +113,8 @@ fn select_names<'c>(kind: char, names: impl Iterator<Item = &'c String>) -> Stri
 
 /// Builds a query that describes to asyncpg the array types whose OIDs it passes in `$1`.
 fn array_types() -> String {
-    let rows =
-        TYPES.map(|(it, element, array, _)| format!("({array}, {element}, '{}')", it.name()));
+    let rows = TYPES
+        .map(|entry| format!("({}, {}, '{}')", entry.array_oid, entry.oid, entry.data_type.name()));
     format!(
         "SELECT oid, 'pg_catalog' AS ns, elemtype_name || '[]' AS name, 'b'::bytea AS kind, \
          NULL AS basetype, elemtype, ','::bytea AS elemdelim, NULL AS range_subtype, \

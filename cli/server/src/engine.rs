@@ -12,6 +12,7 @@ use crate::Report;
 use crate::connection::Connection;
 use crate::interrupt::{self, Interrupt, has_passed};
 use shardlab_base::Time;
+use shardlab_sql::gateway::Resumed;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{Cluster, Progress, Reply, SqlError, SqlResult, SqlState};
 use std::cell::RefMut;
@@ -42,7 +43,7 @@ impl Engine {
     /// Retries the blocked statements and stores the results of those that finish. Unparking the
     /// thread lets the server's loop deliver the results without sleeping first.
     pub(crate) fn resume_blocked(&mut self) {
-        while let Some((session, result)) = self.cluster.resume_next_blocked() {
+        while let Some(Resumed { session, result }) = self.cluster.resume_next_blocked() {
             self.resumed.insert(session, result);
             std::thread::current().unpark();
         }
@@ -93,7 +94,8 @@ impl<'e> Connection<'e> {
         if is_interruptible && let Some(error) = interrupt.take_cancel() {
             return Err(error);
         }
-        match if is_interruptible { interrupt.watch(start) } else { start() } {
+        let progress = if is_interruptible { interrupt.watch(start) } else { start() };
+        match progress {
             // The executor does not know why it was interrupted, so report the actual reason.
             Progress::Done(Err(error)) if error.state == SqlState::QueryCanceled => {
                 Err(interrupt.take_error().unwrap_or(error))

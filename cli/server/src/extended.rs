@@ -51,15 +51,20 @@ impl Connection<'_> {
     /// Handles one Parse, Bind, Describe, Close or Execute message.
     pub(crate) async fn extended_request(&mut self, request: Request) -> SqlResult<()> {
         match request {
-            Request::Parse(it) => self.parse(&it),
-            Request::Bind(it) => self.bind(it),
-            Request::Describe(it) => self.describe(it.target_type, &it.name.unwrap_or_default()),
-            Request::Close(it) => self.close(it.target_type, &it.name.unwrap_or_default()),
-            Request::Execute(it) => {
-                let name = it.name.unwrap_or_default();
+            Request::Parse(message) => self.parse(&message),
+            Request::Bind(message) => self.bind(message),
+            Request::Describe(message) => {
+                self.describe(message.target_type, &message.name.unwrap_or_default())
+            }
+            Request::Close(message) => {
+                self.close(message.target_type, &message.name.unwrap_or_default())
+            }
+            Request::Execute(message) => {
+                let name = message.name.unwrap_or_default();
+                // The portal leaves the map while it runs, so one that fails is gone afterwards.
                 let mut portal = self.portals.remove(&name).ok_or_else(|| unknown_portal(&name))?;
                 // A limit of zero or less means that the client wants all rows.
-                let max_rows = usize::try_from(it.max_rows).ok().filter(|it| *it > 0);
+                let max_rows = usize::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
                 self.execute(&mut portal, max_rows.unwrap_or(usize::MAX)).await?;
                 self.portals.insert(name, portal);
                 Ok(())
@@ -189,8 +194,11 @@ impl Connection<'_> {
         self.source = Rc::clone(&portal.text);
         let reply = match &mut portal.reply {
             Some(reply) => reply,
-            none => none
-                .insert(self.run_statement(statement, &portal.text, /* is_batched */ true).await?),
+            not_yet_run => {
+                let reply =
+                    self.run_statement(statement, &portal.text, /* is_batched */ true).await?;
+                not_yet_run.insert(reply)
+            }
         };
         if portal.rows_sent == 0 && reply.rows.len() >= max_rows {
             portal.suspended_bytes = self.charge_suspended(reply)?;
@@ -248,7 +256,7 @@ fn decode_arguments(request: &Bind, types: &[Option<Type>]) -> SqlResult<Vec<Val
 fn result_fields(prepared: &PreparedStatement, format_codes: &[i16]) -> SqlResult<Vec<Field>> {
     let columns =
         prepared.columns.iter().zip(Format::expand(format_codes, prepared.columns.len())?);
-    Ok(columns.map(|((name, data_type), format)| Field::new(name, *data_type, format)).collect())
+    Ok(columns.map(|(column, format)| Field::new(&column.name, column.data_type, format)).collect())
 }
 
 fn unknown_portal(name: &str) -> SqlError {

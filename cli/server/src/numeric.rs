@@ -11,7 +11,8 @@ use crate::binary::{invalid, take};
 use bytes::{BufMut, BytesMut};
 use shardlab_sql::SqlResult;
 
-/// The sign word of a negative number. Other finite numbers have the sign 0.
+/// The sign words of finite numbers. Zero counts as positive.
+const POSITIVE: u16 = 0;
 const NEGATIVE: u16 = 0x4000;
 /// The values that have no digits and are identified by their sign word alone.
 const SPECIAL_SIGNS: [(&str, u16); 3] =
@@ -20,9 +21,11 @@ const SPECIAL_SIGNS: [(&str, u16); 3] =
 /// Appends the binary form of `text`, which must be a decimal number without an exponent or one of
 /// the special values.
 pub(crate) fn encode(output: &mut BytesMut, text: &str) {
-    let (sign, magnitude) = match SPECIAL_SIGNS.iter().find(|it| it.0 == text) {
-        Some((_, sign)) => (*sign, ""),
-        None => text.strip_prefix('-').map_or((0, text), |it| (NEGATIVE, it)),
+    let special = SPECIAL_SIGNS.iter().find(|(name, _)| *name == text);
+    let (sign, magnitude) = match (special, text.strip_prefix('-')) {
+        (Some((_, sign)), _) => (*sign, ""),
+        (None, Some(magnitude)) => (NEGATIVE, magnitude),
+        (None, None) => (POSITIVE, text),
     };
     let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
     // Pad both sides of the point with zeros, so that every four characters form one digit.
@@ -42,14 +45,18 @@ pub(crate) fn encode(output: &mut BytesMut, text: &str) {
 /// Consumes one binary NUMERIC from `input` and returns it as text, possibly with leading zeros.
 pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
     let mut next = || take(input).map(u16::from_be_bytes);
-    let (count, weight, sign, scale) = (next()?, i32::from(next()? as i16), next()?, next()?);
+    let count = next()?;
+    let weight = i32::from(next()? as i16);
+    let sign = next()?;
+    let scale = next()?;
     let digits = (0..count).map(|_| next()).collect::<SqlResult<Vec<u16>>>()?;
-    if let Some((text, _)) = SPECIAL_SIGNS.iter().find(|it| it.1 == sign) {
+    if let Some((text, _)) = SPECIAL_SIGNS.iter().find(|(_, special)| *special == sign) {
         return Ok((*text).into());
     }
-    if !matches!(sign, 0 | NEGATIVE) || digits.iter().any(|it| *it > 9_999) {
+    if !matches!(sign, POSITIVE | NEGATIVE) || digits.iter().any(|it| *it > 9_999) {
         return Err(invalid());
     }
+    // A few bytes can claim a huge weight or scale, so bound the text before building it.
     let max_digits = shardlab_sql::limits::MAX_NUMERIC_DIGITS as i32;
     if (4 * weight).max(scale.into()) > max_digits {
         return Err(crate::response::unsupported(format_args!(

@@ -5,7 +5,7 @@
 //! and `WHERE id = 8` are both counted as `WHERE id = $1`. A transaction is identified by the list
 //! of its distinct statements. The `transaction` module supplies the data.
 
-use shardlab_sql::gateway::Footprint;
+use shardlab_sql::gateway::{Footprint, ResultColumn};
 use shardlab_sql::parse::normalize;
 use shardlab_sql::parse::statement::{SessionCommand, Statement};
 use shardlab_sql::value::{Row, Type};
@@ -14,6 +14,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
+/// The name by which SHOW and RESET refer to the report.
 const VARIABLE: &str = "shardlab.report";
 /// Once the report has this many entries, new texts are counted under `(others)` in their section.
 const MAX_ENTRIES: usize = 5_000;
@@ -30,7 +31,14 @@ pub struct Report {
     statements: u64,
     /// The number of recorded transactions, including those that stayed on one shard.
     transactions: u64,
-    entries: BTreeMap<(Kind, String), Entry>,
+    entries: BTreeMap<EntryKey, Entry>,
+}
+
+/// The section and the normalized text under which an entry is listed.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct EntryKey {
+    kind: Kind,
+    text: String,
 }
 
 /// The reason why an entry is listed. Each kind is one section of the report.
@@ -48,14 +56,37 @@ enum Kind {
     Refused,
 }
 
-/// Each kind with its name in SHOW and its heading.
-const SECTIONS: [(Kind, &str, &str); 5] = [
-    (Kind::Scatter, "scatter", "Statements that scatter to all shards"),
-    (Kind::MultiShard, "multi-shard", "Other statements that touch several shards"),
-    (Kind::CrossShardWrite, "cross-shard write", "Transactions that write to several shards"),
-    (Kind::CrossShardRead, "cross-shard read", "Other transactions that touch several shards"),
-    (Kind::Refused, "refused", "Refused statements"),
-];
+impl Kind {
+    /// The sections in the order of the report.
+    const ALL: [Self; 5] = [
+        Self::Scatter,
+        Self::MultiShard,
+        Self::CrossShardWrite,
+        Self::CrossShardRead,
+        Self::Refused,
+    ];
+
+    /// The value of the column `kind` in `SHOW shardlab.report`.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Scatter => "scatter",
+            Self::MultiShard => "multi-shard",
+            Self::CrossShardWrite => "cross-shard write",
+            Self::CrossShardRead => "cross-shard read",
+            Self::Refused => "refused",
+        }
+    }
+
+    fn heading(self) -> &'static str {
+        match self {
+            Self::Scatter => "Statements that scatter to all shards",
+            Self::MultiShard => "Other statements that touch several shards",
+            Self::CrossShardWrite => "Transactions that write to several shards",
+            Self::CrossShardRead => "Other transactions that touch several shards",
+            Self::Refused => "Refused statements",
+        }
+    }
+}
 
 /// The totals for one normalized statement or transaction.
 #[derive(Debug, Default)]
@@ -68,7 +99,9 @@ struct Entry {
 
 /// The distinct statements of a transaction, normalized and in order.
 #[derive(Default)]
-pub(crate) struct TransactionLog(Vec<String>);
+pub(crate) struct TransactionLog {
+    statements: Vec<String>,
+}
 
 /// `SHOW shardlab.report` or `RESET shardlab.report`, which the server answers itself.
 #[derive(Clone, Copy)]
@@ -89,15 +122,14 @@ impl ReportCommand {
 }
 
 /// The result columns of `SHOW shardlab.report`.
-pub(crate) fn columns() -> Vec<(String, Type)> {
-    let columns = [
-        ("kind", Type::Text),
-        ("calls", Type::BigInt),
-        ("max_shards", Type::Integer),
-        ("statement", Type::Text),
-        ("error", Type::Text),
-    ];
-    columns.map(|(name, data_type)| (name.into(), data_type)).into()
+pub(crate) fn columns() -> Vec<ResultColumn> {
+    vec![
+        ResultColumn::new("kind", Type::Text),
+        ResultColumn::new("calls", Type::BigInt),
+        ResultColumn::new("max_shards", Type::Integer),
+        ResultColumn::new("statement", Type::Text),
+        ResultColumn::new("error", Type::Text),
+    ]
 }
 
 /// Bounds the length of a client's text, and removes what could control a terminal.
@@ -131,19 +163,19 @@ impl Report {
         }
         // The log keeps one statement over the limit, which `add_transaction` turns into an
         // ellipsis.
-        if log.0.len() <= MAX_TRANSACTION_STATEMENTS && !log.0.contains(&text) {
-            log.0.push(text);
+        if log.statements.len() <= MAX_TRANSACTION_STATEMENTS && !log.statements.contains(&text) {
+            log.statements.push(text);
         }
     }
 
     /// Counts a finished transaction, and lists it if it touched several shards. A transaction
     /// without recorded statements is ignored.
     pub(crate) fn add_transaction(&mut self, mut log: TransactionLog, footprint: &Footprint) {
-        if log.0.is_empty() {
+        if log.statements.is_empty() {
             return;
         }
         self.transactions += 1;
-        if let Some(excess) = log.0.get_mut(MAX_TRANSACTION_STATEMENTS) {
+        if let Some(excess) = log.statements.get_mut(MAX_TRANSACTION_STATEMENTS) {
             *excess = ELLIPSIS.into();
         }
         let (kind, shards) = match (footprint.written.len(), footprint.transaction.len()) {
@@ -151,18 +183,20 @@ impl Report {
             (_, shards @ 2..) => (Kind::CrossShardRead, shards),
             _ => return,
         };
-        self.count(kind, log.0.join(";\n"), shards);
+        self.count(kind, log.statements.join(";\n"), shards);
     }
 
     pub(crate) fn add_refusal(&mut self, text: &str, error: &SqlError) {
         self.statements += 1;
-        self.count(Kind::Refused, normalized(text), 0).error = Some(printable(&error.to_string()));
+        let entry = self.count(Kind::Refused, normalized(text), /* shards */ 0);
+        entry.error = Some(printable(&error.to_string()));
     }
 
+    /// Counts one call, and returns the entry that it was counted under.
     fn count(&mut self, kind: Kind, text: String, shards: usize) -> &mut Entry {
-        let mut key = (kind, text);
+        let mut key = EntryKey { kind, text };
         if self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(&key) {
-            key.1 = "(others)".into();
+            key.text = "(others)".into();
         }
         let entry = self.entries.entry(key).or_default();
         entry.calls += 1;
@@ -170,10 +204,10 @@ impl Report {
         entry
     }
 
-    /// The entries of one kind, with the most frequent first.
+    /// The entries of one kind by their text, with the most frequent first.
     fn section(&self, kind: Kind) -> Vec<(&str, &Entry)> {
-        let entries = self.entries.iter().filter(|(key, _)| key.0 == kind);
-        let mut entries: Vec<_> = entries.map(|(key, entry)| (&*key.1, entry)).collect();
+        let entries = self.entries.iter().filter(|(key, _)| key.kind == kind);
+        let mut entries: Vec<_> = entries.map(|(key, entry)| (&*key.text, entry)).collect();
         entries.sort_by_key(|(_, entry)| Reverse(entry.calls));
         entries
     }
@@ -184,10 +218,10 @@ impl Report {
             return Reply { command_tag: "RESET".into(), ..Reply::default() };
         }
         let mut rows = Vec::new();
-        for (kind, name, _) in SECTIONS {
+        for kind in Kind::ALL {
             rows.extend(self.section(kind).into_iter().map(|(text, entry)| {
                 Row::from([
-                    Value::text(name),
+                    Value::text(kind.name()),
                     Value::Integer(entry.calls as i64),
                     Value::Integer(entry.max_shards as i64),
                     Value::text(text),
@@ -195,19 +229,20 @@ impl Report {
                 ])
             }));
         }
-        let (columns, column_types) = columns().into_iter().unzip();
+        let (columns, column_types) =
+            columns().into_iter().map(|column| (column.name, column.data_type)).unzip();
         Reply { columns, column_types, rows, command_tag: "SHOW".into(), ..Reply::default() }
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (kind, _, heading) in SECTIONS {
+        for kind in Kind::ALL {
             let entries = self.section(kind);
             let calls: u64 = entries.iter().map(|(_, entry)| entry.calls).sum();
             let is_transaction = matches!(kind, Kind::CrossShardWrite | Kind::CrossShardRead);
             let total = if is_transaction { self.transactions } else { self.statements };
-            writeln!(f, "{heading}: {calls} of {total}")?;
+            writeln!(f, "{}: {calls} of {total}", kind.heading())?;
             for (text, Entry { calls, max_shards, error }) in entries {
                 let detail = error.clone().unwrap_or_else(|| format!("up to {max_shards} shards"));
                 let noun = if *calls == 1 { "call" } else { "calls" };

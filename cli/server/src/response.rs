@@ -15,6 +15,7 @@ use shardlab_sql::{SqlError, SqlResult, SqlState};
 use std::fmt::Display;
 use std::sync::mpsc::TrySendError;
 
+/// A long result is sent in parts of about this size, rather than being buffered in full.
 const FLUSH_THRESHOLD_BYTES: usize = 64 << 10;
 
 pub(crate) fn protocol_error(message: impl Display) -> SqlError {

@@ -9,6 +9,8 @@
 //! in MySQL, DDL therefore commits the block so far. A later rollback fails, so that no client
 //! believes that the block was undone. For example, after BEGIN, INSERT, CREATE TABLE and ROLLBACK,
 //! the row and the table both remain, and the ROLLBACK returns an error.
+//!
+//! The crate root defines *batch* and *block*.
 
 use crate::connection::Connection;
 use crate::engine::Engine;
@@ -36,7 +38,7 @@ pub(crate) struct Transaction {
 /// Whether the statement has effects that a rollback cannot undo.
 fn is_irreversible(statement: &Statement) -> bool {
     statement.changes_schema()
-        || matches!(statement, Statement::Truncate(it) if it.restart_identity)
+        || matches!(statement, Statement::Truncate(truncate) if truncate.restart_identity)
 }
 
 /// Whether the statement needs a block to be atomic with those that follow it.
@@ -186,7 +188,9 @@ impl Connection<'_> {
             | Statement::Update(_)
             | Statement::Delete(_)
             | Statement::CopyIn(_) => None,
-            Statement::Execute(it) => cluster.prepared_statements(self.id).get(&it.name.text).ok(),
+            Statement::Execute(execute) => {
+                cluster.prepared_statements(self.id).get(&execute.name.text).ok()
+            }
             _ => return,
         };
         let text = prepared.as_ref().map_or(text, |it| &it.text);

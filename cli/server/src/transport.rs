@@ -36,8 +36,14 @@ use std::time::Duration;
 const MAX_CONNECTIONS: usize = 200;
 const MAX_MESSAGE_BYTES: usize = limits::MAX_SQL_BYTES;
 const MAX_STARTUP_BYTES: usize = 10_000;
+/// The capacity of the queues between a connection's threads and the engine's.
 const QUEUE_LENGTH: usize = 8;
+/// A client that stays silent for this long during startup loses its connection.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size of the type tag that begins every message after startup.
+const TAG_BYTES: usize = 1;
+/// The size of a message's length field.
+const LENGTH_BYTES: usize = 4;
 
 /// The engine's end of a connection. Dropping it closes the socket after the pending output.
 pub(crate) struct Transport {
@@ -120,14 +126,15 @@ pub(crate) fn accept(listener: &TcpListener, accepted: &Sender<Transport>, engin
     let registry = Arc::new(Registry::default());
     // Session 0 is reserved for the setup scripts.
     for (id, socket) in (1..).zip(listener.incoming()) {
-        match socket
-            .and_then(|socket| open(socket, id, &registry, engine))
-            .map(|it| accepted.send(it))
-        {
-            Ok(Ok(())) => engine.unpark(),
-            Ok(Err(_)) => return,
-            Err(_) => thread::sleep(crate::TICK),
+        let Ok(transport) = socket.and_then(|socket| open(socket, id, &registry, engine)) else {
+            // The cause, such as a lack of file descriptors, may persist, so avoid a busy loop.
+            thread::sleep(crate::TICK);
+            continue;
+        };
+        if accepted.send(transport).is_err() {
+            return;
         }
+        engine.unpark();
     }
 }
 
@@ -147,8 +154,8 @@ fn open(
         return Err(io::ErrorKind::ConnectionRefused.into());
     };
     socket.set_nodelay(true)?;
-    let ((requests, input), (output, responses)) =
-        (sync_channel(QUEUE_LENGTH), sync_channel(QUEUE_LENGTH));
+    let (requests, input) = sync_channel(QUEUE_LENGTH);
+    let (output, responses) = sync_channel(QUEUE_LENGTH);
     let reader = Reader {
         socket: BufReader::new(socket.try_clone()?),
         context: DecodeContext::new(ProtocolVersion::PROTOCOL3_0),
@@ -208,13 +215,14 @@ impl Reader {
     /// arrives in its place and is applied here, without waiting for the engine.
     fn read_startup(&mut self) -> SqlResult<Request> {
         self.socket.get_ref().set_read_timeout(Some(STARTUP_TIMEOUT)).map_err(connection_lost)?;
-        let mut frame = self.read_frame(0, MAX_STARTUP_BYTES)?;
+        let mut frame = self.read_frame(/* tag_bytes */ 0, MAX_STARTUP_BYTES)?;
         while !matches!(
             self.decode(&mut frame)?,
             Request::SslNegotiation(SslNegotiationMetaMessage::None)
         ) {
+            // `N` declines, and the client goes on in plain text.
             self.socket.get_ref().write_all(b"N").map_err(connection_lost)?;
-            frame = self.read_frame(0, MAX_STARTUP_BYTES)?;
+            frame = self.read_frame(/* tag_bytes */ 0, MAX_STARTUP_BYTES)?;
         }
         self.context.awaiting_frontend_ssl = false;
         let request = self.decode(&mut frame)?;
@@ -227,7 +235,7 @@ impl Reader {
     }
 
     fn read_request(&mut self) -> SqlResult<Request> {
-        let mut frame = self.read_frame(1, MAX_MESSAGE_BYTES)?;
+        let mut frame = self.read_frame(TAG_BYTES, MAX_MESSAGE_BYTES)?;
         // `pgwire` would repair invalid or unterminated SQL text instead of rejecting it, so check
         // the strings first. Query (`Q`) begins with the text, and Parse (`P`) with a name and the
         // text.
@@ -236,7 +244,7 @@ impl Reader {
             b'P' => 2,
             _ => 0,
         };
-        let mut strings = frame[5..].split_inclusive(|byte| *byte == 0);
+        let mut strings = frame[TAG_BYTES + LENGTH_BYTES..].split_inclusive(|byte| *byte == 0);
         for _ in 0..string_count {
             let string = strings.next().and_then(|it| it.strip_suffix(&[0]));
             crate::types::utf8(string.ok_or_else(|| protocol_error("invalid string in message"))?)?;
@@ -247,16 +255,16 @@ impl Reader {
     /// Reads one whole message: a type tag, a four-byte length that includes itself, and the body.
     /// `tag_bytes` is 0 during startup, when messages have no tag, and 1 afterwards.
     fn read_frame(&mut self, tag_bytes: usize, max_length: usize) -> SqlResult<BytesMut> {
-        let mut frame = BytesMut::zeroed(tag_bytes + 4);
+        let mut frame = BytesMut::zeroed(tag_bytes + LENGTH_BYTES);
         self.socket.read_exact(&mut frame).map_err(connection_lost)?;
         let length = bytes::Buf::get_u32(&mut &frame[tag_bytes..]) as usize;
-        if !(4..=max_length).contains(&length) {
+        if !(LENGTH_BYTES..=max_length).contains(&length) {
             return Err(protocol_error(format!(
                 "invalid message length {length}; the limit is {max_length}"
             )));
         }
         frame.resize(tag_bytes + length, 0);
-        self.socket.read_exact(&mut frame[tag_bytes + 4..]).map_err(connection_lost)?;
+        self.socket.read_exact(&mut frame[tag_bytes + LENGTH_BYTES..]).map_err(connection_lost)?;
         Ok(frame)
     }
 

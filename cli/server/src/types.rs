@@ -10,52 +10,67 @@ use pgwire::messages::data::FieldDescription;
 use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
 
-/// A type, its OID, the OID of its array type, and its size in bytes (-1 if variable).
-type TypeEntry = (Type, u32, u32, i16);
+/// PostgreSQL's description of a type, from its catalog `pg_type`.
+#[derive(Clone, Copy)]
+pub(crate) struct TypeEntry {
+    pub(crate) data_type: Type,
+    pub(crate) oid: u32,
+    /// The OID of the type of arrays of this type.
+    pub(crate) array_oid: u32,
+    /// The size of a value in bytes, or `VARIABLE_SIZE`.
+    size: i16,
+}
 
-const TEXT: TypeEntry = (Type::Text, 25, 1009, -1);
+impl TypeEntry {
+    const fn new(data_type: Type, oid: u32, array_oid: u32, size: i16) -> Self {
+        Self { data_type, oid, array_oid, size }
+    }
+}
+
+const VARIABLE_SIZE: i16 = -1;
+const TEXT: TypeEntry = TypeEntry::new(Type::Text, 25, 1009, VARIABLE_SIZE);
 /// The OID of the pseudo-type `unknown`. Like 0, it leaves a parameter's type to the server.
 const UNKNOWN_OID: u32 = 705;
 
 pub(crate) const TYPES: [TypeEntry; 22] = [
-    (Type::Boolean, 16, 1000, 1),
-    (Type::Bytes, 17, 1001, -1),
-    (Type::Name, 19, 1003, 64),
-    (Type::BigInt, 20, 1016, 8),
-    (Type::SmallInt, 21, 1005, 2),
-    (Type::Integer, 23, 1007, 4),
+    TypeEntry::new(Type::Boolean, 16, 1000, 1),
+    TypeEntry::new(Type::Bytes, 17, 1001, VARIABLE_SIZE),
+    TypeEntry::new(Type::Name, 19, 1003, 64),
+    TypeEntry::new(Type::BigInt, 20, 1016, 8),
+    TypeEntry::new(Type::SmallInt, 21, 1005, 2),
+    TypeEntry::new(Type::Integer, 23, 1007, 4),
     TEXT,
-    (Type::Oid, 26, 1028, 4),
-    (Type::Json, 114, 199, -1),
-    (Type::Float4, 700, 1021, 4),
-    (Type::Real, 701, 1022, 8),
-    (Type::Char(None), 1042, 1014, -1),
-    (Type::Varchar(None), 1043, 1015, -1),
-    (Type::Date, 1082, 1182, 4),
-    (Type::Time, 1083, 1183, 8),
-    (Type::Timestamp, 1114, 1115, 8),
-    (Type::TimestampTz, 1184, 1185, 8),
-    (Type::Interval, 1186, 1187, 16),
-    (Type::Decimal(None), 1700, 1231, -1),
-    (Type::Record, 2249, 2287, -1),
-    (Type::Uuid, 2950, 2951, 16),
-    (Type::Jsonb, 3802, 3807, -1),
+    TypeEntry::new(Type::Oid, 26, 1028, 4),
+    TypeEntry::new(Type::Json, 114, 199, VARIABLE_SIZE),
+    TypeEntry::new(Type::Float4, 700, 1021, 4),
+    TypeEntry::new(Type::Real, 701, 1022, 8),
+    TypeEntry::new(Type::Char(None), 1042, 1014, VARIABLE_SIZE),
+    TypeEntry::new(Type::Varchar(None), 1043, 1015, VARIABLE_SIZE),
+    TypeEntry::new(Type::Date, 1082, 1182, 4),
+    TypeEntry::new(Type::Time, 1083, 1183, 8),
+    TypeEntry::new(Type::Timestamp, 1114, 1115, 8),
+    TypeEntry::new(Type::TimestampTz, 1184, 1185, 8),
+    TypeEntry::new(Type::Interval, 1186, 1187, 16),
+    TypeEntry::new(Type::Decimal(None), 1700, 1231, VARIABLE_SIZE),
+    TypeEntry::new(Type::Record, 2249, 2287, VARIABLE_SIZE),
+    TypeEntry::new(Type::Uuid, 2950, 2951, 16),
+    TypeEntry::new(Type::Jsonb, 3802, 3807, VARIABLE_SIZE),
 ];
 
 /// An enum is presented as TEXT, since a client could not look up its OID in the system catalogs.
 fn entry(data_type: Type) -> TypeEntry {
-    TYPES.into_iter().find(|it| it.0 == data_type.without_precision()).unwrap_or(TEXT)
+    TYPES.into_iter().find(|entry| entry.data_type == data_type.without_precision()).unwrap_or(TEXT)
 }
 
 pub(crate) fn oid_of(data_type: Type) -> u32 {
-    data_type.element().map_or_else(|| entry(data_type).1, |element| entry(element).2)
+    data_type.element().map_or_else(|| entry(data_type).oid, |element| entry(element).array_oid)
 }
 
 /// The type with the given OID, or `None` if the client leaves the type to the server.
 pub(crate) fn type_of(oid: u32) -> SqlResult<Option<Type>> {
-    match TYPES.into_iter().find(|it| it.1 == oid || it.2 == oid) {
-        Some((data_type, scalar_oid, ..)) if scalar_oid == oid => Ok(Some(data_type)),
-        Some((element, ..)) => Ok(element.array_of()),
+    match TYPES.into_iter().find(|entry| entry.oid == oid || entry.array_oid == oid) {
+        Some(entry) if entry.oid == oid => Ok(Some(entry.data_type)),
+        Some(element) => Ok(element.data_type.array_of()),
         None if matches!(oid, 0 | UNKNOWN_OID) => Ok(None),
         None => Err(unsupported(format_args!("the type with OID {oid}"))),
     }
@@ -110,8 +125,18 @@ impl Field {
             }
             _ => -1,
         };
-        let (oid, size) = (oid_of(self.data_type), entry(self.data_type).3);
-        FieldDescription::new(self.name.clone(), 0, 0, oid, size, modifier, self.format as i16)
+        let (oid, size) = (oid_of(self.data_type), entry(self.data_type).size);
+        // Zero says that the column is not known to come from a table.
+        let (table_oid, column_number) = (0, 0);
+        FieldDescription::new(
+            self.name.clone(),
+            table_oid,
+            column_number,
+            oid,
+            size,
+            modifier,
+            self.format as i16,
+        )
     }
 }
 

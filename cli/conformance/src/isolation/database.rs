@@ -63,8 +63,8 @@ impl Database for Cluster {
     }
 
     fn resume_next_blocked(&mut self) -> Option<Unblocked> {
-        let (session, result) = Self::resume_next_blocked(self)?;
-        Some(Unblocked { session, result })
+        let resumed = Self::resume_next_blocked(self)?;
+        Some(Unblocked { session: resumed.session, result: resumed.result })
     }
 
     fn is_blocked(&self, session: u32) -> bool {

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+/// A running server on a free local port.
 pub(crate) struct TestServer {
     pub(crate) address: SocketAddr,
     stop: Arc<AtomicBool>,
@@ -56,6 +57,7 @@ pub(crate) fn query(sql: &str) -> Vec<u8> {
     frame("Q", format!("{sql}\0").as_bytes())
 }
 
+/// A raw connection to a `TestServer`.
 pub(crate) struct Client {
     pub(crate) socket: TcpStream,
     /// The body of BackendKeyData.

@@ -15,7 +15,7 @@ use shardlab_sql_query::bind::Binder;
 pub(crate) struct SessionContext<'g> {
     pub(super) gateway: &'g mut Gateway,
     pub(super) session: &'g mut Session,
-    /// Set while a statement with ON SHARD is being planned.
+    /// The shard to which `ON SHARD` confines the statement that is being planned.
     pub(super) target_shard: Option<usize>,
 }
 

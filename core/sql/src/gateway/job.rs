@@ -11,10 +11,13 @@
 //!
 //! When a statement has its result, the same job runs its foreign key checks and cascades. Outside
 //! a transaction block, it then commits, and only afterwards replies.
+//!
+//! The crate root defines the terms.
 
 use super::connections::session::Session;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::dml::plan::Continuation;
+use super::queries::explain::Measurements;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::reply::command_complete;
 use super::state::{JobState, ShardRequests};
@@ -39,7 +42,8 @@ use smallvec::SmallVec;
 pub struct Job {
     state: JobState,
     owner: Owner,
-    /// The statement, while it may still have to be repeated at a fresh snapshot.
+    /// The statement, while it may still run without the oracle. If that attempt fails, the
+    /// statement is taken from here and restarted.
     stale_retry: Option<Rc<Statement>>,
     /// The destination of each outstanding shard request.
     awaited_shards: SmallVec<[usize; 2]>,
@@ -53,8 +57,10 @@ pub struct Job {
     pending_reply: Option<Reply>,
     /// The rest of a `JobState::Script`, last statement first.
     script: Vec<ForeignKeyAction>,
+    /// The types of the result columns, which are known from planning and go into the reply.
     column_types: Vec<Type>,
     traffic: Traffic,
+    /// The gateway's own work since `take_rows_processed` was last called.
     rows_processed: u64,
     plan: Option<Rc<ExplainNode>>,
     progress: Option<ReshardProgress>,
@@ -211,7 +217,7 @@ impl Job {
             }
             cx.fail_statement();
             let may_commit = is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some();
-            cx.session.release_saved_variables(!may_commit);
+            cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
             may_commit
         })
     }
@@ -257,7 +263,7 @@ impl Job {
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
             self.trace = cx.session.take_trace();
-            cx.session.release_saved_variables(step.is_err());
+            cx.session.release_saved_variables(/* is_rolled_back */ step.is_err());
         }
         step
     }
@@ -282,6 +288,7 @@ impl Job {
             let txn = &mut cx.session.txn;
             match response.outcome() {
                 Some(Outcome::Committed(timestamp)) => txn.status = TxnStatus::Committed(timestamp),
+                // The request that might have committed has been answered, and did not.
                 _ if txn.status == TxnStatus::InDoubt => txn.status = TxnStatus::Running,
                 _ => {}
             }
@@ -316,7 +323,8 @@ impl Job {
                     return Ok(JobStep::Sleep);
                 }
                 JobState::Start(statement) => {
-                    cx.start_statement(statement, self.stale_retry.is_some())?
+                    let may_skip_oracle = self.stale_retry.is_some();
+                    cx.start_statement(statement, may_skip_oracle)?
                 }
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
                 JobState::Survey(phase, next) => cx.advance_survey(phase, next, &input)?,
@@ -343,22 +351,27 @@ impl Job {
                 }
                 JobState::Commit(phase, next) => cx.advance_commit(phase, *next, &input)?,
                 JobState::Cleanup(cleanup) => cx.advance_cleanup(cleanup, &input)?,
+                // Send the queued requests before replying, because the certifier may yet refuse
+                // the statement.
                 done @ JobState::Done(_) if has_notifications => JobState::send(Vec::new(), done),
                 JobState::Done(reply) if cx.session.txn.compound.is_some() => {
                     cx.session.txn.finish_substatement(reply)?
                 }
                 JobState::Done(reply) => match self.after_result(cx, reply)? {
-                    JobState::Done(reply) => {
-                        let mut column_types = core::mem::take(&mut self.column_types);
-                        column_types.resize(reply.columns.len(), Type::Text);
-                        let reply = Reply { traffic: self.traffic, column_types, ..reply };
-                        return Ok(JobStep::Done(cx.session.txn.cursors.capture(reply)));
-                    }
+                    JobState::Done(reply) => return Ok(self.finish(cx, reply)),
                     next => next,
                 },
                 JobState::Exit => return Ok(JobStep::Done(Reply::default())),
             };
         }
+    }
+
+    /// Completes the client's reply with the column types and the traffic.
+    fn finish(&mut self, cx: &mut SessionContext<'_>, reply: Reply) -> JobStep {
+        let mut column_types = core::mem::take(&mut self.column_types);
+        column_types.resize(reply.columns.len(), Type::Text);
+        let reply = Reply { traffic: self.traffic, column_types, ..reply };
+        JobStep::Done(cx.session.txn.cursors.capture(reply))
     }
 
     /// Builds a round from the shard requests and any queued metadata requests, and records the
@@ -372,9 +385,10 @@ impl Job {
         let txn = &mut cx.session.txn;
         for (shard, request) in &mut shards {
             if matches!(request, ShardRequest::Run { any_shard: true, .. }) {
-                // Prefer a shard on which the transaction already depends.
-                *shard =
-                    txn.primary.unwrap_or(txn.snapshot.tick as usize % cx.gateway.settings.shards);
+                // Prefer a shard on which the transaction already depends. Otherwise the snapshot's
+                // tick spreads such reads over the shards.
+                let arbitrary_shard = txn.snapshot.tick as usize % cx.gateway.settings.shards;
+                *shard = txn.primary.unwrap_or(arbitrary_shard);
             }
         }
         txn.enlist(&shards);
@@ -389,6 +403,8 @@ impl Job {
         JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.now })
     }
 
+    /// Plans the client's statement, a substatement or a foreign key action. The trace, the column
+    /// types and the displayed plan describe only what the client sent.
     fn plan_statement(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -406,7 +422,7 @@ impl Job {
         }
         let state = cx.plan_next_part(statement)?;
         if !is_foreign_key_action && !cx.session.txn.is_in_substatement() {
-            self.column_types = state.result_columns().1.to_vec();
+            self.column_types = state.result_columns().types.to_vec();
         }
         let (mut read, next) = match state {
             JobState::Read(read, next) => (read, next),
@@ -414,16 +430,14 @@ impl Job {
         };
         if !is_foreign_key_action {
             self.traffic.scatters |= cx.check_scatter(&read)?;
-            self.plan = cx
-                .gateway
-                .settings
-                .keep_explain_trees
-                .then(|| Rc::new(read.explain_tree().clone()));
+            let keeps_plan = cx.gateway.settings.keep_explain_trees;
+            self.plan = keeps_plan.then(|| Rc::new(read.explain_tree().clone()));
         }
         cx.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         Ok(cx.push_down_or_lock(read, next))
     }
 
+    /// Gives a query its responses. Once the query is complete, passes its rows to `next`.
     fn advance_read(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -443,7 +457,8 @@ impl Job {
                 Ok(JobState::send(requests, JobState::Read(read, next)))
             }
             (QueryStep::Rows(rows), Continuation::ExplainAnalyze(explain)) => {
-                Ok(JobState::Done(read.explain_output(explain, Some((rows.len(), &self.traffic)))))
+                let actual = Measurements { result_rows: rows.len(), traffic: self.traffic };
+                Ok(JobState::Done(read.explain_output(explain, Some(actual))))
             }
             (QueryStep::Rows(rows), next) => {
                 cx.session.txn.recheck_rows.clear();
@@ -507,9 +522,9 @@ impl SessionContext<'_> {
         let txn = &self.session.txn;
         let is_running =
             txn.status == TxnStatus::Running && (txn.id.is_some() || txn.is_stale_read);
-        match is_running && txn.schema_version != self.gateway.catalog.version {
-            true => Err(restart_error("the schema changed")),
-            false => Ok(()),
+        if is_running && txn.schema_version != self.gateway.catalog.version {
+            return Err(restart_error("the schema changed"));
         }
+        Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! The gateway, which plans statements and coordinates transactions. It does no I/O, and has no
 //! state that must survive a crash.
 //!
-//! A *driver* runs each statement as a `Job`. Every step of the job returns a *round*, a set of
+//! A driver runs each statement as a `Job`. Every step of the job returns a *round*, a set of
 //! requests to the shards and the metadata service, and the driver passes the responses to the next
 //! step. `Cluster` drives one gateway in process. The SQL lab drives many over the simulated
 //! network.
@@ -20,22 +20,12 @@
 //! | `resharding` | Moving rows between shards while traffic continues |
 //! | `cluster` | The in-process driver |
 //!
-//! For example, an UPDATE obtains a snapshot from the *oracle*, which is the clock of the metadata
+//! For example, an UPDATE obtains a snapshot from the oracle, which is the clock of the metadata
 //! service (`transactions::snapshot`). It plans a query for its rows (`dml::update_delete`), runs
 //! the query (`queries::read`) and locks the rows (`dml::row_locks`). It then sends their new
 //! versions (`dml::write`) and commits (`transactions::commit`).
 //!
-//! The modules share these terms:
-//!
-//! - A *write intent* is an uncommitted write that is stored on a shard.
-//! - A transaction's *participants* are the shards that it has asked to lock or write. The first is
-//!   its *primary*, whose *transaction record* decides whether it commits.
-//! - A transaction numbers its locks and writes with *sequence numbers*, so that it can roll back
-//!   some of them and keep the rest.
-//! - The *certifier* is the part of the metadata service that checks SERIALIZABLE transactions.
-//! - A *stage* is a part of a distributed plan that runs either on shards or at the gateway.
-//! - A *reference table* has a full copy on every shard.
-//! - A *row ID* identifies a row within its table. It is the hidden last value of a stored row.
+//! The crate root defines the terms that the modules share, such as *write intent* and *primary*.
 
 mod cluster;
 mod connections;
@@ -51,17 +41,17 @@ mod transactions;
 
 pub use cluster::client_session::BlockStatus;
 pub use cluster::prepared::PreparedQuery;
-pub use cluster::{Cluster, Progress};
+pub use cluster::{Cluster, Progress, Resumed};
+pub use connections::describe::ResultColumn;
 pub use connections::options::SCATTER_DISABLED_MESSAGE;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
 pub use job::{Job, JobStep, Responses, Round};
 pub use reply::{Reply, Traffic};
 pub use resharding::{ReshardPhase, ReshardProgress};
-use shardlab_sql_query::Settings;
 pub use transactions::footprint::Footprint;
 pub use transactions::transaction::{CommitInfo, TxnTrace};
 
-use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse};
+use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, ReportSeq};
 use crate::txn::{LiveTxns, Timestamp, TxnId};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -72,6 +62,7 @@ use context::SessionContext;
 use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
+use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::sequence::SequenceId;
 use shardlab_sql_query::statistics::Estimates;
@@ -91,21 +82,21 @@ pub struct Gateway {
     grant: transactions::local::Grant,
     /// The number of this gateway in the cluster.
     index: usize,
-    /// The incarnation, and the number of reports made in it. The pair orders this gateway's
-    /// reports even across restarts.
-    report_seq: (u64, u64),
+    /// The position of the latest heartbeat among this gateway's reports.
+    report_seq: ReportSeq,
     random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
     now: Timestamp,
-    /// The timestamp of the latest reply of the metadata service, and the `setval` times in it.
+    /// The timestamp of the latest reply that has updated `setval_times`.
     informed_at: Timestamp,
+    /// When `setval` last moved each sequence, which invalidates the blocks reserved before.
     setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
     committed_catalog: Rc<Catalog>,
     /// A copy of `committed_catalog` that planning may modify within one step.
     catalog: Catalog,
     /// The planner's statistics.
     estimates: Rc<Estimates>,
-    /// The unused part of this gateway's block of each table's row IDs.
+    /// By `Table::created_at`, the unused part of this gateway's block of each table's row IDs.
     row_ids: BTreeMap<Timestamp, Range<i64>>,
     sequence_blocks: BTreeMap<SequenceId, dml::sequence_calls::SequenceBlock>,
     plan_cache: Vec<queries::plan_cache::CachedPlan>,
@@ -128,7 +119,7 @@ impl Gateway {
         Self {
             settings,
             index,
-            report_seq: (incarnation, 0),
+            report_seq: ReportSeq { incarnation, count: 0 },
             catalog,
             committed_catalog,
             ..Self::default()
@@ -160,14 +151,7 @@ impl Gateway {
             self.discard_reservations_before_setval();
         }
         if reply.catalog.version > self.catalog.version {
-            Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, &reply.catalog);
-            self.committed_catalog = Rc::clone(&reply.catalog);
-            self.catalog = (*reply.catalog).clone();
-            self.settings.shards = reply.catalog.layout.shard_count();
-            self.plan_cache.clear();
-            self.release_values(&reply.catalog);
-            self.row_ids
-                .retain(|table, _| reply.catalog.tables.values().any(|it| it.created_at == *table));
+            self.install_catalog(&reply.catalog);
         }
         if let Ok(MetadataResponse::Gossip { is_grant, .. }) = reply.response {
             self.grant.renew(reply.now, is_grant);
@@ -179,11 +163,25 @@ impl Gateway {
         }
     }
 
+    /// Switches to a newer catalog, and drops the cached state that it invalidates.
+    fn install_catalog(&mut self, catalog: &Rc<Catalog>) {
+        Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, catalog);
+        self.committed_catalog = Rc::clone(catalog);
+        self.catalog = Catalog::clone(catalog);
+        self.settings.shards = catalog.layout.shard_count();
+        self.plan_cache.clear();
+        // The service would ignore the release of an altered sequence's values, so none is sent.
+        self.release_values(catalog);
+        self.row_ids.retain(|created_at, _| {
+            catalog.tables.values().any(|table| table.created_at == *created_at)
+        });
+    }
+
     /// Returns a seed for functions such as `random()` that differs between calls, gateways and
     /// restarts.
     fn next_random_seed(&mut self) -> u64 {
         self.random_seeds_issued += 1;
-        let (incarnation, _) = self.report_seq;
+        let incarnation = self.report_seq.incarnation;
         StableHasher::of(&(self.index as u64, incarnation, self.random_seeds_issued))
     }
 
@@ -204,17 +202,14 @@ impl Gateway {
     /// finished or abandoned, so the report must err on the side of liveness. A caller
     /// that has borrowed a session passes it as `executing`, since `sessions` then lacks it.
     fn report(&mut self, executing: Option<&Session>) -> GatewayReport {
-        self.report_seq.1 += 1;
+        self.report_seq.count += 1;
         let sessions = self.sessions.values().map(Box::as_ref).chain(executing);
         let txns = sessions.map(|session| &session.txn);
         // A transaction whose ID is still on its way from the oracle cannot be listed. All IDs from
         // `unreported_from` on therefore count as live.
+        let pending_begins = txns.clone().filter_map(|txn| txn.begins_after);
         let mut live = LiveTxns {
-            unreported_from: txns
-                .clone()
-                .filter_map(|txn| txn.begins_after)
-                .fold(self.now, Ord::min)
-                .successor(),
+            unreported_from: pending_begins.fold(self.now, Ord::min).successor(),
             reported: txns.clone().filter_map(|txn| txn.id).collect(),
         };
         // The IDs of local transactions come from a grant, so that bound must also cover every

@@ -1,7 +1,7 @@
 //! What a client receives for a successful statement: its rows and command tag, and a count of the
 //! network traffic that it caused.
 
-use super::state::JobState;
+use super::state::{JobState, ShardRequests};
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use alloc::format;
 use alloc::string::String;
@@ -42,15 +42,15 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Counts one round of requests, each paired with its shard index.
-    pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
+    /// Counts one round of requests.
+    pub(super) fn record_requests(&mut self, requests: &ShardRequests) {
         self.rounds += u64::from(!requests.is_empty());
         self.prepared_shards +=
             requests.iter().filter(|(_, it)| matches!(it, ShardRequest::Prepare)).count();
         requests.iter().for_each(|(_, request)| self.record_message(request.size()));
     }
 
-    pub fn record_responses(&mut self, responses: &[ShardResponse]) {
+    pub(super) fn record_responses(&mut self, responses: &[ShardResponse]) {
         responses.iter().for_each(|response| self.record_message(response.size()));
     }
 

@@ -49,7 +49,9 @@ pub(crate) enum JobState {
     /// Pauses briefly, usually before a retry.
     Sleep(Box<Self>),
 
+    /// Begins a client's statement.
     Start(Rc<Statement>),
+    /// Begins a transaction, or obtains a newer snapshot for it.
     Snapshot(SnapshotPhase, Box<Self>),
     /// Waits for a fresh report from every gateway.
     Survey(SurveyPhase, Box<Self>),
@@ -57,9 +59,11 @@ pub(crate) enum JobState {
     Plan(Rc<Statement>),
     /// A running query, and the consumer of its rows.
     Read(Box<QueryExecution>, Continuation),
+    /// Completes the rows of an INSERT with row IDs and defaults.
     Insert(Box<PendingInsert>),
     /// Evaluates calls such as `nextval` on rows that have been read.
     CallSequences(Box<SequenceCalls>),
+    /// Awaits the metadata service's update of a sequence.
     AwaitSequence(SequenceRequest, Box<Self>),
     /// Runs statements in order, before their foreign key actions, and replies with the command
     /// tag.
@@ -67,6 +71,7 @@ pub(crate) enum JobState {
     /// CREATE TABLE AS has committed the named table with these rows.
     TableFilled(String, Vec<Row>),
     LockRows(Box<RowLocker>),
+    /// Waits in the queue of a lock that another transaction holds.
     LockWait(LockWait, Box<Self>),
     Write(Box<WriteExecution>),
     /// An UPDATE or DELETE that the shards run by themselves.
@@ -76,6 +81,7 @@ pub(crate) enum JobState {
     Schema(SchemaPhase),
     Reshard(Box<Reshard>),
     Commit(CommitPhase, Box<Self>),
+    /// Tells the participants of an ended transaction its outcome, in the background.
     Cleanup(Cleanup),
     /// The statement has its result. Foreign key actions and an automatic commit may follow.
     Done(Reply),
@@ -121,6 +127,7 @@ impl SessionContext<'_> {
         let statement = self.expand_execute(statement)?;
         self.check_allowed(&statement)?;
         if statement.changes_schema() {
+            // DDL runs alone, so it needs no isolation level.
             self.session.txn.modes.level = None;
         }
         let next = match &*statement {
@@ -157,12 +164,15 @@ impl SessionContext<'_> {
             _ => (statement, None),
         };
         self.session.txn.named_columns.clear();
-        self.gateway.catalog.variables =
-            (!statement.changes_schema()).then(|| Rc::clone(&self.session.variables));
-        self.gateway.catalog.own_temporaries =
-            (!statement.changes_schema()).then(|| self.session.temporaries.clone());
+        // DDL commits the working catalog for all sessions, so it must not contain this one's
+        // state.
+        let is_ddl = statement.changes_schema();
+        self.gateway.catalog.variables = (!is_ddl).then(|| Rc::clone(&self.session.variables));
+        self.gateway.catalog.own_temporaries = (!is_ddl).then(|| self.session.temporaries.clone());
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
+            // `plan_next_part` takes care of writing CTEs, except in a statement that is wrapped in
+            // another.
             _ if self.session.txn.compound.is_none()
                 && statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) =>
             {

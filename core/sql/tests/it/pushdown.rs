@@ -68,7 +68,7 @@ fn rechecks_agree_with_locking_through_the_gateway() {
                     Progress::Blocked
                 );
                 reply(&mut cluster, "commit");
-                let (_, result) = cluster.resume_next_blocked().expect(second);
+                let result = cluster.resume_next_blocked().expect(second).result;
                 (result.expect(second).rows, rows(&mut cluster, "select * from t order by id"))
             });
             assert!(results.iter().all(|it| *it == results[0]), "{first}; {second}: {results:?}");
@@ -102,7 +102,7 @@ fn insert_waits_for_an_update_that_bypasses_the_global_index() {
         let insert = "insert into t values (7, 0, 1) on conflict do nothing";
         assert_eq!(start(&mut cluster, 1, insert), Progress::Blocked);
         reply(&mut cluster, "commit");
-        let (_, result) = cluster.resume_next_blocked().expect(insert);
+        let result = cluster.resume_next_blocked().expect(insert).result;
         assert_eq!(result.expect_err(insert).state, SqlState::SerializationFailure);
     }
 }

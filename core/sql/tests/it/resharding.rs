@@ -1,5 +1,6 @@
 //! Online resharding. An open transaction holds a resharding statement between copy and cut-over.
 
+use shardlab_sql::gateway::Resumed;
 use shardlab_sql::shard::ShardStore;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Progress, SqlState};
@@ -66,7 +67,11 @@ impl Trial {
         }
         start(&mut self.sharded, 1, "commit");
         let result = self.sharded.resume_next_blocked();
-        assert!(matches!(result, Some((2, Ok(_)))), "{}: {result:?}", self.log);
+        assert!(
+            matches!(result, Some(Resumed { session: 2, result: Ok(_) })),
+            "{}: {result:?}",
+            self.log
+        );
         TABLES.iter().for_each(|table| self.refresh(table));
     }
 
@@ -201,7 +206,7 @@ fn cut_over_includes_the_writes_of_the_transaction_that_it_waited_for() {
         &mut cluster,
         "delete from t where id >= 3900; update t set id = -id where id < 50; commit",
     );
-    assert!(matches!(cluster.resume_next_blocked(), Some((1, Ok(_)))));
+    assert!(matches!(cluster.resume_next_blocked(), Some(Resumed { session: 1, result: Ok(_) })));
     assert_eq!(rows(&mut cluster, "select count(*), min(id) from t where n = 1"), ["100|-49"]);
     assert_eq!(rows(&mut cluster, "select count(*) from t"), ["3900"]);
 }
@@ -212,7 +217,7 @@ fn canceled_resharding_discards_its_copies() {
     reply(&mut cluster, "begin; select 1");
     assert_eq!(start(&mut cluster, 1, "alter cluster add shard"), Progress::Blocked);
     reply(&mut cluster, "commit; alter cluster cancel resharding");
-    let (_, result) = cluster.resume_next_blocked().expect("the statement ends");
+    let result = cluster.resume_next_blocked().expect("the statement ends").result;
     assert_eq!(result.expect_err("canceled").state, SqlState::QueryCanceled);
     assert!(cluster.is_idle() && cluster.run("alter cluster cancel resharding").is_err());
     assert_eq!(cluster.gateway().settings.shards, 4);

@@ -158,8 +158,8 @@ impl Run {
         {
             self.send(client, Message::Response(response));
         }
-        while let Some((client, response)) = self.cluster.resume_next_blocked() {
-            self.send(client, Message::Response(response));
+        while let Some(resumed) = self.cluster.resume_next_blocked() {
+            self.send(resumed.session, Message::Response(resumed.result));
         }
     }
 

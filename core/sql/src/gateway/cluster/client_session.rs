@@ -124,6 +124,8 @@ impl Cluster {
             let ident = |name: &String| Ident { text: name.clone(), span: Span::default() };
             let names = names.into_iter().map(ident).collect();
             let options = DropOptions { if_exists: true, cascade: true };
+            // Only its owner can drop a temporary relation, so the cleanup session adopts them for
+            // one statement. It gives them up before closing, or they would be orphaned again.
             self.session(CLEANUP_SESSION).temporaries.clone_from(&orphaned);
             self.start(CLEANUP_SESSION, &Statement::Drop(DropStatement { kind, names, options }));
             self.session(CLEANUP_SESSION).temporaries.clear();

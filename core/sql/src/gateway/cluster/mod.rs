@@ -13,8 +13,8 @@ pub(super) mod reference;
 
 use super::{Gateway, Job, JobStep, Reply, Responses, Round};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
-use crate::shard::{Effects, ShardStore};
-use crate::txn::Timestamp;
+use crate::shard::{Effects, ShardRequest, ShardResponse, ShardStore};
+use crate::txn::{Timestamp, TxnContext};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -27,6 +27,9 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// Time stands still in process, so the gateway's lease never expires and no drain waits.
 const SERVICE_CONFIG: ServiceConfig =
     ServiceConfig { gateways: 1, gateway_lease: Duration::ZERO, drain_timeout: Duration::ZERO };
+
+/// The session of the methods that take no session number, such as `Cluster::run`.
+const DEFAULT_SESSION: u32 = 0;
 
 /// An in-process database that delivers requests synchronously. Sessions are identified by number.
 #[derive(Clone, Debug)]
@@ -57,6 +60,13 @@ pub enum Progress {
     Done(SqlResult<Reply>),
     /// Waiting for another session.
     Blocked,
+}
+
+/// The result of a statement that has finished after being blocked.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Resumed {
+    pub session: u32,
+    pub result: SqlResult<Reply>,
 }
 
 impl Cluster {
@@ -94,6 +104,7 @@ impl Cluster {
         metadata: Rc<Metadata>,
         shards: Vec<ShardStore>,
     ) -> Self {
+        // The new oracle starts in a later term than any timestamp in use.
         let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.now, Ord::max);
         (gateway.index, gateway.stale_snapshot) = (0, None);
         let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
@@ -149,8 +160,8 @@ impl Cluster {
 
     /// Runs a statement in session 0. Fails instead of blocking.
     pub fn run_statement(&mut self, statement: Statement) -> SqlResult<Reply> {
-        let Progress::Done(reply) = self.start_owned(0, statement) else {
-            self.cancel(0);
+        let Progress::Done(reply) = self.start_owned(DEFAULT_SESSION, statement) else {
+            self.cancel(DEFAULT_SESSION);
             return Err(SqlError::new(
                 SqlState::LockNotAvailable,
                 "statement would block on another session",
@@ -179,15 +190,14 @@ impl Cluster {
         progress
     }
 
-    /// Retries blocked statements in order and returns the session and result of the first to
-    /// finish.
-    pub fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
+    /// Retries the blocked statements in order, and returns the first that finishes.
+    pub fn resume_next_blocked(&mut self) -> Option<Resumed> {
         let mut index = 0;
         while index < self.blocked.len() {
             let (session, mut task) = self.blocked.remove(index);
             let is_woken = task.round.as_ref().is_some_and(|round| !self.must_wait(round));
-            if let Progress::Done(reply) = self.drive(&mut task) {
-                return Some((session, reply));
+            if let Progress::Done(result) = self.drive(&mut task) {
+                return Some(Resumed { session, result });
             }
             self.blocked.insert(index, (session, task));
             // Before it blocked again, the statement may have released a lock to an earlier one.
@@ -246,23 +256,34 @@ impl Cluster {
     fn deliver(&mut self, round: &Round) -> Responses {
         let metadata =
             round.metadata.iter().map(|it| self.service.handle(it, Time::ZERO)).collect();
+        // Resharding may just have asked for another shard.
         self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
-        let mut shards = Vec::with_capacity(round.shards.len());
-        for (shard, request) in &round.shards {
-            let store = &mut self.shards[*shard];
-            let (response, rows_processed) = if request.is_read() {
-                store.read(&round.context, request)
-            } else {
-                self.may_have_garbage = true;
-                store.close(self.service.clock());
-                let mut effects = Effects::without_lists();
-                let response = store.apply_into(&round.context, request, &mut effects);
-                (response, effects.rows_processed)
-            };
-            self.rows_processed += rows_processed;
-            shards.push(response);
+        let shards = round
+            .shards
+            .iter()
+            .map(|(shard, request)| self.call_shard(*shard, &round.context, request));
+        Responses { shards: shards.collect(), metadata }
+    }
+
+    fn call_shard(
+        &mut self,
+        shard: usize,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> ShardResponse {
+        let store = &mut self.shards[shard];
+        if request.is_read() {
+            let read = store.read(context, request);
+            self.rows_processed += read.rows_processed;
+            return read.response;
         }
-        Responses { shards, metadata }
+        self.may_have_garbage = true;
+        // A one-phase commit must follow every snapshot that the oracle has issued.
+        store.close(self.service.clock());
+        let mut effects = Effects::without_lists();
+        let response = store.apply_into(context, request, &mut effects);
+        self.rows_processed += effects.rows_processed;
+        response
     }
 
     /// Removes the row versions that are no longer needed. No timer sends heartbeats in process, so

@@ -3,10 +3,12 @@
 //! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
 //! `connections::prepared_statement`.
 
+use super::DEFAULT_SESSION;
+use crate::gateway::queries::plan_cache::PointLookup;
 use crate::gateway::{Cluster, PreparedStatement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_query::storage::ShardingRule;
 use shardlab_sql_syntax::ast::{ExprKind, SelectItem};
 use shardlab_sql_syntax::statement::Statement;
@@ -32,10 +34,46 @@ struct FastPath {
     projection: Vec<usize>,
 }
 
+impl FastPath {
+    /// `None` unless the lookup is on an integer column that leads a complete local index, and
+    /// selects only plain columns.
+    fn new(catalog: &Catalog, lookup: &PointLookup<'_>) -> Option<Self> {
+        let table = catalog.tables.get(&lookup.table.text)?;
+        let column = table.column_position(&lookup.column.text)?;
+        // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
+        let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
+        if table.is_temporary || has_column_aliases || !table.columns[column].data_type.is_integer()
+        {
+            return None;
+        }
+        // An index with a backing table is global: its entries may be on another shard.
+        let index_position = table.indexes.iter().position(|index| {
+            index.columns.first() == Some(&column)
+                && index.backing_table.is_none()
+                && index.predicate.is_none()
+        })?;
+        let mut projection = Vec::new();
+        for item in &lookup.select.items {
+            match item {
+                // `*` without a table qualifier.
+                SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
+                SelectItem::Star(..) => return None,
+                SelectItem::Expr(expr, _) => {
+                    let ExprKind::Column { table: None, name } = &expr.kind else { return None };
+                    projection.push(table.column_position(&name.text)?);
+                }
+            }
+        }
+        let is_shard_key = table.sharding.columns == [column];
+        Some(Self { table: Rc::clone(table), index_position, is_shard_key, projection })
+    }
+}
+
 impl Cluster {
-    /// Prepares a query, which `execute` runs in the cluster's default SQL session.
+    /// Prepares a query, which `execute` runs in session 0.
     pub fn prepare(&mut self, text: &str) -> SqlResult<PreparedQuery> {
-        let statement = self.describe(0, text, &[])?;
+        let statement = self.describe(DEFAULT_SESSION, text, /* declared */ &[])?;
+        // Any value serves to find the form of the query.
         let Statement::Query(query) = statement.bind(&[Value::Integer(0)])? else {
             return Err(SqlError::new(
                 SqlState::FeatureNotSupported,
@@ -43,47 +81,8 @@ impl Cluster {
             ));
         };
         // A point lookup has only one operand that can be the parameter.
-        let fast_path = crate::gateway::queries::plan_cache::PointLookup::from_query(&query)
-            .and_then(|lookup| {
-                let table = self
-                    .gateway
-                    .catalog
-                    .tables
-                    .get(&lookup.table.text)
-                    .filter(|table| !table.is_temporary)?;
-                let column = table.column_position(&lookup.column.text)?;
-                // An index with a backing table is global: its entries may be on another shard.
-                let index_position = table.indexes.iter().position(|index| {
-                    index.columns.first() == Some(&column)
-                        && index.backing_table.is_none()
-                        && index.predicate.is_none()
-                })?;
-                let mut projection = Vec::new();
-                for item in &lookup.select.items {
-                    match item {
-                        // `*` without a table qualifier.
-                        SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
-                        SelectItem::Expr(expr, _) => match &expr.kind {
-                            ExprKind::Column { table: None, name } => {
-                                projection.push(table.column_position(&name.text)?);
-                            }
-                            _ => return None,
-                        },
-                        SelectItem::Star(..) => return None,
-                    }
-                }
-                let is_shard_key = table.sharding.columns == [column];
-                // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
-                let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
-                let is_eligible =
-                    table.columns[column].data_type.is_integer() && !has_column_aliases;
-                is_eligible.then(|| FastPath {
-                    table: Rc::clone(table),
-                    index_position,
-                    is_shard_key,
-                    projection,
-                })
-            });
+        let lookup = PointLookup::from_query(&query);
+        let fast_path = lookup.and_then(|lookup| FastPath::new(&self.gateway.catalog, &lookup));
         Ok(PreparedQuery { statement, fast_path })
     }
 
@@ -91,29 +90,29 @@ impl Cluster {
     /// off, or if the schema has changed.
     pub fn execute(&mut self, prepared: &PreparedQuery, parameter: i64) -> SqlResult<Vec<Row>> {
         let (gateway, value) = (&self.gateway, Value::Integer(parameter));
+        let session = gateway.sessions.get(&DEFAULT_SESSION);
+        let needs_planner =
+            session.is_some_and(|session| session.txn.in_block || session.options.rejects_scatter);
         let fast_path = prepared.fast_path.as_ref().filter(|fast_path| {
-            let table = gateway.catalog.tables.get(&fast_path.table.name);
-            table.is_some_and(|it| Rc::ptr_eq(it, &fast_path.table))
-                && gateway
-                    .sessions
-                    .get(&0)
-                    .is_none_or(|it| !it.txn.in_block && !it.options.rejects_scatter)
+            let current = gateway.catalog.tables.get(&fast_path.table.name);
+            !needs_planner && current.is_some_and(|table| Rc::ptr_eq(table, &fast_path.table))
         });
         let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
             return Ok(self.run_statement(prepared.statement.bind(&[value])?)?.rows);
         };
+        let key = core::slice::from_ref(&value);
         let stores = match &table.sharding.rule {
             // Every shard has a full copy of a reference table.
             ShardingRule::Reference => &self.shards[..1],
-            rule if *is_shard_key => core::slice::from_ref(
-                &self.shards[rule.shard(core::slice::from_ref(&value), gateway.settings.shards)],
-            ),
+            rule if *is_shard_key => {
+                let shard = rule.shard(key, gateway.settings.shards);
+                &self.shards[shard..=shard]
+            }
             _ => &self.shards[..gateway.settings.shards],
         };
         let mut rows = Vec::new();
         for store in stores {
-            let (partition, key) =
-                (store.require_partition(&table.name)?, core::slice::from_ref(&value));
+            let partition = store.require_partition(&table.name)?;
             for (_, row) in partition.index_range(
                 *index_position,
                 key,

@@ -3,6 +3,7 @@
 //! directly and on which it replays statements. A checker can also evaluate a table's expressions
 //! on rows that it holds itself.
 
+use super::DEFAULT_SESSION;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::job::Owner;
 use crate::gateway::state::JobState;
@@ -30,10 +31,12 @@ impl Cluster {
         let (tables, views) = (catalog.tables.clone(), catalog.views.clone());
         let (sequences, types) = (catalog.sequences.clone(), catalog.types.clone());
         let mut catalog = Catalog { tables, sequences, types, views, ..Catalog::new(1) };
-        let (mut gateway, mut store) =
-            (Gateway::new(Settings::default(), 0, 0), ShardStore::default());
+        let mut gateway =
+            Gateway::new(Settings::default(), /* index */ 0, /* incarnation */ 0);
+        let mut store = ShardStore::default();
         for shared in catalog.tables.values_mut() {
             let table = Rc::make_mut(shared);
+            // With one shard, any shard key will do.
             table.sharding = Sharding::by_column(0, ShardingRule::Hash);
             table.min_row_id = MIN_ROW_ID;
             // One partition accepts the same rows, and does not repeat a mistake in pruning.
@@ -49,7 +52,7 @@ impl Cluster {
         gateway.committed_catalog = Rc::new(catalog.clone());
         // One session replays the statements of all, so it owns all temporary relations.
         let names = catalog.relation_names().chain(catalog.sequences.keys().map(|name| &**name));
-        gateway.sessions.entry(0).or_default().temporaries =
+        gateway.sessions.entry(DEFAULT_SESSION).or_default().temporaries =
             names.filter_map(|name| catalog.temporary_id(name)).collect();
         gateway.catalog = catalog;
         let mut metadata = Metadata::new(1);
@@ -57,8 +60,8 @@ impl Cluster {
         Self::from_parts(gateway, Rc::new(metadata), vec![store])
     }
 
-    /// Sets or deletes rows of an `unsharded` cluster by ID, bypassing transactions and
-    /// constraints.
+    /// Stores rows of an `unsharded` cluster under their IDs, bypassing transactions and
+    /// constraints. `None` deletes the row with that ID.
     pub fn overwrite_rows(&mut self, table: &str, rows: &[(i64, Option<&Row>)]) -> SqlResult<()> {
         let count = self.shards[0].overwrite_rows(table, rows, self.gateway.settings.budget)?;
         let estimates = Rc::make_mut(&mut self.gateway.estimates);
@@ -68,13 +71,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// The statement that the EXECUTE statement `execute` runs after `prepare`, with its arguments.
+    /// Runs `prepare`, and returns the statement that the EXECUTE statement `execute` then stands
+    /// for.
     pub fn expand_execute(
         &mut self,
         prepare: &Prepare,
         execute: Rc<Statement>,
     ) -> SqlResult<Rc<Statement>> {
-        self.gateway.with_session(0, |cx| {
+        self.gateway.with_session(DEFAULT_SESSION, |cx| {
             cx.session.statements.clear();
             cx.prepare_statement(prepare)?;
             cx.expand_execute(execute)
@@ -84,13 +88,14 @@ impl Cluster {
     /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
     pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
         let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
-        let state = self.gateway.with_session(0, |cx| {
+        let state = self.gateway.with_session(DEFAULT_SESSION, |cx| {
             let read = cx.plan_read(plan, columns, /* is_explain */ false)?;
             SqlResult::Ok(
                 cx.take_snapshot(JobState::Read(read.into(), Continuation::Return(names))),
             )
         })?;
-        match self.start_job(0, Job::in_state(Owner::Client(0), state)) {
+        match self.start_job(DEFAULT_SESSION, Job::in_state(Owner::Client(DEFAULT_SESSION), state))
+        {
             Progress::Done(reply) => Ok(reply?.rows),
             Progress::Blocked => Err(protocol_error()),
         }

@@ -2,6 +2,7 @@
 //! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
 //! so the shards keep no state for a cursor.
 
+use super::describe::{ColumnLists, ResultColumn};
 use crate::gateway::Reply;
 use crate::gateway::transactions::control::no_transaction_error;
 use crate::gateway::transactions::transaction::Transaction;
@@ -15,16 +16,17 @@ use shardlab_sql_syntax::cursor::{CursorCommand, FetchDirection};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::limits::MAX_CURSORS;
 use shardlab_sql_value::memory::row_bytes;
-use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// The cursors of one transaction, by name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cursors {
     open: BTreeMap<String, Cursor>,
-    /// The cursor whose query is running.
+    /// The cursor whose query is running, with its name.
     pending: Option<(String, Cursor)>,
 }
 
+/// The complete result of a query, and the client's position in it.
 #[derive(Clone, Debug, Default)]
 struct Cursor {
     result: Rc<Reply>,
@@ -51,6 +53,7 @@ impl Cursor {
             FetchDirection::Forward(count) | FetchDirection::Relative(count) => {
                 start.saturating_add(count)
             }
+            // A negative position counts from the end.
             FetchDirection::Absolute(position @ ..0) => end + position,
             FetchDirection::Absolute(position) => position,
         };
@@ -108,17 +111,18 @@ impl Cursors {
         self.open.values().map(|cursor| cursor.bytes).sum()
     }
 
-    /// Applies ROLLBACK TO or RELEASE of the savepoint at `position`.
+    /// Applies ROLLBACK TO or RELEASE of the savepoint at `position`. A rollback closes the cursors
+    /// that were declared after the savepoint.
     pub(crate) fn end_savepoint(&mut self, position: usize, roll_back: bool) {
         self.pending = None;
         self.open.retain(|_, it| !roll_back || it.savepoint_count <= position);
         self.open.values_mut().for_each(|it| it.savepoint_count = it.savepoint_count.min(position));
     }
 
-    /// The names and types of a cursor's columns; empty if no such cursor is open.
-    pub(crate) fn columns(&self, name: &Ident) -> Vec<(String, Type)> {
+    /// The columns of a cursor's rows; empty if no such cursor is open.
+    pub(crate) fn columns(&self, name: &Ident) -> Vec<ResultColumn> {
         let Some(Cursor { result, .. }) = self.open.get(&name.text) else { return Vec::new() };
-        result.columns.iter().cloned().zip(result.column_types.iter().copied()).collect()
+        ColumnLists { names: &result.columns, types: &result.column_types }.to_columns()
     }
 
     fn get_mut(&mut self, Ident { text, span }: &Ident) -> SqlResult<&mut Cursor> {
@@ -137,7 +141,9 @@ impl Cursors {
             CursorCommand::Declare { .. } => return Err(protocol_error()),
             CursorCommand::Fetch(name, direction) => {
                 let rows = self.get_mut(name)?.fetch(*direction)?;
-                let (columns, column_types) = self.columns(name).into_iter().unzip();
+                let described = self.columns(name).into_iter();
+                let (columns, column_types) =
+                    described.map(|column| (column.name, column.data_type)).unzip();
                 let reply = tagged(&format!("FETCH {}", rows.len()));
                 Reply { columns, column_types, rows, ..reply }
             }

@@ -22,6 +22,36 @@ use shardlab_sql_syntax::statement::{Assignment, Insert, SessionCommand, Stateme
 use shardlab_sql_syntax::{ParameterizedStatement, parse_with_parameters};
 use shardlab_sql_value::{SqlResult, Type};
 
+/// A column of a statement's result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ResultColumn {
+    pub name: String,
+    pub data_type: Type,
+}
+
+impl ResultColumn {
+    #[must_use]
+    pub fn new(name: &str, data_type: Type) -> Self {
+        Self { name: name.into(), data_type }
+    }
+}
+
+/// The result columns of a planned statement, as two parallel lists.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ColumnLists<'s> {
+    pub(crate) names: &'s [String],
+    /// May go on beyond `names`, for hidden columns that the client does not receive.
+    pub(crate) types: &'s [Type],
+}
+
+impl ColumnLists<'_> {
+    /// The columns that the client receives.
+    pub(super) fn to_columns(self) -> Vec<ResultColumn> {
+        let columns = self.names.iter().zip(self.types);
+        columns.map(|(name, data_type)| ResultColumn::new(name, *data_type)).collect()
+    }
+}
+
 /// The types of `columns`. As in PostgreSQL, an unknown type resolves to TEXT.
 pub(crate) fn column_types(columns: &[ColumnId], column_info: &[ColumnInfo]) -> Vec<Type> {
     let data_type = |id: &ColumnId| column_info.get(*id as usize)?.data_type;
@@ -29,27 +59,29 @@ pub(crate) fn column_types(columns: &[ColumnId], column_info: &[ColumnInfo]) -> 
 }
 
 impl WriteOptions {
-    fn result_columns(&self) -> (&[String], &[Type]) {
-        self.returning.as_ref().map_or((&[], &[]), |it| (&it.output_names, &it.output_types))
+    fn result_columns(&self) -> ColumnLists<'_> {
+        let Some(returning) = &self.returning else { return ColumnLists::default() };
+        ColumnLists { names: &returning.output_names, types: &returning.output_types }
     }
 }
 
 impl JobState {
-    /// The result columns of a statement that has just been planned. Hidden columns have a type but
-    /// no name.
-    pub(crate) fn result_columns(&self) -> (&[String], &[Type]) {
+    /// The result columns of a statement that has just been planned.
+    pub(crate) fn result_columns(&self) -> ColumnLists<'_> {
         match self {
-            Self::Done(reply) => (&reply.columns, &reply.column_types),
+            Self::Done(reply) => ColumnLists { names: &reply.columns, types: &reply.column_types },
             Self::Insert(insert) => insert.options.result_columns(),
             Self::Read(read, next) => match next.final_consumer() {
-                Continuation::Return(names) => (names, &read.column_types),
-                Continuation::LockingSelect(lock) => (&lock.column_names, &read.column_types),
+                Continuation::Return(names) => ColumnLists { names, types: &read.column_types },
+                Continuation::LockingSelect(select) => {
+                    ColumnLists { names: &select.column_names, types: &read.column_types }
+                }
                 Continuation::Insert { options, .. }
                 | Continuation::Update { options, .. }
                 | Continuation::Delete(_, options) => options.result_columns(),
-                _ => (&[], &[]),
+                _ => ColumnLists::default(),
             },
-            _ => (&[], &[]),
+            _ => ColumnLists::default(),
         }
     }
 }
@@ -83,7 +115,7 @@ impl SessionContext<'_> {
         })
     }
 
-    fn describe_statement(&mut self, statement: &Statement) -> SqlResult<Vec<(String, Type)>> {
+    fn describe_statement(&mut self, statement: &Statement) -> SqlResult<Vec<ResultColumn>> {
         match statement {
             Statement::Query(_)
             | Statement::Insert(_)
@@ -94,7 +126,7 @@ impl SessionContext<'_> {
             | Statement::ShowSnapshot
             | Statement::Session(SessionCommand::Show(_)) => self.describe_by_planning(statement),
             Statement::Explain(_, inner) => {
-                self.describe_statement(inner).map(|_| vec![("plan".into(), Type::Text)])
+                self.describe_statement(inner).map(|_| vec![ResultColumn::new("plan", Type::Text)])
             }
             Statement::Session(SessionCommand::Cursor(command)) => match command {
                 CursorCommand::Declare { query, .. } => {
@@ -108,7 +140,7 @@ impl SessionContext<'_> {
                 Ok(self.session.statements.get(&execute.name.text)?.columns.clone())
             }
             Statement::FetchChanges { .. } => {
-                Ok(FETCH_COLUMNS.map(|it| (it.into(), Type::Text)).into())
+                Ok(FETCH_COLUMNS.map(|name| ResultColumn::new(name, Type::Text)).into())
             }
             _ => Ok(Vec::new()),
         }
@@ -116,7 +148,7 @@ impl SessionContext<'_> {
 
     /// Plans the data-modifying CTEs, which may determine parameter types too, and then the
     /// statement. Returns the statement's result columns.
-    fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<(String, Type)>> {
+    fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<ResultColumn>> {
         let ctes = statement.ctes();
         let writes: Vec<_> = (0..ctes.len()).filter_map(|it| writing_cte(ctes, it)).collect();
         let mut state = JobState::Exit;
@@ -124,20 +156,21 @@ impl SessionContext<'_> {
             self.infer_assigned_parameters(part);
             state = self.plan_without_effects(part)?;
         }
-        let (names, types) = state.result_columns();
-        Ok(names.iter().cloned().zip(types.iter().copied()).collect())
+        Ok(state.result_columns().to_columns())
     }
 
     /// Plans a statement that will not run. Undoes any `set_config`, and ignores requests for
     /// substatements.
     fn plan_without_effects(&mut self, statement: &Statement) -> SqlResult<JobState> {
-        let saved = (Rc::clone(&self.session.variables), self.session.options);
+        let (variables, options) = (Rc::clone(&self.session.variables), self.session.options);
+        // Writing CTEs are accepted only in a compound statement.
         self.session.txn.compound.get_or_insert_default();
         self.gateway.catalog.substatements.mode = SubstatementMode::Run;
         let state = self.plan_statement(statement);
-        (self.session.txn.compound, self.gateway.catalog.substatements) =
-            (None, Substatements::default());
-        (self.session.variables, self.session.options) = saved;
+        self.session.txn.compound = None;
+        self.gateway.catalog.substatements = Substatements::default();
+        self.session.variables = variables;
+        self.session.options = options;
         state
     }
 
@@ -167,8 +200,10 @@ fn infer_assigned(table: &Table, assignments: &[Assignment]) {
     }
 }
 
+/// Types the parameters that an INSERT stores directly: in VALUES, a select list or DO UPDATE.
 fn infer_inserted(table: &Table, insert: &Insert) {
     let infer = |(index, expr): (usize, &Expr)| {
+        // Without a column list, the values go into the table's columns in order.
         let position =
             insert.columns.get(index).map_or(Some(index), |it| table.column_position(&it.text));
         infer_from_column(table, position, expr);

@@ -35,7 +35,11 @@ impl SessionOptions {
             "follower_reads" => on_off(!self.leader_reads),
             "semi_join" => on_off(self.rewrites.semi_join),
             "eager_aggregate" => on_off(self.rewrites.eager_aggregate),
-            "join_strategy" => JoinStrategy::ALL.iter().find(|it| it.1 == self.forced_join)?.0,
+            "join_strategy" => {
+                let mut choices = JoinStrategy::ALL.into_iter();
+                let (keyword, _) = choices.find(|(_, strategy)| *strategy == self.forced_join)?;
+                keyword
+            }
             _ => return None,
         })
     }
@@ -50,7 +54,7 @@ impl SessionOptions {
             "follower_reads" => self.leader_reads = !parse_on_off_or(true)?,
             "semi_join" => self.rewrites.semi_join = parse_on_off_or(false)?,
             "eager_aggregate" => self.rewrites.eager_aggregate = parse_on_off_or(false)?,
-            // `join_strategy`
+            // The only other option is `join_strategy`.
             _ => {
                 self.forced_join =
                     value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;

@@ -2,6 +2,7 @@
 //! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
 //! arguments determine the shards.
 
+use super::describe::ResultColumn;
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
@@ -27,8 +28,8 @@ pub struct PreparedStatement {
     /// The type of each parameter, or `None` if no context determines it. The argument then acts as
     /// a literal would.
     pub parameter_types: Vec<Option<Type>>,
-    /// The name and type of each result column; empty if the statement has no result set.
-    pub columns: Vec<(String, Type)>,
+    /// Empty if the statement has no result set.
+    pub columns: Vec<ResultColumn>,
 }
 
 impl PreparedStatement {
@@ -133,8 +134,8 @@ impl SessionContext<'_> {
         let prepared = self.revalidate(&execute.name.text)?;
         let mut binder = self.binder();
         let arguments = execute.arguments.iter().enumerate().map(|(position, argument)| {
-            binder
-                .eval_argument(argument, prepared.parameter_types.get(position).copied().flatten())
+            let data_type = prepared.parameter_types.get(position).copied().flatten();
+            binder.eval_argument(argument, data_type)
         });
         prepared.bind(&arguments.collect::<SqlResult<Vec<_>>>()?)
     }

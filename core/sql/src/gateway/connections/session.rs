@@ -29,13 +29,15 @@ pub(crate) struct Session {
     pub(crate) footprint: Footprint,
     pub(crate) txn: Transaction,
     pub(crate) sequences: SessionSequences,
-    /// The transactions in which the session has created temporary relations.
+    /// The IDs of the transactions in which the session has created temporary relations, which
+    /// identify those relations.
     pub(crate) temporaries: Vec<Timestamp>,
     /// Stale reads never go back before this, so that the session reads its own writes.
     pub(crate) last_commit: Timestamp,
     /// The wall clock at the start of the latest transaction.
     pub(crate) txn_started_at: Time,
     pub(crate) statement_started_at: Time,
+    /// The description of the running statement for checkers.
     pub(crate) trace: TxnTrace,
     /// The memory that the running statement holds between its steps.
     pub(crate) memory: MemoryBudget,

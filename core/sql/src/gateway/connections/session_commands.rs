@@ -8,6 +8,7 @@ use super::show::show;
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
+use crate::gateway::transactions::control::in_transaction_error;
 use crate::gateway::transactions::transaction::TxnStatus;
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -24,13 +25,13 @@ pub(super) fn on_off(is_on: bool) -> &'static str {
 }
 
 impl Session {
-    /// Sets a sharding option or a variable. A `value` of `None` restores the default.
+    /// Sets one of the `SessionOptions` or a variable. A `value` of `None` restores the default,
+    /// and `is_local` stands for SET LOCAL.
     fn set(&mut self, name: &Ident, value: Option<&Ident>, is_local: bool) -> SqlResult<()> {
         if !OPTION_NAMES.contains(&&*name.text) {
-            let (variables, value) = (Rc::make_mut(&mut self.variables), value.map(|it| &*it.text));
-            return variables
-                .set(&name.text, value, is_local)
-                .map_err(|it| it.with_span(name.span));
+            let text = value.map(|value| &*value.text);
+            let result = Rc::make_mut(&mut self.variables).set(&name.text, text, is_local);
+            return result.map_err(|error| error.with_span(name.span));
         }
         if is_local {
             let message = "SET LOCAL is not supported for sharding options";
@@ -41,10 +42,10 @@ impl Session {
     }
 
     fn get(&self, name: &Ident) -> SqlResult<Value> {
-        self.options
-            .get(&name.text)
-            .map_or_else(|| self.variables.get(&name.text), Ok)
-            .map(Value::text)
+        match self.options.get(&name.text) {
+            Some(option) => Ok(Value::text(option)),
+            None => self.variables.get(&name.text).map(Value::text),
+        }
     }
 
     /// Stores the given modes as the defaults of the session's later transactions.
@@ -54,7 +55,7 @@ impl Session {
             ("default_transaction_deferrable", modes.deferrable.map(on_off)),
             ("default_transaction_isolation", modes.level.map(IsolationLevel::name)),
         ];
-        settings.into_iter().filter(|it| it.1.is_some()).try_for_each(|(name, value)| {
+        settings.into_iter().filter(|(_, value)| value.is_some()).try_for_each(|(name, value)| {
             Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)
         })
     }
@@ -122,9 +123,7 @@ impl SessionContext<'_> {
                 "DEALLOCATE ALL"
             }
             SessionCommand::DiscardAll if session.txn.in_block => {
-                return Err(crate::gateway::transactions::control::in_transaction_error(
-                    "DISCARD ALL",
-                ));
+                return Err(in_transaction_error("DISCARD ALL"));
             }
             SessionCommand::DiscardAll => {
                 session.reset_all();
@@ -147,12 +146,14 @@ impl SessionContext<'_> {
             || matches!(control, TransactionControl::Rollback | TransactionControl::RollbackTo(_));
         let state = self.run_transaction_control(control)?;
         let Session { txn, variables, saved_variables, .. } = &mut *self.session;
+        // Entry 0 is from BEGIN, and entry n from the nth savepoint that still exists.
         if let Some(saved) = saved_variables.get(txn.savepoints.len()).filter(|_| rolls_back) {
             Rc::make_mut(variables).restore(saved);
         }
         if !txn.in_block {
             return Ok(state);
         }
+        // Nothing is saved yet if the block has just begun.
         if saved_variables.is_empty() {
             txn.modes.level = txn.modes.level.or(variables.default_isolation());
         }
@@ -164,8 +165,8 @@ impl SessionContext<'_> {
     /// Runs the calls in `SELECT set_config(...), ...` and replaces them with their results. The
     /// binder refuses any other call, which might not run exactly once.
     pub(crate) fn apply_set_config<'q>(&mut self, query: &'q Query) -> SqlResult<Cow<'q, Query>> {
-        let runs_once = matches!(&query.first, QueryTerm::Select(it)
-            if it.from.is_empty() && it.filter.is_none() && it.having.is_none());
+        let runs_once = matches!(&query.first, QueryTerm::Select(select)
+            if select.from.is_empty() && select.filter.is_none() && select.having.is_none());
         if !runs_once || query.limit.is_some() {
             return Ok(Cow::Borrowed(query));
         }
@@ -185,6 +186,7 @@ impl SessionContext<'_> {
         Ok(Cow::Owned(query))
     }
 
+    /// Performs one call of `set_config`, and returns the variable's new value.
     fn set_config(&mut self, name: &Expr, value: &Expr, is_local: &Expr) -> SqlResult<Value> {
         let (mut binder, dialect) = (self.binder(), self.gateway.settings.dialect);
         is_local.infer_parameter(Type::Boolean);
@@ -195,6 +197,7 @@ impl SessionContext<'_> {
             SqlResult::Ok(value.map(|it| Ident { text: it.to_text(dialect), span: expr.span }))
         };
         let (name, value) = (text(name)?, text(value)?);
+        // The statement is only being described, so its parameters have no values yet.
         if binder.has_placeholders() {
             return Ok(Value::Null);
         }

@@ -28,13 +28,11 @@ pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
 
 impl SessionContext<'_> {
     pub(crate) fn show_tables(&self) -> JobState {
-        let rows = self
-            .gateway
-            .catalog
-            .tables
-            .values()
-            .filter(|table| self.check_visible(&table.name).is_ok())
-            .map(|it| Row::from([Value::text(&it.name), Value::text(&it.describe_sharding())]));
+        let tables = self.gateway.catalog.tables.values();
+        let visible = tables.filter(|table| self.check_visible(&table.name).is_ok());
+        let rows = visible.map(|table| {
+            Row::from([Value::text(&table.name), Value::text(&table.describe_sharding())])
+        });
         show(&["name", "sharding"], rows.collect())
     }
 

@@ -10,6 +10,9 @@
 //! - `user_types` plans enum types and domains, and `type_change` checks the stored values against
 //!   a new constraint.
 //! - `temporary` decides which session owns a temporary relation.
+//!
+//! A *relation* is any object in the namespace of tables, such as a view, an index or a sequence.
+//! The crate root defines the other terms.
 
 pub(super) mod schema_change;
 pub(super) mod schema_edit;

@@ -44,17 +44,19 @@ pub(crate) enum SchemaPhase {
     Committed(Box<JobState>),
 }
 
-/// The steps of a schema change, indexed by shard.
+/// The steps that the shards must take for a schema change.
 #[derive(Clone, Debug)]
-pub(crate) struct SchemaOps(pub(crate) Vec<Vec<SchemaOp>>);
+pub(crate) struct SchemaOps {
+    pub(crate) by_shard: Vec<Vec<SchemaOp>>,
+}
 
 impl SchemaOps {
     pub(crate) fn new(shards: usize) -> Self {
-        Self(vec![Vec::new(); shards])
+        Self { by_shard: vec![Vec::new(); shards] }
     }
 
     pub(crate) fn push_to_all(&mut self, op: &SchemaOp) {
-        self.0.iter_mut().for_each(|ops| ops.push(op.clone()));
+        self.by_shard.iter_mut().for_each(|ops| ops.push(op.clone()));
     }
 }
 
@@ -65,7 +67,7 @@ pub(crate) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardReque
 impl Gateway {
     /// Builds a change whose steps are the same on every shard.
     pub(crate) fn schema_ops(&self, ops: impl IntoIterator<Item = SchemaOp>) -> SchemaOps {
-        SchemaOps(vec![ops.into_iter().collect(); self.settings.shards])
+        SchemaOps { by_shard: vec![ops.into_iter().collect(); self.settings.shards] }
     }
 
     /// Commits the caller's modifications of `self.catalog` together with `ops`.
@@ -82,6 +84,7 @@ impl Gateway {
 }
 
 impl SessionContext<'_> {
+    /// Takes one step of the protocol. `input` holds the responses that `phase` awaits, if any.
     pub(crate) fn advance_schema_change(
         &mut self,
         phase: SchemaPhase,
@@ -103,6 +106,7 @@ impl SessionContext<'_> {
             }
             SchemaPhase::AwaitLock(statement) => self.plan_schema_change(&statement)?,
             SchemaPhase::Drain(next) => {
+                // A fresh report spares the drain a wait for this gateway's next heartbeat.
                 let report = MetadataRequest::Heartbeat(Rc::new(self.report()));
                 self.session.txn.notifications.push(report);
                 JobState::ask(
@@ -138,7 +142,7 @@ impl SessionContext<'_> {
                 let version = txn.snapshot;
                 Rc::make_mut(&mut catalog).set_version(version);
                 let requests = ops
-                    .0
+                    .by_shard
                     .into_iter()
                     .map(|ops| ShardRequest::StageSchema { version, ops })
                     .enumerate();
@@ -149,6 +153,8 @@ impl SessionContext<'_> {
             }
             SchemaPhase::Commit(catalog, next) => {
                 txn.status = TxnStatus::InDoubt;
+                // Give back the unused values of altered sequences while their old definitions
+                // still apply.
                 let releases = self.gateway.release_values(&catalog);
                 self.session.txn.notifications.extend(releases);
                 JobState::ask(

@@ -1,7 +1,7 @@
 //! Binds SHARD BY clauses to sharding rules, which map a row's shard key to its shard. CREATE TABLE
 //! and resharding both use this module, which also picks the sharding of a table without a clause.
 //!
-//! A `Reference` table is copied to every shard, so its key column is a placeholder. A vendor hash,
+//! A `Reference` table is copied to every shard, so it has no shard key. A vendor hash,
 //! selected with `USING`, reproduces the hash function of another database. `Ring` is consistent
 //! hashing. With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of
 //! that partition's shards.
@@ -20,6 +20,11 @@ use shardlab_sql_syntax::statement::{ShardBy, ShardMethod};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
 const MAX_SUBPARTITIONS: i64 = 4_096;
+
+/// The sharding for a rule that looks at no column. The first column serves as a placeholder.
+fn without_key(rule: ShardingRule) -> Sharding {
+    Sharding::by_column(0, rule)
+}
 
 fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlResult<ShardingRule> {
     let (vendor, name) = (parse_choice(keyword, &VendorHash::ALL)?, &keyword.text);
@@ -108,13 +113,10 @@ impl SessionContext<'_> {
         }
         let rule = match (&clause.method, &*types) {
             (ShardMethod::Unsharded, _) => {
-                return Ok(Sharding::by_column(0, ShardingRule::Unsharded));
+                return Ok(without_key(ShardingRule::Unsharded));
             }
             (ShardMethod::Reference, _) => {
-                return Ok(Sharding::by_column(
-                    /* unused column */ 0,
-                    ShardingRule::Reference,
-                ));
+                return Ok(without_key(ShardingRule::Reference));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => {
@@ -179,13 +181,9 @@ impl SessionContext<'_> {
         for list in lists {
             let mut values = Vec::new();
             for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
-                values.push(
-                    self.gateway
-                        .catalog
-                        .declared_type(*data_type)
-                        .cast(&binder.eval_constant(expr)?, dialect)
-                        .map_err(|it| it.with_span(expr.span))?,
-                );
+                let key_type = self.gateway.catalog.declared_type(*data_type);
+                let value = key_type.cast(&binder.eval_constant(expr)?, dialect);
+                values.push(value.map_err(|error| error.with_span(expr.span))?);
             }
             value_lists.push(values);
         }
@@ -194,6 +192,8 @@ impl SessionContext<'_> {
 }
 
 impl Gateway {
+    /// The sharding of a table without SHARD BY. All settings but the first exist so that tests can
+    /// run the same SQL under every kind of rule.
     fn default_sharding(&self, table: &Table) -> Sharding {
         let primary = table.indexes.iter().find(|it| it.primary);
         // A table without a primary key is sharded by its first column.
@@ -225,9 +225,7 @@ impl Gateway {
                 ];
                 Sharding::by_column(key_column, ShardingRule::List(lists))
             }
-            DefaultSharding::Reference => {
-                Sharding::by_column(/* unused column */ 0, ShardingRule::Reference)
-            }
+            DefaultSharding::Reference => without_key(ShardingRule::Reference),
         }
     }
 }

@@ -17,7 +17,8 @@ impl SessionContext<'_> {
         self.gateway.catalog.check_owned(name, &self.session.temporaries)
     }
 
-    /// Refuses a new relation whose name PostgreSQL would keep in a different schema.
+    /// Refuses a new relation whose name is taken by one that PostgreSQL would keep in a different
+    /// schema: a permanent one beside a temporary one, or another session's.
     pub(super) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
         let is_same_schema = match self.gateway.catalog.temporary_id(&name.text) {
             Some(id) => is_temporary && self.session.temporaries.contains(&id),

@@ -4,6 +4,9 @@
 //! Time partitions are equal ranges of one column, which each shard stores separately. Bounds and
 //! widths are *positions*: integer values, or the microseconds of a date or timestamp. The
 //! statements here only move boundaries in the table's definition, so the gateway reads no rows.
+//!
+//! The *cold tier* stands for cheaper storage that is slower to read. `shard::time_partitions`
+//! stores the partitions, and has an example.
 
 use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::column_position;
@@ -25,12 +28,15 @@ const MAX_POSITION: u64 = 1 << 62;
 /// include the partitioning columns, and a table with time partitions cannot have a global index.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
     let mut keys = table.partitions.keys.values().flat_map(|it| &it.exprs);
-    let is_indexed = |key: &PhysicalExpr| matches!(key, PhysicalExpr::Column(ColumnSlot::Local(it)) if index.columns.contains(it));
+    let is_indexed = |key: &PhysicalExpr| match key {
+        PhysicalExpr::Column(ColumnSlot::Local(column)) => index.columns.contains(column),
+        _ => false,
+    };
     let message = match table.time_partitions {
         Some(_) if index.scope != IndexScope::Local => {
             "a partitioned table cannot have a global index"
         }
-        Some(it) if index.unique && !index.columns.contains(&it.column) => {
+        Some(partitions) if index.unique && !index.columns.contains(&partitions.column) => {
             "unique constraint on partitioned table must include the partitioning column"
         }
         _ if index.unique && !table.partitions.owns_index(&index.name) && !keys.all(is_indexed) => {
@@ -75,9 +81,11 @@ impl SessionContext<'_> {
         let width =
             match self.eval_as(expr, if is_integer { Type::BigInt } else { Type::Interval })? {
                 Value::Integer(width) => width,
-                Value::Interval(it) if it.months == 0 => {
-                    i64::from(it.days).saturating_mul(MICROS_PER_DAY).saturating_add(it.micros)
+                Value::Interval(interval) if interval.months == 0 => {
+                    let day_micros = i64::from(interval.days).saturating_mul(MICROS_PER_DAY);
+                    day_micros.saturating_add(interval.micros)
                 }
+                // Months have no fixed length. They are refused below, like NULL.
                 _ => 0,
             };
         if (1..=MAX_WIDTH).contains(&width) {
@@ -113,6 +121,7 @@ impl SessionContext<'_> {
             return Err(SqlError::at(SqlState::WrongObjectType, name.span, message)
                 .hint("create it with PARTITION BY RANGE (column) EVERY width"));
         };
+        // The planted bug rounds the bound up, and so takes a partition that is still needed.
         let excess = if self.gateway.settings.bugs.round_partitions_up { old.width - 1 } else { 0 };
         let boundary = old.round_down(self.eval_position(bound, old.is_integer)? + excess);
         let mut new = TimePartitions { cold_before: old.cold_before.max(boundary), ..old };

@@ -22,7 +22,9 @@ use shardlab_sql_value::{EnumId, SqlError, SqlResult, SqlState, Type, limits};
 
 impl SessionContext<'_> {
     pub(crate) fn plan_type_statement(&mut self, statement: &TypeStatement) -> SqlResult<JobState> {
-        let (mut catalog, is_domain) = (self.gateway.catalog.clone(), statement.is_domain);
+        let mut catalog = self.gateway.catalog.clone();
+        let is_domain = statement.is_domain;
+        // Edit a copy of the catalog. `definition` is the new or altered type, if any.
         let (verb, definition) = match &statement.action {
             TypeAction::CreateEnum(name, labels) => {
                 ("CREATE", Some(self.gateway.define_enum(name, labels)?))
@@ -35,14 +37,16 @@ impl SessionContext<'_> {
                 ("ALTER", Some(self.altered_type(old, change)?))
             }
             TypeAction::Drop { names, if_exists, cascade } => {
-                let names = names
-                    .iter()
-                    .filter(|it| !if_exists || self.gateway.catalog.types.contains_key(&it.text));
-                let dropped: SqlResult<Vec<_>> =
-                    names.map(|it| remove_type(&mut catalog, it, is_domain)).collect();
-                dropped?
-                    .iter()
-                    .try_for_each(|it| self.drop_type_dependents(&mut catalog, it, *cascade))?;
+                // Remove all named types first, since they may depend on each other.
+                let mut dropped = Vec::new();
+                for name in names {
+                    if !if_exists || self.gateway.catalog.types.contains_key(&name.text) {
+                        dropped.push(remove_type(&mut catalog, name, is_domain)?);
+                    }
+                }
+                for user_type in &dropped {
+                    self.drop_type_dependents(&mut catalog, user_type, *cascade)?;
+                }
                 ("DROP", None)
             }
         };
@@ -236,6 +240,7 @@ fn check_position(domain: &Domain, name: &Ident) -> SqlResult<usize> {
     })
 }
 
+/// Returns `name` if it is unused. Without one, generates a name such as `d_check` or `d_check1`.
 fn new_check_name(domain: &Domain, domain_name: &str, name: Option<&Ident>) -> SqlResult<String> {
     match name {
         Some(name) if check_position(domain, name).is_ok() => Err(SqlError::at(
@@ -291,6 +296,7 @@ fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>
         Rc::make_mut(table).columns.iter_mut().for_each(|it| it.refinement.update(&user_type));
         tables.push(Rc::clone(table));
     }
+    // A domain can be based only on an older type, which has a lower ID.
     for later in catalog.types.values_mut().filter(|it| it.id > user_type.id) {
         UserType::update(later, &user_type);
     }

@@ -1,12 +1,15 @@
 //! Plans CREATE VIEW and CREATE INDEX. `schema_change` makes each take effect atomically.
 //!
-//! A *local* index covers each shard's own rows, whereas a *global* index is stored in a separately
-//! sharded backing table.
+//! A view is only an entry in the catalog. An index may need the table's existing rows. Each shard
+//! builds a plain local index by itself, but for a unique one the gateway first searches all shards
+//! for duplicates. For a global, partial or expression index, the gateway reads the whole table, to
+//! check the rows and to fill any backing table (see `dml::global_index`).
 
 use super::schema_edit::choose_name;
 use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::{Continuation, column_positions};
+use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, SessionContext};
@@ -132,13 +135,12 @@ impl SessionContext<'_> {
     /// Column names must be distinct, and a replacement may only append columns.
     fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
         let columns = |view| self.binder().view_columns(view);
-        let (new, old) = (
-            columns(view)?,
-            self.gateway.catalog.views.get(&name.text).and_then(|it| columns(it).ok()),
-        );
-        if !self.gateway.settings.dialect.is_sqlite()
-            && (1..new.len()).any(|i| new[..i].iter().any(|it| it.name == new[i].name))
-        {
+        let new = columns(view)?;
+        let old = self.gateway.catalog.views.get(&name.text).and_then(|old| columns(old).ok());
+        let is_repeated = |position: usize| {
+            new[..position].iter().any(|earlier| earlier.name == new[position].name)
+        };
+        if !self.gateway.settings.dialect.is_sqlite() && (1..new.len()).any(is_repeated) {
             return Err(SqlError::at(
                 SqlState::DuplicateColumn,
                 name.span,
@@ -160,10 +162,11 @@ impl SessionContext<'_> {
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
         let keys = create.keys.iter().map(|it| Ok(self.binder().bind_row_expr(table, it)?.expr));
         let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
+        // The leading keys that are plain columns.
         let mut columns: Vec<usize> = key_exprs
             .iter()
             .map_while(|key| match key {
-                PhysicalExpr::Column(ColumnSlot::Local(it)) => Some(*it),
+                PhysicalExpr::Column(ColumnSlot::Local(column)) => Some(*column),
                 _ => None,
             })
             .collect();
@@ -172,8 +175,8 @@ impl SessionContext<'_> {
             |it| it.text.clone(),
         );
         // Unless the index is unique, its leading columns are all that matters.
-        if create.is_searchable && columns.len() >= if create.unique { key_exprs.len() } else { 1 }
-        {
+        let required_columns = if create.unique { key_exprs.len() } else { 1 };
+        if create.is_searchable && columns.len() >= required_columns {
             key_exprs.clear();
         } else if create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite() {
             columns.clear();
@@ -207,12 +210,10 @@ impl SessionContext<'_> {
         {
             return Ok(command_complete("CREATE INDEX"));
         }
-        let (mut new_table, mut index) = ((*table).clone(), self.bind_index(&table, create)?);
+        let mut index = self.bind_index(&table, create)?;
+        let mut new_table = Table::clone(&table);
         self.gateway.restrict_to_partition(&mut new_table, &mut index)?;
         check_partitioned_index(&new_table, &index)?;
-        let name = index.name.clone();
-        let keys: Vec<String> =
-            index.columns.iter().map(|it| quote_identifier(&table.columns[*it].name)).collect();
         if create.scope != IndexScope::Local {
             let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
             if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
@@ -228,20 +229,33 @@ impl SessionContext<'_> {
             }
         }
         index.backing_table = global_index_table(&self.gateway.catalog.layout, &new_table, &index);
-        let needs_rows = is_built_from_rows(&index);
+        let index_name = index.name.clone();
+        let read = if is_built_from_rows(&index) {
+            Some(self.plan_full_scan(&table)?)
+        } else if create.unique {
+            Some(self.plan_duplicate_search(&table, &index)?)
+        } else {
+            None
+        };
         new_table.indexes.push(index);
-        if needs_rows {
-            return Ok(JobState::Read(
-                self.plan_full_scan(&table)?.into(),
-                Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
-            ));
+        let table = Rc::new(new_table);
+        match read {
+            Some(read) => {
+                Ok(JobState::Read(read.into(), Continuation::CreateIndex { table, index_name }))
+            }
+            None => self.finish_create_index(table, &index_name, /* rows */ &[]),
         }
-        if !create.unique {
-            return self.finish_create_index(Rc::new(new_table), &name, /* rows */ &[]);
-        }
-        // Duplicates may be on different shards, so finding them takes a distributed query.
+    }
 
-        let not_null: Vec<String> = keys.iter().map(|it| format!("{it} IS NOT NULL")).collect();
+    /// Plans a query for one key that occurs twice. The duplicates may be on different shards, so
+    /// no shard can find them alone.
+    fn plan_duplicate_search(&self, table: &Table, index: &Index) -> SqlResult<QueryExecution> {
+        let keys: Vec<String> = index
+            .columns
+            .iter()
+            .map(|position| quote_identifier(&table.columns[*position].name))
+            .collect();
+        let not_null: Vec<String> = keys.iter().map(|key| format!("{key} IS NOT NULL")).collect();
         let text = format!(
             "SELECT {0} FROM {1} WHERE {2} GROUP BY {0} HAVING count(*) > 1 LIMIT 1",
             keys.join(", "),
@@ -257,12 +271,7 @@ impl SessionContext<'_> {
         };
         let mut binder = self.binder();
         let plan = binder.bind(query)?.plan;
-        let is_explain = false;
-        let read = self.plan_read(plan, &binder.columns, is_explain)?;
-        Ok(JobState::Read(
-            read.into(),
-            Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
-        ))
+        self.plan_read(plan, &binder.columns, /* is_explain */ false)
     }
 
     /// Installs and backfills a new index, unless `rows` reveal a unique violation.

@@ -14,15 +14,18 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 /// The target position of a value that OVERRIDING USER VALUE discards.
 const DISCARDED: usize = usize::MAX;
 
+fn is_default(expr: &Expr) -> bool {
+    matches!(expr.kind, ExprKind::Default)
+}
+
 fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
     column.identity.is_some() && overriding == Some(Overriding::User)
 }
 
 /// Fails if the column accepts only DEFAULT.
 pub(crate) fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
-    if column.generated.is_none()
-        && (column.identity != Some(Identity::Always) || overriding.is_some())
-    {
+    let is_protected_identity = column.identity == Some(Identity::Always) && overriding.is_none();
+    if column.generated.is_none() && !is_protected_identity {
         return Ok(());
     }
     let message =
@@ -37,10 +40,15 @@ pub(super) fn check_targets(
     positions: &mut [usize],
     overriding: Option<Overriding>,
 ) -> SqlResult<()> {
-    for (i, position) in positions.iter_mut().enumerate() {
+    for (index, position) in positions.iter_mut().enumerate() {
         let column = &table.columns[*position];
-        let is_default = matches!(&source.first, QueryTerm::Values(rows, _) if rows.iter().all(|row| row.get(i).is_some_and(|it| it.kind == ExprKind::Default)));
-        if !is_default {
+        let is_default_in_every_row = match &source.first {
+            QueryTerm::Values(rows, _) => {
+                rows.iter().all(|row| row.get(index).is_some_and(is_default))
+            }
+            _ => false,
+        };
+        if !is_default_in_every_row {
             check_writable(column, overriding)?;
         }
         if is_discarded(column, overriding) {
@@ -61,7 +69,7 @@ fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResu
     }
 }
 
-/// Expands the right side of an assignment.
+/// Expands the right side of an assignment to the column at `position`.
 pub(super) fn expand_expr<'e>(
     expr: &'e Expr,
     table: &Table,
@@ -70,7 +78,8 @@ pub(super) fn expand_expr<'e>(
 ) -> SqlResult<Cow<'e, Expr>> {
     match expr.kind {
         ExprKind::Default => default_expr(expr, &table.columns[position], settings).map(Cow::Owned),
-        _ => check_writable(&table.columns[position], None).map(|()| Cow::Borrowed(expr)),
+        _ => check_writable(&table.columns[position], /* overriding */ None)
+            .map(|()| Cow::Borrowed(expr)),
     }
 }
 
@@ -82,13 +91,9 @@ pub(super) fn expand_values<'q>(
     overriding: Option<Overriding>,
     settings: &Settings,
 ) -> SqlResult<Cow<'q, Query>> {
-    let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
+    let QueryTerm::Values(rows, span) = &query.first else { return Ok(Cow::Borrowed(query)) };
     // Only a plain VALUES list qualifies, not one combined with UNION or another set operation.
-    let (QueryTerm::Values(rows, span), true) = (&query.first, query.set_operations.is_empty())
-    else {
-        return Ok(Cow::Borrowed(query));
-    };
-    if !rows.iter().flatten().any(is_default) {
+    if !query.set_operations.is_empty() || !rows.iter().flatten().any(is_default) {
         return Ok(Cow::Borrowed(query));
     }
     let mut rows = rows.clone();

@@ -12,7 +12,7 @@
 //! The check for parent 1 runs afterwards and finds none. That is no violation, because no row
 //! refers to 1 any more: a missing parent is an error only while it has a child.
 
-use super::write::RowChanges;
+use super::write::{RowChanges, WriteCommand};
 use crate::gateway::SessionContext;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
@@ -25,7 +25,9 @@ use shardlab_sql_syntax::ast::{
     Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
 use shardlab_sql_syntax::schema::Deferral;
-use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement, Update};
+use shardlab_sql_syntax::statement::{
+    ConflictResolution, Delete, ReferentialAction, Statement, Update,
+};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
@@ -93,7 +95,12 @@ fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> 
     let filter = key_predicate(operands, keys);
     ForeignKeyAction {
         check: Some(ForeignKeyCheck { keys: Vec::new(), children: None, error }),
-        ..ForeignKeyAction::run(select_for_key_share(&table, &columns, filter, Some(1)))
+        ..ForeignKeyAction::run(select_for_key_share(
+            &table,
+            &columns,
+            filter,
+            /* limit */ Some(1),
+        ))
     }
 }
 
@@ -163,27 +170,30 @@ fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> State
         assignments,
         from: Vec::new(),
         filter: Some(filter),
-        conflict_resolution: shardlab_sql_syntax::statement::ConflictResolution::Fail,
+        conflict_resolution: ConflictResolution::Fail,
         returning: Vec::new(),
     })
 }
 
-/// Returns the distinct keys without NULLs, as a list and as a set.
+/// The distinct keys of some rows, both in order of appearance and as a set.
+pub(crate) struct DistinctKeys {
+    pub(crate) list: Vec<Vec<Value>>,
+    pub(crate) set: KeyInterner,
+}
+
+/// Collects the values of `columns`. A key with a NULL refers to nothing, and is left out.
 pub(crate) fn distinct_keys<'r>(
     rows: impl Iterator<Item = &'r Row>,
     columns: &[usize],
-) -> (Vec<Vec<Value>>, KeyInterner) {
-    let (mut keys, mut seen) = (Vec::new(), KeyInterner::default());
+) -> DistinctKeys {
+    let (mut list, mut set) = (Vec::new(), KeyInterner::default());
     for row in rows {
         let key: Vec<Value> = columns.iter().map(|position| row[*position].clone()).collect();
-        if key.iter().any(Value::is_null) {
-            continue;
-        }
-        if seen.intern(&key).is_new {
-            keys.push(key);
+        if !key.iter().any(Value::is_null) && set.intern(&key).is_new {
+            list.push(key);
         }
     }
-    (keys, seen)
+    DistinctKeys { list, set }
 }
 
 pub(crate) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) -> SqlError {
@@ -195,6 +205,12 @@ pub(crate) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) ->
         .hint(format!("the key is not present in table \"{}\"", key.referenced_table))
 }
 
+/// The old and new version of a parent row whose key an UPDATE has changed.
+struct RekeyedParent<'r> {
+    old: &'r Row,
+    new: &'r Row,
+}
+
 /// A foreign key with its two tables.
 struct Link<'c> {
     child: &'c Rc<Table>,
@@ -202,8 +218,9 @@ struct Link<'c> {
     key: &'c ForeignKeyConstraint,
     /// Another part of the statement may yet restore a removed parent key.
     is_compound: bool,
+    /// The key is checked only when the transaction commits.
     is_deferred: bool,
-    /// SQLite's CHAR is ordinary text.
+    /// In the SQLite dialect, CHAR is ordinary text, so keys need no trimming.
     is_sqlite: bool,
 }
 
@@ -249,8 +266,8 @@ impl Link<'_> {
     /// The check that the keys newly written to the child table have parents.
     fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
         // A key that the old rows also had has been checked already.
-        let (_, old_keys) = distinct_keys(change.before_update.iter(), &self.key.columns);
-        let (mut keys, _) = distinct_keys(change.inserted.iter(), &self.key.columns);
+        let old_keys = distinct_keys(change.before_update.iter(), &self.key.columns).set;
+        let mut keys = distinct_keys(change.inserted.iter(), &self.key.columns).list;
         keys.retain(|key| old_keys.find(key).is_none());
         self.trim_keys(&mut keys);
         if keys.is_empty() {
@@ -297,18 +314,24 @@ impl Link<'_> {
     fn after_parent_write(&self, change: &RowChanges, is_delete: bool) -> Vec<ForeignKeyAction> {
         let images = change.before_update.iter().zip(&change.after_update);
         let rekeyed: Vec<_> = images
-            .filter(|(old, new)| {
+            .map(|(old, new)| RekeyedParent { old, new })
+            .filter(|parent| {
+                let old_key = self.parent_key(parent.old);
                 // Even a change from 1.0 to 1.00 is passed on to the children.
-                !Value::are_identical(&self.parent_key(old), &self.parent_key(new))
-                    && !self.parent_key(old).iter().any(Value::is_null)
+                !Value::are_identical(&old_key, &self.parent_key(parent.new))
+                    && !old_key.iter().any(Value::is_null)
             })
             .collect();
-        let (keys, key_set) = distinct_keys(
-            rekeyed.iter().map(|(old, _)| *old).chain(&change.deleted_rows),
-            &self.key.referenced_columns,
-        );
-        match if is_delete { self.key.on_delete } else { self.key.on_update } {
-            _ if keys.is_empty() => Vec::new(),
+        let old_rows = rekeyed.iter().map(|parent| parent.old).chain(&change.deleted_rows);
+        let DistinctKeys { list: keys, set: old_keys } =
+            distinct_keys(old_rows, &self.key.referenced_columns);
+        if keys.is_empty() {
+            return Vec::new();
+        }
+        let reuses_old_key =
+            |parent: &RekeyedParent<'_>| old_keys.find(&self.parent_key(parent.new)).is_some();
+        let action = if is_delete { self.key.on_delete } else { self.key.on_update };
+        match action {
             ReferentialAction::NoAction => self.check_no_action(change, keys),
             ReferentialAction::Restrict => {
                 vec![self.restrict(&keys)]
@@ -322,9 +345,7 @@ impl Link<'_> {
             }
             ReferentialAction::Cascade if is_delete => vec![self.delete_children(&keys)],
             // If one row takes another's old key, separate updates would move its children twice.
-            ReferentialAction::Cascade
-                if rekeyed.iter().any(|(_, new)| key_set.find(&self.parent_key(new)).is_some()) =>
-            {
+            ReferentialAction::Cascade if rekeyed.iter().any(reuses_old_key) => {
                 vec![self.cascade_update(&rekeyed)]
             }
             ReferentialAction::Cascade => {
@@ -340,7 +361,7 @@ impl Link<'_> {
         change: &RowChanges,
         mut keys: Vec<Vec<Value>>,
     ) -> Vec<ForeignKeyAction> {
-        let (_, surviving) = distinct_keys(change.inserted.iter(), &self.key.referenced_columns);
+        let surviving = distinct_keys(change.inserted.iter(), &self.key.referenced_columns).set;
         keys.retain(|key| surviving.find(key).is_none());
         if keys.is_empty() {
             Vec::new()
@@ -374,38 +395,39 @@ impl Link<'_> {
         }))
     }
 
-    /// `value` maps the index of a key column to its new value.
+    /// Builds an UPDATE of the children of `keys`. `value` maps the index of a key column to its
+    /// new value.
     fn update_children(
         &self,
         keys: &[Vec<Value>],
         value: impl Fn(usize) -> ExprKind,
     ) -> ForeignKeyAction {
-        let assignments = self
-            .key
-            .columns
-            .iter()
-            .enumerate()
-            .map(|(i, position)| (ident(&self.child.columns[*position].name), expr(value(i))));
+        let assignments = self.key.columns.iter().enumerate().map(|(index, position)| {
+            let name = ident(&self.child.columns[*position].name);
+            (name, expr(value(index)))
+        });
         ForeignKeyAction::run(update(self.child, assignments.collect(), self.children_of(keys)))
     }
 
-    /// One UPDATE that moves the children of these parents, each given as its old and new row, to
-    /// the new keys. With several parents, a CASE expression chooses each child's new key.
-    fn cascade_update(&self, images: &[(&Row, &Row)]) -> ForeignKeyAction {
-        let keys: Vec<_> = images.iter().map(|(old, _)| self.parent_key(old)).collect();
-        self.update_children(&keys, |i| {
-            let value = |new: &Row| ExprKind::Literal(new[self.key.referenced_columns[i]].clone());
-            if let [(_, new)] = images {
-                return value(new);
+    /// One UPDATE that moves the children of these parents to the new keys. With several parents, a
+    /// CASE expression chooses each child's new key.
+    fn cascade_update(&self, parents: &[RekeyedParent<'_>]) -> ForeignKeyAction {
+        let old_keys: Vec<_> = parents.iter().map(|parent| self.parent_key(parent.old)).collect();
+        self.update_children(&old_keys, |index| {
+            let new_value = |parent: &RekeyedParent<'_>| {
+                ExprKind::Literal(parent.new[self.key.referenced_columns[index]].clone())
+            };
+            if let [parent] = parents {
+                return new_value(parent);
             }
-            let arms = keys
+            let arms = old_keys
                 .chunks(1)
-                .zip(images)
-                .map(|(key, (_, new))| (self.children_of(key), expr(value(new))));
+                .zip(parents)
+                .map(|(old_key, parent)| (self.children_of(old_key), expr(new_value(parent))));
             ExprKind::Case {
                 operand: None,
                 arms: arms.collect(),
-                else_result: Some(column(self.child, self.key.columns[i]).into()),
+                else_result: Some(column(self.child, self.key.columns[index]).into()),
             }
         })
     }
@@ -413,12 +435,9 @@ impl Link<'_> {
 
 impl SessionContext<'_> {
     fn is_deferred(&self, key: &ForeignKeyConstraint) -> bool {
+        let is_initially_deferred = key.deferral == Deferral::InitiallyDeferred;
         key.deferral != Deferral::NotDeferrable
-            && self
-                .session
-                .txn
-                .defers_constraints
-                .unwrap_or(key.deferral == Deferral::InitiallyDeferred)
+            && self.session.txn.defers_constraints.unwrap_or(is_initially_deferred)
     }
 
     /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
@@ -426,19 +445,17 @@ impl SessionContext<'_> {
     pub(crate) fn set_constraints(&mut self, deferred: bool) -> JobState {
         let txn = &mut self.session.txn;
         txn.defers_constraints = Some(deferred);
-        JobState::Script(
-            txn.deferred_checks.iter().rev().filter(|_| !deferred).cloned().collect(),
-            "SET CONSTRAINTS",
-        )
+        let checks =
+            if deferred { Vec::new() } else { txn.deferred_checks.iter().rev().cloned().collect() };
+        JobState::Script(checks, "SET CONSTRAINTS")
     }
 
-    /// Returns the checks and cascades that `change` requires, in the order in which they must
-    /// run. `command` names the statement that made the change, such as `DELETE`.
+    /// Returns the checks and cascades that `change` requires, in the order in which they must run.
     pub(crate) fn foreign_key_actions(
         &self,
         table: &Rc<Table>,
         change: &RowChanges,
-        command: &str,
+        command: WriteCommand,
     ) -> Vec<ForeignKeyAction> {
         let is_compound = self.session.txn.compound.is_some();
         // REPLACE deletes the rows that it displaces.
@@ -470,8 +487,12 @@ impl SessionContext<'_> {
         children.sort_by_key(|link| link.key.created_at);
         let mut actions = Vec::new();
         for link in children {
-            actions.extend(displaced.iter().flat_map(|rows| link.after_parent_write(rows, true)));
-            actions.extend(link.after_parent_write(change, command == "DELETE"));
+            actions.extend(
+                displaced
+                    .iter()
+                    .flat_map(|rows| link.after_parent_write(rows, /* is_delete */ true)),
+            );
+            actions.extend(link.after_parent_write(change, command == WriteCommand::Delete));
         }
         actions.extend(parents.flat_map(|link| link.after_child_write(change)));
         actions

@@ -20,7 +20,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Index, Table};
-use shardlab_sql_query::storage::{Layout, Sharding, ShardingRule};
+use shardlab_sql_query::storage::{Layout, Sharding, ShardingRule, row_id};
 use shardlab_sql_syntax::statement::IndexScope;
 use shardlab_sql_value::Row;
 
@@ -42,7 +42,7 @@ impl WriteSet {
 
     /// Adds a write of `row`, whose last value must be its row ID.
     pub(crate) fn put(&mut self, shard: usize, table: &Table, row: Row) {
-        self.push(shard, table, row.last().map_or(0, as_row_id), RowWrite::Put(row));
+        self.push(shard, table, row_id(&row), RowWrite::Put(row));
     }
 
     /// The shard that receives all the writes, if there is exactly one.
@@ -50,6 +50,7 @@ impl WriteSet {
         self.0.keys().next().copied().filter(|_| self.0.len() == 1)
     }
 
+    /// Makes one request for each shard, by calling `request` with that shard's writes.
     pub(crate) fn into_requests(
         self,
         request: impl Fn(Vec<TableWrite>) -> ShardRequest,
@@ -124,13 +125,14 @@ impl Gateway {
 impl SchemaOps {
     /// Creates a table with these rows.
     pub(crate) fn load(&mut self, table: &Rc<Table>, rows: impl Iterator<Item = Row>) {
-        let mut by_shard = vec![Vec::new(); self.0.len()];
+        let shard_count = self.by_shard.len();
+        let mut rows_by_shard = vec![Vec::new(); shard_count];
         for row in rows {
-            table
-                .shards_holding(&row, self.0.len())
-                .for_each(|shard| by_shard[shard].push(Rc::clone(&row)));
+            for shard in table.shards_holding(&row, shard_count) {
+                rows_by_shard[shard].push(Rc::clone(&row));
+            }
         }
-        for (ops, rows) in self.0.iter_mut().zip(by_shard) {
+        for (ops, rows) in self.by_shard.iter_mut().zip(rows_by_shard) {
             ops.extend([
                 SchemaOp::Define(Rc::clone(table)),
                 SchemaOp::Load { table: table.name.clone(), rows },

@@ -5,7 +5,7 @@
 //! finds no block reserves 1,003 IDs, and later statements use the remaining 1,000.
 
 use super::sequence_calls::{CallStep, SequenceRequest};
-use super::write::{RowChanges, WriteExecution, WriteOptions};
+use super::write::{RowChanges, WriteCommand, WriteExecution, WriteOptions};
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::{MetadataRequest, MetadataResponse};
@@ -62,7 +62,8 @@ impl PendingInsert {
             && new.end > block.end
         {
             // A block that adjoins the current one extends it. Any other replaces it.
-            *block = (if new.start == block.end { block.start } else { new.start })..new.end;
+            let start = if new.start == block.end { block.start } else { new.start };
+            *block = start..new.end;
         }
         let (mut next_id, end) = (block.start.max(self.table.min_row_id), block.end);
         // For CSV, the number of lines is an upper bound on the number of rows.
@@ -86,7 +87,9 @@ impl PendingInsert {
         cx.gateway.row_ids.insert(self.table.created_at, next_id..end);
         let changes =
             RowChanges { inserted: rows?, writes_unique_keys: true, ..RowChanges::default() };
-        Ok(JobState::Write(WriteExecution::new(self.table, changes, self.options, "INSERT").into()))
+        Ok(JobState::Write(
+            WriteExecution::new(self.table, changes, self.options, WriteCommand::Insert).into(),
+        ))
     }
 
     /// Requests a block that has room for `count` rows from the ID `min_end` on.
@@ -116,6 +119,7 @@ impl PendingInsert {
         })
     }
 
+    /// Builds a stored row from each source row, with row IDs from `next_id` on.
     fn build_rows(&self, next_id: &mut i64, cx: &mut SessionContext<'_>) -> SqlResult<Vec<Row>> {
         let defaults = self.table.default_values(&cx.settings(), &cx.session.memory)?;
         let data = match &self.source {
@@ -161,17 +165,22 @@ impl PendingInsert {
         // As in PostgreSQL, a value that does not fit its column fails before any sequence
         // advances.
         if self.volatile_columns().next().is_some() {
-            for &position in
-                self.positions.iter().filter(|it| row.get(**it).is_some_and(|it| !it.is_null()))
-            {
-                table.coerce_value(position, &row[position], cx.gateway.settings.dialect)?;
+            for &position in &self.positions {
+                if let Some(value) = row.get(position).filter(|value| !value.is_null()) {
+                    table.coerce_value(position, value, cx.gateway.settings.dialect)?;
+                }
             }
         }
         for position in self.volatile_columns() {
             let default = table.columns[position].default.resolve(&cx.settings())?;
-            let CallStep::Done(value) =
-                cx.eval_with_sequences(&default, &[], &mut Vec::new(), 1)?
-            else {
+            // `missing_reservation` has made sure that `nextval` needs no request.
+            let step = cx.eval_with_sequences(
+                &default,
+                /* row */ &[],
+                &mut Vec::new(),
+                /* demand */ 1,
+            )?;
+            let CallStep::Done(value) = step else {
                 return Err(unsupported(
                     "a default that calls setval() or computes a sequence name",
                 ));

@@ -12,22 +12,25 @@
 //! New rows are checked in order, index by index, as if inserted one at a time, so a row that would
 //! be rejected or skipped anyway does not wait.
 
-use super::plan::as_row_id;
 use super::write::{Probe, WriteExecution};
 use crate::gateway::state::{JobState, ShardRequests};
-use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::gateway::transactions::lock_wait::{BatchedLock, LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, SessionContext};
 use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
-use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_query::storage::{ShardingRule, row_id};
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::{Row, SqlResult, Value};
 
-/// A lock target and the shard whose lock table has it.
-type LockAddress = (usize, LockTarget);
+/// The values of a key, and the position of its index among the table's indexes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct IndexedKey {
+    index: usize,
+    key: Vec<Value>,
+}
 
 /// Identifies the key of one new row in one unique index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,11 +47,18 @@ pub(crate) struct KeyPosition {
 pub(crate) struct TentativeLocks {
     /// The sequence number of each granted lock. Rolling back that number releases the lock.
     held: BTreeMap<LockAddress, u32>,
-    /// An entry in a wait queue, which keeps later writers from overtaking the retry.
+    /// The sequence number of an entry in a wait queue, which keeps later writers from overtaking
+    /// the retry.
     queued: Option<u32>,
 }
 
 impl TentativeLocks {
+    fn record_granted(&mut self, lock: BatchedLock<KeyPosition>) {
+        let address = LockAddress { shard: lock.shard, target: lock.request.target };
+        self.held.entry(address).or_insert(lock.request.seq);
+    }
+
+    /// Releases the locks that `is_released` selects, and leaves any wait queue.
     fn release(&mut self, cx: &mut SessionContext<'_>, is_released: impl Fn(&LockAddress) -> bool) {
         let released =
             self.held.extract_if(.., |address, _| is_released(address)).map(|(_, seq)| seq);
@@ -74,7 +84,7 @@ impl WriteExecution {
         let table = &self.table;
         let may_move = gateway.settings.shards > 1 && !table.is_reference();
         let is_key = |column: &usize| {
-            may_move && table.sharding.columns.contains(column)
+            (may_move && table.sharding.columns.contains(column))
                 || table.indexes.iter().any(|it| it.unique && it.references_column(*column))
         };
         match &self.options.on_conflict {
@@ -93,20 +103,27 @@ impl WriteExecution {
     /// The lock that guards a new row's key. Equal keys map to the same shard, even if their rows
     /// do not. `None` for a key with NULLs, which never conflicts.
     fn key_lock(&self, gateway: &Gateway, position: KeyPosition) -> Option<LockAddress> {
-        let (row, index) =
-            (&self.changes.inserted[position.row], &self.table.indexes[position.index]);
-        let key = Some(index.key(row)).filter(|key| !key.iter().any(Value::is_null))?;
+        let row = &self.changes.inserted[position.row];
+        let index = &self.table.indexes[position.index];
+        let key = index.key(row);
+        if key.iter().any(Value::is_null) {
+            return None;
+        }
         let shard = match &index.backing_table {
             Some(index_table) => gateway.shard_of(index_table, row),
             None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
             None => ShardingRule::Hash.shard(&key, gateway.settings.shards),
         };
-        Some((
-            shard,
-            LockTarget::Key { key, index: position.index, table: self.table.name.as_str().into() },
-        ))
+        let table = self.table.name.as_str().into();
+        Some(LockAddress { shard, target: LockTarget::Key { key, index: position.index, table } })
     }
 
+    /// Like `key_lock`, but also `None` if the write already holds the lock.
+    fn missing_key_lock(&self, gateway: &Gateway, position: KeyPosition) -> Option<LockAddress> {
+        self.key_lock(gateway, position).filter(|address| !self.locks.held.contains_key(address))
+    }
+
+    /// All new keys, in the order in which inserting row by row would lock them.
     fn key_positions(&self) -> impl Iterator<Item = KeyPosition> {
         (0..self.changes.inserted.len())
             .flat_map(|row| self.unique_indexes().map(move |index| KeyPosition { row, index }))
@@ -116,9 +133,7 @@ impl WriteExecution {
     pub(super) fn missing_key_locks(&self, cx: &mut SessionContext<'_>) -> LockBatch<KeyPosition> {
         let mut batch = LockBatch::default();
         for position in self.key_positions() {
-            if let Some(address) =
-                self.key_lock(cx.gateway, position).filter(|it| !self.locks.held.contains_key(it))
-            {
+            if let Some(address) = self.missing_key_lock(cx.gateway, position) {
                 batch.push(cx, position, address, LockMode::Update);
             }
         }
@@ -132,9 +147,10 @@ impl WriteExecution {
         batch: LockBatch<KeyPosition>,
         responses: Vec<ShardResponse>,
     ) {
-        for (lock, _) in batch.statuses(responses).filter(|(_, status)| status.blockers.is_empty())
-        {
-            self.locks.held.entry((lock.shard, lock.request.target)).or_insert(lock.request.seq);
+        for LockResult { lock, status } in batch.results(responses) {
+            if status.blockers.is_empty() {
+                self.locks.record_granted(lock);
+            }
         }
     }
 
@@ -155,6 +171,7 @@ impl WriteExecution {
         probes: &[Probe],
         found: &[Vec<ProbedRow>],
     ) -> ShardRequests {
+        // The keys to look up, by shard and index position.
         let mut keys: BTreeMap<(usize, usize), Vec<Row>> = BTreeMap::new();
         for (probe, entries) in probes.iter().zip(found) {
             let index = &self.table.indexes[probe.index_position];
@@ -175,6 +192,11 @@ impl WriteExecution {
     }
 
     /// The locks that the write needs before it can trust its probes; empty if it can proceed.
+    ///
+    /// Goes through the new keys in order. A key without an existing row needs its key lock. An
+    /// existing row needs a row lock if the write will modify it, or if another transaction is
+    /// writing it and may yet remove the conflict. The search ends at the first key at which
+    /// inserting row by row would wait or fail.
     pub(super) fn locks_after_probes(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -187,24 +209,23 @@ impl WriteExecution {
         let (mut batch, mut modified) = (LockBatch::default(), Vec::new());
         'rows: for (row, new) in self.changes.inserted.iter().enumerate() {
             for position in indexes.iter().map(|index| KeyPosition { row, index: *index }) {
-                let Some(old) =
-                    existing.get(&(position.index, self.table.indexes[position.index].key(new)))
-                else {
-                    if let Some(key) = self
-                        .key_lock(cx.gateway, position)
-                        .filter(|it| !self.locks.held.contains_key(it))
-                    {
-                        batch.push(cx, position, key, LockMode::Update);
+                let key = self.table.indexes[position.index].key(new);
+                let Some(old) = existing.get(&IndexedKey { index: position.index, key }) else {
+                    if let Some(address) = self.missing_key_lock(cx.gateway, position) {
+                        batch.push(cx, position, address, LockMode::Update);
                         break 'rows;
                     }
                     continue;
                 };
                 let target = LockTarget::Row {
-                    row_id: old.row.last().map_or(0, as_row_id),
+                    row_id: row_id(&old.row),
                     table: self.table.name.as_str().into(),
                 };
-                let address = (cx.gateway.shard_of(&self.table, &old.row), target);
-                modified.extend(modifies_row.then(|| address.clone()));
+                let address =
+                    LockAddress { shard: cx.gateway.shard_of(&self.table, &old.row), target };
+                if modifies_row {
+                    modified.push(address.clone());
+                }
                 if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
                     batch.push(cx, position, address, self.conflict_lock_mode(cx.gateway));
                 }
@@ -237,21 +258,23 @@ impl WriteExecution {
         Ok(batch)
     }
 
-    /// The probed rows that this statement does not delete, by index position and key.
+    /// The probed rows that this statement does not delete.
     fn existing_rows<'r>(
         &self,
         probes: &[Probe],
         found: &'r [Vec<ProbedRow>],
-    ) -> BTreeMap<(usize, Vec<Value>), &'r ProbedRow> {
+    ) -> BTreeMap<IndexedKey, &'r ProbedRow> {
         let deleted: BTreeSet<i64> =
-            self.changes.deleted_locations.iter().map(|(_, row_id)| *row_id).collect();
-        let rows = probes
-            .iter()
-            .zip(found)
-            .flat_map(|(probe, rows)| rows.iter().map(|it| (probe.index_position, it)));
-        rows.filter(|(_, it)| !deleted.contains(&it.row.last().map_or(0, as_row_id)))
-            .map(|(index, it)| ((index, self.table.indexes[index].key(&it.row)), it))
-            .collect()
+            self.changes.deleted_locations.iter().map(|location| location.row_id).collect();
+        let mut existing = BTreeMap::new();
+        for (probe, rows) in probes.iter().zip(found) {
+            let index = probe.index_position;
+            for probed in rows.iter().filter(|probed| !deleted.contains(&row_id(&probed.row))) {
+                let key = self.table.indexes[index].key(&probed.row);
+                existing.insert(IndexedKey { index, key }, probed);
+            }
+        }
+        existing
     }
 
     /// Handles the responses to `locks_after_probes`, and restarts the write. While it is blocked,
@@ -262,12 +285,9 @@ impl WriteExecution {
         batch: LockBatch<KeyPosition>,
         responses: Vec<ShardResponse>,
     ) -> JobState {
-        for (lock, status) in batch.statuses(responses) {
+        for LockResult { lock, status } in batch.results(responses) {
             if status.blockers.is_empty() {
-                self.locks
-                    .held
-                    .entry((lock.shard, lock.request.target))
-                    .or_insert(lock.request.seq);
+                self.locks.record_granted(lock);
                 continue;
             }
             // Conflict handling may yet skip the blocked row, which then needs none of its keys.
@@ -281,9 +301,9 @@ impl WriteExecution {
                 earlier.filter_map(|it| self.key_lock(cx.gateway, it)).collect();
             let keeps_rows = self.modifies_conflicting_rows();
             cx.roll_back_after(lock.request.seq);
-            self.locks.release(cx, |address| match address {
-                (_, LockTarget::Row { .. }) => !keeps_rows,
-                key => !kept.contains(key),
+            self.locks.release(cx, |address| match address.target {
+                LockTarget::Row { .. } => !keeps_rows,
+                _ => !kept.contains(address),
             });
             self.locks.queued = Some(lock.request.seq);
             return cx.wait_for_lock(lock.shard, status.blockers, JobState::Write(self));

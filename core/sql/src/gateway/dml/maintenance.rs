@@ -31,14 +31,13 @@ impl SessionContext<'_> {
         let tables = self.truncated_tables(truncate)?;
         let mut script: Vec<String> =
             tables.keys().map(|it| format!("DELETE FROM {}", quote_identifier(it))).collect();
-        for (name, sequence) in
-            self.gateway.catalog.sequences.iter().filter(|_| truncate.restart_identity)
-        {
+        for (name, sequence) in &self.gateway.catalog.sequences {
             let owner = sequence.owner.as_ref().map(|owner| owner.table_created_at);
-            if tables
-                .values()
-                .any(|it| it.target_partition.is_none() && Some(it.created_at) == owner)
-            {
+            // Truncating one partition does not restart the sequences of the whole table.
+            let is_owner = |table: &Rc<Table>| {
+                table.target_partition.is_none() && Some(table.created_at) == owner
+            };
+            if truncate.restart_identity && tables.values().any(is_owner) {
                 if self.session.txn.in_block {
                     return Err(unsupported("RESTART IDENTITY inside a transaction block"));
                 }
@@ -49,6 +48,7 @@ impl SessionContext<'_> {
                 ));
             }
         }
+        // This flag keeps the first statement from committing the transaction with its write.
         self.session.txn.has_foreign_key_actions |= script.len() > 1;
         let statements = parse(&script.join(";"), self.gateway.settings.dialect)?
             .into_iter()

@@ -16,6 +16,8 @@
 //!
 //! Three modules build on these phases: `substatements` runs data-modifying CTEs, `on_shard`
 //! confines a statement to one shard, and `maintenance` runs TRUNCATE as DELETE statements.
+//!
+//! The crate root defines the terms.
 
 pub(super) mod column_defaults;
 pub(super) mod cte;

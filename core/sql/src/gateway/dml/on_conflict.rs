@@ -11,11 +11,12 @@
 //! write deletes (1, 10), and inserts (1, 15) and (2, 7).
 
 use super::column_defaults;
-use super::plan::{as_row_id, column_position};
-use super::write::{Probe, WriteExecution, WritePhase};
+use super::plan::column_position;
+use super::write::{Probe, RowLocation, WriteExecution, WritePhase};
 use crate::gateway::SessionContext;
 use crate::gateway::queries::read::QueryExecution;
 use crate::shard::ProbedRow;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,6 +25,7 @@ use shardlab_sql_query::bind::RowProjection;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
+use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
 use shardlab_sql_syntax::statement::{self, ConflictTarget};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
@@ -43,15 +45,32 @@ pub(crate) struct RowConflict {
 pub(crate) struct BoundOnConflict {
     /// Positions of the unique indexes checked for conflicts.
     pub(super) arbiters: Vec<usize>,
-    /// The positions of the SET columns, and a projection that computes their new values followed
-    /// by the WHERE condition, if any. `None` for DO NOTHING.
-    update: Option<(Vec<usize>, RowProjection)>,
+    /// `None` for DO NOTHING.
+    update: Option<BoundUpdate>,
+}
+
+/// The SET and WHERE clauses of DO UPDATE.
+#[derive(Clone, Debug)]
+struct BoundUpdate {
+    /// The positions of the SET columns.
+    positions: Vec<usize>,
+    /// Computes their new values, followed by the WHERE condition, if any.
+    projection: RowProjection,
+}
+
+impl BoundUpdate {
+    /// Whether the WHERE condition holds in a result row of `projection`.
+    fn applies(&self, evaluated: &[Value]) -> bool {
+        // The SQLite dialect yields 1 for true.
+        let condition = evaluated.get(self.positions.len());
+        condition.is_none_or(|value| matches!(value, Value::Boolean(true) | Value::Integer(1)))
+    }
 }
 
 impl BoundOnConflict {
     /// The positions of the columns that DO UPDATE sets; empty for DO NOTHING.
     pub(super) fn assigned_columns(&self) -> &[usize] {
-        self.update.as_ref().map_or(&[], |(columns, _)| columns)
+        self.update.as_ref().map_or(&[], |update| &update.positions)
     }
 
     pub(super) fn is_do_update(&self) -> bool {
@@ -89,6 +108,8 @@ impl SessionContext<'_> {
             values.push(column_defaults::expand_expr(expr, table, position, &self.settings())?);
         }
         let binder = self.binder();
+        // This target stands for MySQL's ON DUPLICATE KEY UPDATE, which has its own name for the
+        // new row.
         let new_row_name = match &on_conflict.target {
             ConflictTarget::AnyUniqueKey(name) => Some(name),
             _ => None,
@@ -99,7 +120,10 @@ impl SessionContext<'_> {
             let message = "ON DUPLICATE KEY UPDATE cannot read a column that it has just assigned";
             return Err(SqlError::at(SqlState::FeatureNotSupported, on_conflict.span, message));
         }
-        Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
+        Ok(Rc::new(BoundOnConflict {
+            arbiters,
+            update: Some(BoundUpdate { positions, projection }),
+        }))
     }
 
     fn bind_conflict_keys(
@@ -121,8 +145,7 @@ impl SessionContext<'_> {
         projection: &RowProjection,
         rows: &[Row],
     ) -> SqlResult<QueryExecution> {
-        let is_explain = false;
-        self.plan_read(projection.plan(rows), &projection.column_info, is_explain)
+        self.plan_read(projection.plan(rows), &projection.column_info, /* is_explain */ false)
     }
 }
 
@@ -147,28 +170,24 @@ fn arbiters(
 ) -> SqlResult<Vec<usize>> {
     let is_implied =
         |partial: &IndexPredicate| predicate.is_some_and(|it| partial.is_implied_by(&it.condition));
-    let indexes = || table.indexes.iter().enumerate();
-    let unique =
-        || indexes().filter(|(_, it)| it.unique && it.predicate.as_ref().is_none_or(is_implied));
-    let found: Vec<usize> = match &on_conflict.target {
-        ConflictTarget::AnyUniqueKey(_) => {
-            return Ok(indexes()
-                .filter(|(_, it)| it.unique)
-                .map(|(position, _)| position)
-                .collect());
-        }
-        ConflictTarget::Constraint(name) => {
-            unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
-        }
-        ConflictTarget::Keys(_) => {
-            unique().filter(|(_, it)| has_keys(it, keys)).map(|(position, _)| position).collect()
-        }
+    let is_candidate =
+        |index: &Index| index.unique && index.predicate.as_ref().is_none_or(is_implied);
+    let is_arbiter = |index: &Index| match &on_conflict.target {
+        ConflictTarget::AnyUniqueKey(_) => index.unique,
+        ConflictTarget::Constraint(name) => is_candidate(index) && index.name == name.text,
+        ConflictTarget::Keys(_) => is_candidate(index) && has_keys(index, keys),
     };
-    if !found.is_empty() {
+    let found: Vec<usize> =
+        (0..table.indexes.len()).filter(|position| is_arbiter(&table.indexes[*position])).collect();
+    // A clause that names no key is valid even if the table has none.
+    if !found.is_empty() || matches!(on_conflict.target, ConflictTarget::AnyUniqueKey(_)) {
         return Ok(found);
     }
-    let names: Vec<String> = unique()
-        .map(|(_, index)| format!("({})", table.format_column_names(&index.columns)))
+    let names: Vec<String> = table
+        .indexes
+        .iter()
+        .filter(|index| is_candidate(index))
+        .map(|index| format!("({})", table.format_column_names(&index.columns)))
         .collect();
     let error = SqlError::at(
         SqlState::InvalidColumnReference,
@@ -212,11 +231,11 @@ impl WriteExecution {
         for (new_position, row) in self.changes.inserted.iter().enumerate() {
             let found = on_conflict.arbiters.iter().find_map(|index| {
                 let key = table.indexes[*index].key(row);
-                let is_non_null = !key.iter().any(Value::is_null);
-                existing_keys[*index]
-                    .find(&key)
-                    .filter(|_| is_non_null)
-                    .map(|key_id| &existing_rows[*index][key_id])
+                if key.iter().any(Value::is_null) {
+                    return None;
+                }
+                let key_id = existing_keys[*index].find(&key)?;
+                Some(&existing_rows[*index][key_id])
             });
             if let Some((shard, old)) = found {
                 conflicts.push(RowConflict {
@@ -226,8 +245,8 @@ impl WriteExecution {
                 });
             }
         }
-        let Some((_, projection)) = &on_conflict.update else {
-            self.apply_on_conflict(cx, &conflicts, &[])?;
+        let Some(BoundUpdate { projection, .. }) = &on_conflict.update else {
+            self.apply_on_conflict(cx, &conflicts, /* evaluated */ &[])?;
             return Ok(None);
         };
         let columns_without_row_id = table.columns.len();
@@ -262,19 +281,20 @@ impl WriteExecution {
         // Keys written and row IDs updated by this statement so far.
         let mut written_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
-        let mut updated_row_ids = KeyInterner::default();
-        let mut conflicts = conflicts.iter().zip(0..).peekable();
-        for (new_position, row) in
+        let mut updated_row_ids = BTreeSet::new();
+        let mut conflicts = conflicts.iter().enumerate().peekable();
+        for (new_position, mut row) in
             core::mem::take(&mut self.changes.inserted).into_iter().enumerate()
         {
-            let conflict = conflicts.next_if(|(conflict, _)| conflict.new_position == new_position);
-            let duplicate = arbiter_keys(&row)
-                .into_iter()
-                .find(|(index, key)| written_keys[*index].find(key).is_some());
-            let is_own_row = conflict.is_some_and(|(it, _)| {
-                cx.session.txn.statement_wrote(&table, it.existing.last().map_or(0, as_row_id))
+            let conflict = conflicts.next_if(|(_, conflict)| conflict.new_position == new_position);
+            // A statement may write each row only once.
+            let repeats_key = arbiter_keys(&row)
+                .iter()
+                .any(|(index, key)| written_keys[*index].find(key).is_some());
+            let is_own_row = conflict.is_some_and(|(_, conflict)| {
+                cx.session.txn.statement_wrote(&table, row_id(&conflict.existing))
             });
-            if duplicate.is_some() || is_own_row {
+            if repeats_key || is_own_row {
                 if on_conflict.update.is_none() {
                     continue;
                 }
@@ -282,44 +302,20 @@ impl WriteExecution {
                 return Err(SqlError::new(SqlState::CardinalityViolation, message)
                     .hint("ensure that the inserted rows have distinct conflict keys"));
             }
-            let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
             // If this statement already updated the existing row, it must have changed that row's
             // key, or the check above would have failed. The conflict is therefore gone.
-            let conflict = conflict.filter(|(conflict, _)| {
-                updated_row_ids.find(&row_id_of(&conflict.existing)).is_none()
-            });
-            let row = match (conflict, &on_conflict.update) {
-                (None, _) => row,
-                (Some(_), None) => continue,
-                (
-                    Some((RowConflict { shard, existing: old, .. }, conflict_index)),
-                    Some((positions, _)),
-                ) => {
-                    let evaluated: &[Value] =
-                        evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
-                    // The WHERE result follows the SET values. The SQLite dialect yields 1 for
-                    // true.
-                    let filter_result = evaluated.get(positions.len());
-                    if filter_result
-                        .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
-                    {
-                        continue;
-                    }
-
-                    updated_row_ids.intern(&row_id_of(old));
-                    self.changes.before_update.push(Rc::clone(old));
-                    self.changes.deleted_locations.push((*shard, old.last().map_or(0, as_row_id)));
-                    let new = table.updated_row(
-                        old,
-                        positions,
-                        evaluated,
-                        &cx.settings(),
-                        &cx.session.memory,
-                    )?;
-                    self.changes.after_update.push(Rc::clone(&new));
-                    new
-                }
-            };
+            if let Some((conflict_index, conflict)) = conflict
+                && !updated_row_ids.contains(&row_id(&conflict.existing))
+            {
+                let values: &[Value] = evaluated.get(conflict_index).map_or(&[], |values| values);
+                let Some(update) =
+                    on_conflict.update.as_ref().filter(|update| update.applies(values))
+                else {
+                    continue;
+                };
+                updated_row_ids.insert(row_id(&conflict.existing));
+                row = self.update_existing_row(cx, conflict, &update.positions, values)?;
+            }
             for (index, key) in arbiter_keys(&row) {
                 written_keys[index].intern(&key);
             }
@@ -330,5 +326,24 @@ impl WriteExecution {
         // cleared above, so restarting the write applies them without coming back here.
         self.phase = WritePhase::Begin;
         Ok(())
+    }
+
+    /// Records the deletion of a conflict's existing row, and returns the version to insert
+    /// instead.
+    fn update_existing_row(
+        &mut self,
+        cx: &SessionContext<'_>,
+        conflict: &RowConflict,
+        positions: &[usize],
+        values: &[Value],
+    ) -> SqlResult<Row> {
+        let old = &conflict.existing;
+        let new =
+            self.table.updated_row(old, positions, values, &cx.settings(), &cx.session.memory)?;
+        let location = RowLocation { shard: conflict.shard, row_id: row_id(old) };
+        self.changes.deleted_locations.push(location);
+        self.changes.before_update.push(Rc::clone(old));
+        self.changes.after_update.push(Rc::clone(&new));
+        Ok(new)
     }
 }

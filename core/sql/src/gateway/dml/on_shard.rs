@@ -53,6 +53,7 @@ impl SessionContext<'_> {
         }
     }
 
+    /// Plans a query, UPDATE or DELETE that may touch only `shard`.
     fn plan_shard_rows(&mut self, shard: usize, statement: &Statement) -> SqlResult<JobState> {
         self.target_shard = Some(shard);
         let planned = self.plan_statement(statement);
@@ -71,6 +72,7 @@ impl SessionContext<'_> {
         }
     }
 
+    /// Plans the addition or removal of a column on one shard, which leaves the catalog unchanged.
     fn plan_alter_shard(
         &self,
         shard: usize,

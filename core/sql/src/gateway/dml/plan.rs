@@ -5,15 +5,13 @@
 //! continuation sends the rows to the client. For `UPDATE t SET n = n + 1`, the query yields each
 //! old row with its new value of `n`, and the continuation turns those into writes.
 
-use super::sequence_calls::SequenceCalls;
-use crate::gateway::ddl::schema_edit::PendingEdit;
-use shardlab_sql_query::system_names::catalog_refusal;
-use shardlab_sql_value::error::unsupported;
-
 use super::column_defaults;
 use super::insert::{InsertSource, PendingInsert};
 use super::row_locks::{RowLocker, changes_unique_key};
-use super::write::{RowChanges, WriteExecution, WriteOptions};
+use super::sequence_calls::SequenceCalls;
+use super::write::{RowChanges, RowLocation, WriteCommand, WriteExecution, WriteOptions};
+use crate::gateway::connections::describe::column_types;
+use crate::gateway::ddl::schema_edit::PendingEdit;
 use crate::gateway::ddl::type_change::PendingTypeChange;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
@@ -24,13 +22,16 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::text::nearest;
 use shardlab_sql_query::bind::{Binder, DeferredOutputs, DmlTarget, LockingQuery, LockingSelect};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::distributed_planner::Planner;
 use shardlab_sql_query::optimizer::optimize;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_query::system_names::catalog_refusal;
 use shardlab_sql_syntax::ast::{Ident, Query, QueryTerm};
 use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The consumer of the rows produced by a read phase.
@@ -75,7 +76,7 @@ pub(super) enum ReadMode<'s> {
     Snapshot,
     /// The plan may use asynchronous indexes, which can lag behind their tables.
     AllowStaleIndexes,
-    /// The rows of the scans that start with these columns will be locked.
+    /// The rows of some scans will be locked. Each scan is identified by its first column.
     Locking(&'s [ColumnId]),
 }
 
@@ -130,8 +131,7 @@ impl SessionContext<'_> {
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings());
-        read.column_types =
-            crate::gateway::connections::describe::column_types(&plan.columns, column_info);
+        read.column_types = column_types(&plan.columns, column_info);
         if self.is_serializable() {
             read.predicate_locks = predicate_locks(&plan);
         }
@@ -160,6 +160,8 @@ impl SessionContext<'_> {
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
+        // An asynchronous index may lag, which is acceptable only if nothing is decided by the
+        // result.
         let may_be_stale = !self.is_serializable()
             && !self.session.txn.has_foreign_key_actions
             && query.is_read_only();
@@ -211,63 +213,16 @@ impl SessionContext<'_> {
             name.span,
             format!("relation \"{}\" does not exist", name.text),
         );
-        Err(error.with_suggestion(shardlab_base::text::nearest(
-            &name.text,
-            self.gateway.catalog.relation_names(),
-        )))
+        Err(error.with_suggestion(nearest(&name.text, self.gateway.catalog.relation_names())))
     }
 
     /// Plans INSERT or COPY. A source query, which may be a VALUES list, becomes the read phase,
     /// and `PendingInsert` then completes its rows.
     pub(crate) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
         let table = self.resolve_target(&insert.table)?.with_partition_defaults();
-        let on_conflict = insert.on_conflict.as_ref();
-        let alias = insert.alias.as_ref();
-        let returning = if insert.returning.is_empty() {
-            None
-        } else {
-            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-            let DmlTarget { plan, scope } =
-                binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
-            let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
-            self.session.txn.named_columns.append(&mut binder.named_columns);
-            returning
-        };
-        let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
-            || on_conflict
-                .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
-        let options = WriteOptions {
-            counts_like_mysql: is_mysql_upsert && !self.gateway.settings.dialect.is_sqlite(),
-            default_resolution: insert.default_resolution,
-            on_conflict: on_conflict
-                .map(|it| self.bind_on_conflict(&table, alias, it))
-                .transpose()?,
-            returning,
-            ..WriteOptions::default()
-        };
-        let mut positions = column_positions(&table, &insert.columns)?;
-        if positions.is_empty() {
-            // COPY omits generated columns, and DEFAULT VALUES omits all.
-            let is_target = |it: &usize| {
-                insert.rows.is_some()
-                    || insert.csv.is_some() && table.columns[*it].generated.is_none()
-            };
-            positions.extend((0..table.columns.len()).filter(is_target));
-        }
-        for (i, name) in insert.columns.iter().enumerate() {
-            if positions[..i].contains(&positions[i]) && !self.gateway.settings.dialect.is_sqlite()
-            {
-                let message = format!("column \"{}\" specified more than once", name.text);
-                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
-            }
-        }
-        let updates = on_conflict.into_iter().flat_map(|it| &it.do_update).flat_map(|it| &it.0);
-        for name in insert.columns.iter().chain(updates.map(|(name, _)| name)) {
-            let position = table.column_position(&name.text);
-            self.session.txn.named_columns.extend(
-                position.map(|position| TableColumn { table: Rc::clone(&table), position }),
-            );
-        }
+        let options = self.bind_insert_options(&table, insert)?;
+        let mut positions = self.insert_positions(&table, insert)?;
+        self.record_assigned_columns(&table, insert);
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
             let source = insert
@@ -289,10 +244,8 @@ impl SessionContext<'_> {
         )?)?;
         let (value_count, column_count) = (bound.output_names.len(), positions.len());
         // Only PostgreSQL accepts too few values, and only without a column list.
-        if value_count > column_count
-            || value_count < column_count
-                && (!insert.columns.is_empty() || self.gateway.settings.dialect.is_sqlite())
-        {
+        let allows_fewer = insert.columns.is_empty() && !self.gateway.settings.dialect.is_sqlite();
+        if value_count > column_count || (value_count < column_count && !allows_fewer) {
             let message = format!(
                 "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
                 table.name
@@ -310,12 +263,76 @@ impl SessionContext<'_> {
         positions.truncate(value_count);
         column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
-        let is_explain = false;
-        let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
+        let read = self.plan_read(bound.plan, &binder.columns, /* is_explain */ false)?;
         Ok(JobState::Read(
             read.into(),
             Continuation::Insert { table, positions, options }.after_sequence_calls(deferred),
         ))
+    }
+
+    /// Binds the RETURNING and ON CONFLICT clauses of an INSERT.
+    fn bind_insert_options(
+        &mut self,
+        table: &Rc<Table>,
+        insert: &Insert,
+    ) -> SqlResult<WriteOptions> {
+        let on_conflict = insert.on_conflict.as_ref();
+        let alias = insert.alias.as_ref();
+        let returning = if insert.returning.is_empty() {
+            None
+        } else {
+            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+            let DmlTarget { plan, scope } =
+                binder.bind_dml_target(table, alias, /* FROM tables */ &[])?;
+            let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
+            self.session.txn.named_columns.append(&mut binder.named_columns);
+            returning
+        };
+        let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
+            || on_conflict
+                .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
+        Ok(WriteOptions {
+            counts_like_mysql: is_mysql_upsert && !self.gateway.settings.dialect.is_sqlite(),
+            default_resolution: insert.default_resolution,
+            on_conflict: on_conflict
+                .map(|clause| self.bind_on_conflict(table, alias, clause))
+                .transpose()?,
+            returning,
+            ..WriteOptions::default()
+        })
+    }
+
+    /// The column that each value of an INSERT goes into.
+    fn insert_positions(&self, table: &Table, insert: &Insert) -> SqlResult<Vec<usize>> {
+        if insert.columns.is_empty() {
+            // A query fills all columns, COPY all but the generated ones, and DEFAULT VALUES none.
+            let is_target = |position: &usize| {
+                insert.rows.is_some()
+                    || (insert.csv.is_some() && table.columns[*position].generated.is_none())
+            };
+            return Ok((0..table.columns.len()).filter(is_target).collect());
+        }
+        let positions = column_positions(table, &insert.columns)?;
+        for (index, name) in insert.columns.iter().enumerate() {
+            let is_repeated = positions[..index].contains(&positions[index]);
+            if is_repeated && !self.gateway.settings.dialect.is_sqlite() {
+                let message = format!("column \"{}\" specified more than once", name.text);
+                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
+            }
+        }
+        Ok(positions)
+    }
+
+    /// Adds the column list and the targets of DO UPDATE to the columns that the shards must have.
+    fn record_assigned_columns(&mut self, table: &Rc<Table>, insert: &Insert) {
+        let do_update = insert.on_conflict.iter().flat_map(|clause| &clause.do_update);
+        let updated = do_update.flat_map(|(assignments, _)| assignments).map(|(name, _)| name);
+        for name in insert.columns.iter().chain(updated) {
+            if let Some(position) = table.column_position(&name.text) {
+                let column = TableColumn { table: Rc::clone(table), position };
+                self.session.txn.named_columns.push(column);
+            }
+        }
     }
 
     /// Hands the result of a read phase to its consumer, and returns the statement's next state.
@@ -324,120 +341,120 @@ impl SessionContext<'_> {
         continuation: Continuation,
         rows: Vec<Row>,
     ) -> SqlResult<JobState> {
-        let mut change = RowChanges::default();
-        let (table, options, command) = match continuation {
+        match continuation {
             Continuation::Return(columns) => {
                 let command_tag = format!("SELECT {}", rows.len());
-                return Ok(JobState::Done(Reply {
-                    columns,
-                    rows,
-                    command_tag,
-                    ..Reply::default()
-                }));
+                Ok(JobState::Done(Reply { columns, rows, command_tag, ..Reply::default() }))
             }
             Continuation::Analyze { table, remaining } => {
-                return self.accept_sample(&table, &rows, remaining);
+                self.accept_sample(&table, &rows, remaining)
             }
-            Continuation::ValidateType(change) => return self.validate_type_change(change, &rows),
+            Continuation::ValidateType(change) => self.validate_type_change(change, &rows),
+            // The job handles this case itself, since it has the measurements.
             Continuation::ExplainAnalyze(_) => {
-                return Err(SqlError::new(
-                    SqlState::InternalError,
-                    "EXPLAIN ANALYZE has no plan to report",
-                ));
+                Err(SqlError::new(SqlState::InternalError, "EXPLAIN ANALYZE has no plan to report"))
             }
-            Continuation::EditSchema(edit) => return edit.resume(self, rows),
+            Continuation::EditSchema(edit) => edit.resume(self, rows),
             Continuation::CallSequences(outputs, next) => {
-                return Ok(SequenceCalls::start(outputs, rows, *next));
+                Ok(SequenceCalls::start(outputs, rows, *next))
             }
             Continuation::LockingSelect(lock) => {
                 // Columns after `output_width` were read only for locking.
                 let (output_width, offset) = (lock.column_names.len(), lock.offset as usize);
                 let limit = lock.limit.map_or(usize::MAX, |limit| limit as usize);
                 let rows = rows.into_iter().skip(offset).take(limit);
-                return self.continue_with_rows(
+                self.continue_with_rows(
                     Continuation::Return(lock.column_names),
                     rows.map(|row| row[..output_width].into()).collect(),
-                );
+                )
             }
             Continuation::LockRows(mut locker) => {
                 locker.accept_rows(self, rows);
-                return Ok(JobState::LockRows(locker));
+                Ok(JobState::LockRows(locker))
             }
-            Continuation::CreateIndex { table, index_name: name } => {
-                return self.finish_create_index(table, &name, &rows);
+            Continuation::CreateIndex { table, index_name } => {
+                self.finish_create_index(table, &index_name, &rows)
             }
             Continuation::Write(mut write) => {
                 write.accept_rows(self, rows)?;
-                return Ok(JobState::Write(write));
+                Ok(JobState::Write(write))
             }
             Continuation::Insert { table, positions, options } => {
-                return Ok(PendingInsert::start(
-                    table,
-                    positions,
-                    InsertSource::Rows(rows),
-                    options,
-                ));
+                Ok(PendingInsert::start(table, positions, InsertSource::Rows(rows), options))
             }
             Continuation::Update { table, positions, mut options } => {
                 if let Some(outputs) = options.deferred_outputs.take() {
-                    return Ok(SequenceCalls::start(
-                        outputs,
-                        rows,
-                        Continuation::Update { table, positions, options },
-                    ));
+                    let update = Continuation::Update { table, positions, options };
+                    return Ok(SequenceCalls::start(outputs, rows, update));
                 }
-                change.writes_unique_keys = table.has_generated_columns();
-                let width = table.columns.len();
-                let needs_old_rows = self.is_serializable()
-                    || self.gateway.catalog.has_foreign_key_links(&table.name)
-                    || table.has_index_tables();
-                // An update deletes the old row, located by shard and row ID, and inserts the new.
-                for row in &rows {
-                    change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
-                    change
-                        .deleted_locations
-                        .push((self.gateway.shard_of(&table, row), as_row_id(&row[width])));
-                    let new = table.updated_row(
-                        &row[..=width],
-                        &positions,
-                        &row[width + 1..],
-                        &self.settings(),
-                        &self.session.memory,
-                    )?;
-                    // A row that changes shards locks its keys, or a concurrent probe could miss
-                    // it.
-                    change.writes_unique_keys |=
-                        self.gateway.shard_of(&table, &new) != self.gateway.shard_of(&table, row);
-                    if needs_old_rows {
-                        change.before_update.push(row[..=width].into());
-                        change.after_update.push(Rc::clone(&new));
-                    }
-                    change.joined_values.push(row[width + 1 + positions.len()..].into());
-                    change.inserted.push(new);
-                }
-                (table, options, "UPDATE")
+                let changes = self.update_changes(&table, &positions, &rows)?;
+                let write = WriteExecution::new(table, changes, options, WriteCommand::Update);
+                Ok(JobState::Write(write.into()))
             }
             Continuation::Delete(table, options) => {
-                let (shard_key_width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
-                for row in &rows {
-                    change.deleted_locations.push(match options.reads_full_rows {
-                        true => (
-                            self.gateway.shard_of(&table, row),
-                            as_row_id(&row[table.columns.len()]),
-                        ),
-                        false => (
-                            rule.shard(&row[..shard_key_width], self.gateway.settings.shards),
-                            as_row_id(&row[shard_key_width]),
-                        ),
-                    });
-                }
-                if options.reads_full_rows {
-                    change.deleted_rows = rows;
-                }
-                (table, options, "DELETE")
+                let changes = self.delete_changes(&table, &options, rows);
+                let write = WriteExecution::new(table, changes, options, WriteCommand::Delete);
+                Ok(JobState::Write(write.into()))
             }
+        }
+    }
+
+    /// Turns each row of a `Continuation::Update` into a deletion of the old row and an insertion
+    /// of the new one.
+    fn update_changes(
+        &self,
+        table: &Table,
+        positions: &[usize],
+        rows: &[Row],
+    ) -> SqlResult<RowChanges> {
+        // A generated column may be part of a unique key, and may change with any assignment.
+        let mut changes = RowChanges {
+            writes_unique_keys: table.has_generated_columns(),
+            ..RowChanges::default()
         };
-        Ok(JobState::Write(WriteExecution::new(table, change, options, command).into()))
+        let row_id_position = table.columns.len();
+        let needs_old_rows = self.is_serializable()
+            || self.gateway.catalog.has_foreign_key_links(&table.name)
+            || table.has_index_tables();
+        for row in rows {
+            let (old, assigned_and_joined) = row.split_at(row_id_position + 1);
+            let new = table.updated_row(
+                old,
+                positions,
+                assigned_and_joined,
+                &self.settings(),
+                &self.session.memory,
+            )?;
+            let shard = self.gateway.shard_of(table, old);
+            // A row that changes shards locks its keys, or a concurrent probe could miss it.
+            let moves = self.gateway.shard_of(table, &new) != shard;
+            changes.writes_unique_keys |= moves || changes_unique_key(table, positions, row);
+            let row_id = as_row_id(&old[row_id_position]);
+            changes.deleted_locations.push(RowLocation { shard, row_id });
+            if needs_old_rows {
+                changes.before_update.push(old.into());
+                changes.after_update.push(Rc::clone(&new));
+            }
+            changes.joined_values.push(assigned_and_joined[positions.len()..].into());
+            changes.inserted.push(new);
+        }
+        Ok(changes)
+    }
+
+    /// Turns the rows of a `Continuation::Delete` into deletions.
+    fn delete_changes(&self, table: &Table, options: &WriteOptions, rows: Vec<Row>) -> RowChanges {
+        let locate = |row: &Row| {
+            if options.reads_full_rows {
+                let row_id = as_row_id(&row[table.columns.len()]);
+                return RowLocation { shard: self.gateway.shard_of(table, row), row_id };
+            }
+            let key_width = table.sharding.columns.len();
+            let shard = table.sharding.rule.shard(&row[..key_width], self.gateway.settings.shards);
+            RowLocation { shard, row_id: as_row_id(&row[key_width]) }
+        };
+        let deleted_locations = rows.iter().map(locate).collect();
+        let deleted_rows = if options.reads_full_rows { rows } else { Vec::new() };
+        RowChanges { deleted_locations, deleted_rows, ..RowChanges::default() }
     }
 }
 
@@ -469,7 +486,7 @@ pub(crate) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
             format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
         let names = table.columns.iter().map(|it| it.name.as_str());
         SqlError::at(SqlState::UndefinedColumn, name.span, message)
-            .with_suggestion(shardlab_base::text::nearest(&name.text, names))
+            .with_suggestion(nearest(&name.text, names))
     })
 }
 

@@ -32,17 +32,33 @@ use shardlab_sql_syntax::statement::{ConflictResolution, IndexScope};
 /// An UPDATE or DELETE that has been sent to the shards and awaits their responses.
 #[derive(Clone, Debug)]
 pub(crate) struct Pushdown {
-    modification: Rc<Modification>,
-    shards: Vec<usize>,
-    returned_columns: Vec<String>,
+    plan: PushdownPlan,
     /// The transaction's last sequence number before the statement.
     start_seq: u32,
-    /// The ordinary read phase and its continuation, in case the shards cannot finish alone.
-    fallback: (Box<QueryExecution>, Continuation),
+    /// The ordinary read phase, in case the shards cannot finish alone.
+    fallback_read: Box<QueryExecution>,
+    /// The consumer of the rows of `fallback_read`.
+    fallback_next: Continuation,
 }
 
-/// Returns the whole plan as one shard fragment, with its shards, if no rows cross between nodes.
-fn as_fragment(plan: &DistributedPlan) -> Option<(PhysicalPlan, Vec<usize>)> {
+/// The command that carries out a statement, and the shards to send it to.
+#[derive(Clone, Debug)]
+struct PushdownPlan {
+    modification: Rc<Modification>,
+    shards: Vec<usize>,
+    /// The names of the RETURNING columns.
+    returned_columns: Vec<String>,
+}
+
+/// A whole query as one fragment, with the shards that must run it.
+struct ShardQuery {
+    fragment: PhysicalPlan,
+    shards: Vec<usize>,
+}
+
+/// Rewrites a plan to run on the shards alone. That requires a single stage, above which the
+/// gateway would at most compute expressions that any shard can compute too.
+fn as_shard_query(plan: &DistributedPlan) -> Option<ShardQuery> {
     let [stage] = &plan.stages[..] else { return None };
     let StageKind::Remote { physical_plan, shards, any_shard: false, .. } = &stage.kind else {
         return None;
@@ -59,18 +75,18 @@ fn as_fragment(plan: &DistributedPlan) -> Option<(PhysicalPlan, Vec<usize>)> {
         }
         _ => return None,
     };
-    (!shards.is_empty()).then(|| (fragment, shards.clone()))
+    (!shards.is_empty()).then(|| ShardQuery { fragment, shards: shards.clone() })
 }
 
 /// Whether updating the column can involve other rows or other shards.
 fn is_constrained(table: &Table, column: usize) -> bool {
+    let mut generated_exprs = table.columns.iter().flat_map(|other| &other.generated);
+    let mut cross_row_indexes =
+        table.indexes.iter().filter(|index| index.unique || index.scope == IndexScope::Global);
     table.sharding.columns.contains(&column)
-        || table.columns.iter().flat_map(|it| &it.generated).any(|it| references(it, column))
+        || generated_exprs.any(|expr| references(expr, column))
         || table.foreign_keys.iter().any(|key| key.columns.contains(&column))
-        || table
-            .indexes
-            .iter()
-            .any(|it| (it.unique || it.scope == IndexScope::Global) && it.references_column(column))
+        || cross_row_indexes.any(|index| index.references_column(column))
 }
 
 impl SessionContext<'_> {
@@ -81,28 +97,15 @@ impl SessionContext<'_> {
         read: Box<QueryExecution>,
         next: Continuation,
     ) -> JobState {
-        let Some((modification, shards, returned_columns)) = self.plan_modification(&read, &next)
-        else {
+        let Some(plan) = self.plan_pushdown(&read, &next) else {
             return with_row_locks(read, next);
         };
-        let (modification, start_seq) = (Rc::new(modification), self.session.txn.last_seq);
-        Box::new(Pushdown {
-            modification,
-            shards,
-            returned_columns,
-            start_seq,
-            fallback: (read, next),
-        })
-        .send()
+        let start_seq = self.session.txn.last_seq;
+        Box::new(Pushdown { plan, start_seq, fallback_read: read, fallback_next: next }).send()
     }
 
-    /// The command for the shards, the shards to send it to, and the names of the RETURNING
-    /// columns. `None` if the statement cannot be pushed down.
-    fn plan_modification(
-        &self,
-        read: &QueryExecution,
-        next: &Continuation,
-    ) -> Option<(Modification, Vec<usize>, Vec<String>)> {
+    /// `None` if the statement cannot be pushed down.
+    fn plan_pushdown(&self, read: &QueryExecution, next: &Continuation) -> Option<PushdownPlan> {
         let (table, options, assigned) = match next {
             Continuation::Update { table, positions, options }
                 if options.deferred_outputs.is_none()
@@ -125,9 +128,9 @@ impl SessionContext<'_> {
         {
             return None;
         }
-        let (fragment, shards) = as_fragment(read.distributed_plan())?;
-        let (txn, has_full_rows) =
-            (&self.session.txn, assigned.is_some() || options.reads_full_rows);
+        let ShardQuery { fragment, shards } = as_shard_query(read.distributed_plan())?;
+        let txn = &self.session.txn;
+        let has_full_rows = assigned.is_some() || options.reads_full_rows;
         let modification = Modification {
             table: Rc::clone(table),
             fragment,
@@ -144,16 +147,21 @@ impl SessionContext<'_> {
             commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
         };
         let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
-        (!is_volatile).then(|| (modification, shards, options.returned_columns()))
+        (!is_volatile).then(|| PushdownPlan {
+            modification: Rc::new(modification),
+            shards,
+            returned_columns: options.returned_columns(),
+        })
     }
 }
 
 impl Pushdown {
     fn send(self: Box<Self>) -> JobState {
         let requests = self
+            .plan
             .shards
             .iter()
-            .map(|shard| (*shard, ShardRequest::Modify(Rc::clone(&self.modification))));
+            .map(|shard| (*shard, ShardRequest::Modify(Rc::clone(&self.plan.modification))));
         JobState::send(requests.collect(), JobState::Pushdown(self))
     }
 
@@ -168,32 +176,32 @@ impl Pushdown {
         for response in responses {
             match response {
                 ShardResponse::Receipt(receipt) => receipts.push(receipt),
+                // Only a statement on a single shard waits there.
                 ShardResponse::Blocked(blockers) => {
-                    return cx.wait_for_lock(self.shards[0], blockers, self.send());
+                    return cx.wait_for_lock(self.plan.shards[0], blockers, self.send());
                 }
                 _ => {
                     // A single shard has locked in order and written nothing, so its locks can
                     // stay.
-                    if !self.modification.is_single_shard {
+                    if !self.plan.modification.is_single_shard {
                         cx.roll_back_after(self.start_seq);
                     }
-                    let (read, next) = self.fallback;
-                    return with_row_locks(read, next);
+                    return with_row_locks(self.fallback_read, self.fallback_next);
                 }
             }
         }
         let count: usize = receipts.iter().map(|it| it.modified_rows).sum();
         if count > 0 {
             cx.session.txn.certify_writes(
-                &self.modification.table.name,
+                &self.plan.modification.table.name,
                 receipts.iter().flat_map(|it| &it.images).map(Some),
             );
         }
         let mut returned: Vec<_> = receipts.iter().flat_map(|it| &it.returned).collect();
         returned.sort_by_key(|(row_id, _)| *row_id);
-        let command = if self.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
+        let command = if self.plan.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
         JobState::Done(Reply {
-            columns: self.returned_columns,
+            columns: self.plan.returned_columns,
             rows: returned.into_iter().map(|(_, row)| Rc::clone(row)).collect(),
             command_tag: format!("{command} {count}"),
             ..Reply::default()

@@ -19,10 +19,10 @@
 use super::plan::{Continuation, as_row_id};
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
-use crate::gateway::transactions::lock_wait::{BatchedLock, LockBatch};
+use crate::gateway::transactions::lock_wait::{LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, SessionContext};
 use crate::metadata::MetadataRequest;
-use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
+use crate::shard::{ConcurrentChange, LockTarget, ShardResponse};
 use crate::txn::{LiveTxns, RecheckRows, TxnRef};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -34,13 +34,26 @@ use shardlab_sql_query::catalog::Table;
 use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
-/// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which
-/// takes about a second. Locks that remain longer are stuck behind an unavailable shard, and count
-/// as held.
+/// The number of times that NOWAIT and SKIP LOCKED poll for the release of an ended transaction's
+/// locks, which amounts to about a second. Locks that remain longer are stuck behind an unavailable
+/// shard, and count as held.
 const MAX_RELEASE_POLLS: u32 = 45;
 
-/// A lock request, tagged with an index into `RowLocker::rows` and one into `RowLocker::targets`.
-type RowLock = BatchedLock<(usize, usize)>;
+/// The stored row that a lock is for, as indexes into `RowLocker::rows` and `RowLocker::targets`.
+#[derive(Clone, Copy, Debug)]
+struct RowLockPurpose {
+    row: usize,
+    target: usize,
+}
+
+/// An input row that another transaction has updated, and whose latest version must be read.
+#[derive(Clone, Debug)]
+struct PendingRecheck {
+    /// The entry of `RowLocker::locked` that receives the result.
+    output_position: usize,
+    /// The row's `RowLocker::row_ids`, which begin with one for each target.
+    row_ids: Vec<i64>,
+}
 
 /// Resumable state of locking the rows that a statement has read.
 #[derive(Clone, Debug)]
@@ -56,8 +69,8 @@ pub(crate) struct RowLocker {
     running: Option<LiveTxns>,
     /// How often NOWAIT or SKIP LOCKED has paused for the locks of an ended transaction.
     release_polls: u32,
-    /// The outstanding locks, each with the index of its row and of its target.
-    batch: LockBatch<(usize, usize)>,
+    /// The outstanding lock requests.
+    batch: LockBatch<RowLockPurpose>,
     /// The index of the first row after the batch.
     batch_end: usize,
     /// The new shards of rows that concurrent updates have moved.
@@ -66,15 +79,14 @@ pub(crate) struct RowLocker {
     limit: Option<u64>,
     /// Lock in row ID order, so that behavior does not depend on row placement.
     sort_by_row_id: bool,
+    /// The input: the rows that the statement's query has returned.
     rows: Vec<Row>,
     /// Index of the next row to lock.
     next: usize,
     /// Output rows for each input row processed so far. An entry is empty while its recheck is
     /// pending, or if the row's latest version no longer matches the query.
     locked: Vec<Vec<Row>>,
-    /// For each concurrently updated input row: its position in `locked`, and its row ID in each
-    /// of `targets`.
-    pending_rechecks: Vec<(usize, Vec<i64>)>,
+    pending_rechecks: Vec<PendingRecheck>,
     /// The result of the last recheck, until `upgrade_locks` has seen it.
     rechecked: Vec<Row>,
 }
@@ -103,7 +115,9 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
         vec![RowLockTarget { table: Rc::clone(table), key_positions, row_id_position, strength }]
     };
     let (targets, select) = match &continuation {
-        Continuation::Update { table, .. } => (target(table, true, LockMode::NoKeyUpdate), None),
+        Continuation::Update { table, .. } => {
+            (target(table, /* has_full_rows */ true, LockMode::NoKeyUpdate), None)
+        }
         Continuation::Delete(table, options) => {
             (target(table, options.reads_full_rows, LockMode::Update), None)
         }
@@ -145,28 +159,26 @@ impl RowLocker {
     /// Accepts the result of the initial read or of a recheck.
     pub(super) fn accept_rows(&mut self, cx: &SessionContext<'_>, mut rows: Vec<Row>) {
         let txn = &cx.session.txn;
+        // A statement modifies each row at most once, even if it has several parts.
         rows.retain(|row| {
-            !self
-                .targets
-                .iter()
-                .any(|it| txn.statement_wrote(&it.table, as_row_id(&row[it.row_id_position])))
+            !self.targets.iter().any(|target| {
+                txn.statement_wrote(&target.table, as_row_id(&row[target.row_id_position]))
+            })
         });
         if self.pending_rechecks.is_empty() {
-            self.rows = rows;
             if self.sort_by_row_id {
-                let mut rows = core::mem::take(&mut self.rows);
                 rows.sort_by_cached_key(|row| self.row_ids(row));
-                self.rows = rows;
             }
+            self.rows = rows;
             return;
         }
         for row in rows {
             let row_ids = self.row_ids(&row);
-            if let Some((position, _)) =
-                self.pending_rechecks.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
+            if let Some(recheck) =
+                self.pending_rechecks.iter().find(|recheck| recheck.row_ids == row_ids)
             {
                 self.rechecked.push(Rc::clone(&row));
-                self.locked[*position].push(row);
+                self.locked[recheck.output_position].push(row);
             }
         }
         self.pending_rechecks.clear();
@@ -178,7 +190,7 @@ impl RowLocker {
         let mut rows = RecheckRows::new();
         for (position, target) in self.targets.iter().enumerate() {
             let row_ids: Vec<i64> =
-                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[position]).collect();
+                self.pending_rechecks.iter().map(|recheck| recheck.row_ids[position]).collect();
             let tables = target.table.index_tables().chain([&target.table]);
             rows.extend(tables.map(|table| (table.name.as_str().into(), row_ids.clone())));
         }
@@ -195,21 +207,8 @@ impl RowLocker {
         if self.release_polls > 0 && self.running.is_none() {
             self.running = cx.session.txn.surveyed.take();
         }
-        if let Some((lock, status)) = self.accept_locks(cx, responses)? {
-            self.batch_end = self.next;
-            if let Some(ConcurrentChange::Moved(shard)) =
-                status.change.filter(|_| status.blockers.is_empty())
-            {
-                // The row is now on another shard. Undo this lock too, and request it there.
-                cx.roll_back_after(lock.request.seq - 1);
-                self.moved.insert(lock.request.target, shard);
-                return Ok(JobState::LockRows(self));
-            }
-            cx.roll_back_after(lock.request.seq);
-            if self.wait_policy != LockWaitPolicy::Wait {
-                return Ok(self.await_release());
-            }
-            return Ok(cx.wait_for_lock(lock.shard, status.blockers, JobState::LockRows(self)));
+        if let Some(obstacle) = self.accept_locks(cx, responses)? {
+            return Ok(self.retry_lock(cx, obstacle));
         }
         // With LIMIT, recheck before going on, to avoid locking more rows than it needs.
         if !self.pending_rechecks.is_empty()
@@ -219,6 +218,7 @@ impl RowLocker {
             return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
         }
         self.upgrade_locks(cx.gateway);
+        // The next batch covers as many rows as the limit still allows.
         let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
         let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
         self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
@@ -236,6 +236,29 @@ impl RowLocker {
             self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
             JobState::LockRows(self),
         ))
+    }
+
+    /// Abandons the rest of the batch, and prepares to request a lock again that was blocked or
+    /// whose row has moved.
+    fn retry_lock(
+        mut self: Box<Self>,
+        cx: &mut SessionContext<'_>,
+        LockResult { lock, status }: LockResult<RowLockPurpose>,
+    ) -> JobState {
+        self.batch_end = self.next;
+        if status.blockers.is_empty()
+            && let Some(ConcurrentChange::Moved(shard)) = status.change
+        {
+            // The row is now on another shard. Undo this lock too, and request it there.
+            cx.roll_back_after(lock.request.seq - 1);
+            self.moved.insert(lock.request.target, shard);
+            return JobState::LockRows(self);
+        }
+        cx.roll_back_after(lock.request.seq);
+        if self.wait_policy != LockWaitPolicy::Wait {
+            return self.await_release();
+        }
+        cx.wait_for_lock(lock.shard, status.blockers, JobState::LockRows(self))
     }
 
     /// Whether a lock is worth requesting again, because all of its holders may have ended.
@@ -289,13 +312,15 @@ impl RowLocker {
                         table.sharding.rule.shard(&key, cx.gateway.settings.shards)
                     });
                 let mode = if changes_key { LockMode::Update } else { *strength };
-                self.batch.push(cx, (row_index, target_index), (shard, target), mode);
+                let purpose = RowLockPurpose { row: row_index, target: target_index };
+                self.batch.push(cx, purpose, LockAddress { shard, target }, mode);
             }
         }
     }
 
-    /// Locks do not follow a row to another shard, so changing the shard key counts as a key
-    /// update, as moving a row between partitions does in PostgreSQL.
+    /// Whether the statement is an UPDATE that changes a key of the row, and so must block foreign
+    /// key checks. Locks do not follow a row to another shard, so the shard key counts too, as
+    /// moving a row between partitions does in PostgreSQL.
     fn changes_key(&self, gateway: &Gateway, row: &Row) -> bool {
         let Continuation::Update { table, positions, .. } = &self.continuation else {
             return false;
@@ -309,18 +334,20 @@ impl RowLocker {
         may_move || changes_unique_key(table, positions, row)
     }
 
-    /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved.
+    /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved, and
+    /// returns it.
     fn accept_locks(
         &mut self,
         cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
-    ) -> SqlResult<Option<(RowLock, LockStatus)>> {
-        let mut statuses = core::mem::take(&mut self.batch).statuses(responses).peekable();
+    ) -> SqlResult<Option<LockResult<RowLockPurpose>>> {
+        let mut results = core::mem::take(&mut self.batch).results(responses).peekable();
         while self.next < self.batch_end {
+            // A row of a join has one lock for each target, and any of them can disqualify it.
             let (mut is_changed, mut is_deleted, mut is_skipped) = (false, false, false);
-            while let Some((lock, status)) =
-                statuses.next_if(|(BatchedLock { purpose: (row, _), .. }, _)| *row == self.next)
+            while let Some(result) = results.next_if(|result| result.lock.purpose.row == self.next)
             {
+                let LockResult { lock, status } = &result;
                 let is_blocked = !status.blockers.is_empty();
                 match (status.change, self.wait_policy) {
                     _ if is_skipped => cx.roll_back([lock.request.seq]),
@@ -330,19 +357,18 @@ impl RowLocker {
                     (_, LockWaitPolicy::SkipLocked | LockWaitPolicy::NoWait)
                         if is_blocked && self.expects_release(cx.gateway, &status.blockers) =>
                     {
-                        return Ok(Some((lock, status)));
+                        return Ok(Some(result));
                     }
                     (_, LockWaitPolicy::SkipLocked) if is_blocked => is_skipped = true,
                     (_, LockWaitPolicy::NoWait) if is_blocked => {
-                        let (_, target) = lock.purpose;
                         let message = format!(
                             "could not obtain lock on row in relation \"{}\"",
-                            self.targets[target].table.name
+                            self.targets[lock.purpose.target].table.name
                         );
                         return Err(SqlError::new(SqlState::LockNotAvailable, message));
                     }
-                    _ if is_blocked => return Ok(Some((lock, status))),
-                    (Some(ConcurrentChange::Moved(_)), _) => return Ok(Some((lock, status))),
+                    _ if is_blocked => return Ok(Some(result)),
+                    (Some(ConcurrentChange::Moved(_)), _) => return Ok(Some(result)),
                     (Some(ConcurrentChange::Deleted), _) => is_deleted = true,
                     (change, _) => is_changed |= change.is_some(),
                 }
@@ -362,8 +388,9 @@ impl RowLocker {
             return self.locked.push(vec![Rc::clone(row)]);
         }
         let row_ids = self.row_ids(row);
-        if !self.pending_rechecks.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
-            self.pending_rechecks.push((self.locked.len(), row_ids));
+        if !self.pending_rechecks.iter().any(|recheck| recheck.row_ids == row_ids) {
+            let output_position = self.locked.len();
+            self.pending_rechecks.push(PendingRecheck { output_position, row_ids });
             self.locked.push(Vec::new());
         }
     }

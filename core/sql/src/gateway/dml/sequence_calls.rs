@@ -56,27 +56,30 @@ pub(super) enum CallStep {
 
 /// An update of a sequence that the metadata service must perform before evaluation continues.
 #[derive(Clone, Debug)]
-pub(crate) struct SequenceRequest(Rc<Sequence>, SequenceUpdate);
+pub(crate) struct SequenceRequest {
+    sequence: Rc<Sequence>,
+    update: SequenceUpdate,
+}
 
 impl SequenceRequest {
     /// Sends the request, and enters `next` once its response has been processed.
     pub(crate) fn send(self, next: JobState) -> JobState {
-        let request = MetadataRequest::UpdateSequence(Rc::clone(&self.0), self.1);
+        let request = MetadataRequest::UpdateSequence(Rc::clone(&self.sequence), self.update);
         JobState::ask(request, JobState::AwaitSequence(self, Box::new(next)))
     }
 
+    /// Stores the block that the service has reserved. After `setval`, instead waits until all
+    /// gateways have heard of it.
     pub(crate) fn advance(
         self,
         cx: &mut SessionContext<'_>,
         next: JobState,
         input: &Responses,
     ) -> JobState {
-        let Self(sequence, update) = self;
+        let Self { sequence, update } = self;
         let old = cx.gateway.sequence_blocks.remove(&sequence.id);
-        if let (
-            SequenceUpdate::Reserve(count),
-            Some(&MetadataResponse::SequencePosition(position)),
-        ) = (update, input.answer())
+        if let SequenceUpdate::Reserve(count) = update
+            && let Some(&MetadataResponse::SequencePosition(position)) = input.answer()
         {
             let reserved_at = input.metadata.last().map_or(cx.gateway.now, |it| it.now);
             // Keep the rest of the old block if the new one directly follows it.
@@ -124,10 +127,13 @@ impl SequenceCalls {
     pub(crate) fn advance(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
         let (outputs, row_count) = (Rc::clone(&self.outputs), self.rows.len());
         while let Some(row) = self.rows.get_mut(self.finished_rows) {
+            // Each row of a VALUES list has its own expressions. Otherwise one list serves all
+            // rows.
             let list = outputs.lists.get(self.finished_rows).or(outputs.lists.first());
             let Some(DeferredOutput { position, expr }) =
                 list.and_then(|it| it.get(self.finished_outputs))
             else {
+                // The row is complete, so drop the columns that served only as inputs to the calls.
                 *row = row[..outputs.width].into();
                 (self.finished_rows, self.finished_outputs) = (self.finished_rows + 1, 0);
                 continue;
@@ -169,7 +175,9 @@ impl Continuation {
 }
 
 impl SessionContext<'_> {
-    /// Evaluates as far as the reserved values allow. `demand` is the number of rows still to come.
+    /// Evaluates `expr` as far as the reserved values allow. `results` holds the results of the
+    /// calls made so far, and `demand` is the number of rows still to come, for which a reservation
+    /// should suffice.
     pub(super) fn eval_with_sequences(
         &mut self,
         expr: &PhysicalExpr,
@@ -209,6 +217,7 @@ impl SessionContext<'_> {
         if args.iter().any(Value::is_null) {
             return Ok(CallStep::Done(Value::Null));
         }
+        // Only `lastval` has no arguments.
         let Some(name) = args.first() else {
             let exists =
                 |id: &&SequenceId| self.gateway.catalog.sequences.values().any(|it| it.id == **id);
@@ -271,7 +280,7 @@ impl SessionContext<'_> {
         if position.is_called {
             self.session.sequences.values.insert(sequence.id.clone(), position.value);
         }
-        Ok(CallStep::Request(SequenceRequest(sequence, SequenceUpdate::Set(position))))
+        Ok(CallStep::Request(SequenceRequest { sequence, update: SequenceUpdate::Set(position) }))
     }
 }
 
@@ -324,10 +333,8 @@ impl Gateway {
 
 /// Requests enough values for `demand` calls, plus CACHE - 1 for later ones.
 fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
-    SequenceRequest(
-        Rc::clone(sequence),
-        SequenceUpdate::Reserve(demand.saturating_add(sequence.cache - 1)),
-    )
+    let count = demand.saturating_add(sequence.cache - 1);
+    SequenceRequest { sequence: Rc::clone(sequence), update: SequenceUpdate::Reserve(count) }
 }
 
 #[cfg(test)]

@@ -29,8 +29,8 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 pub(crate) struct CompoundStatement {
     /// The transaction's last sequence number before the statement.
     pub(crate) start_seq: u32,
-    /// The started substatements, innermost last, each with the statement that awaits its rows.
-    running: Vec<(Span, Option<Rc<Statement>>)>,
+    /// The started substatements, innermost last.
+    running: Vec<RunningPart>,
     /// The rows of the substatements that have finished.
     results: Vec<(Span, Rc<[Row]>)>,
     /// The writing CTEs that have not started. Any that remain after the main statement run then.
@@ -41,9 +41,17 @@ pub(crate) struct CompoundStatement {
     written: BTreeMap<String, BTreeSet<i64>>,
 }
 
+/// A substatement that has started and not finished.
+#[derive(Clone, Debug)]
+struct RunningPart {
+    id: Span,
+    /// The statement that awaits its rows; `None` for a CTE that nothing refers to.
+    consumer: Option<Rc<Statement>>,
+}
+
 impl CompoundStatement {
     fn start(&mut self, id: Span, consumer: Option<Rc<Statement>>) -> SqlResult<()> {
-        if self.running.iter().any(|(other, _)| *other == id) {
+        if self.running.iter().any(|part| part.id == id) {
             let message = "recursive query must not contain data-modifying statements";
             return Err(SqlError::at(SqlState::InvalidRecursion, id, message));
         }
@@ -53,14 +61,14 @@ impl CompoundStatement {
             return Err(SqlError::at(SqlState::StatementTooComplex, id, message));
         }
         self.writing_ctes.retain(|(other, _)| *other != id);
-        self.running.push((id, consumer));
+        self.running.push(RunningPart { id, consumer });
         Ok(())
     }
 
     /// Records the reply of the running part, and returns the statement to plan next.
     fn advance(&mut self, reply: Reply) -> SqlResult<Option<Rc<Statement>>> {
         match self.running.pop() {
-            Some((id, consumer)) => {
+            Some(RunningPart { id, consumer }) => {
                 self.results.push((id, reply.rows.into()));
                 if consumer.is_some() {
                     return Ok(consumer);
@@ -69,7 +77,7 @@ impl CompoundStatement {
             None => self.main_reply = reply,
         }
         let Some((id, write)) = self.writing_ctes.pop() else { return Ok(None) };
-        self.start(id, None).map(|()| Some(write))
+        self.start(id, /* consumer */ None).map(|()| Some(write))
     }
 }
 
@@ -95,7 +103,7 @@ impl Transaction {
     pub(super) fn record_statement_writes(&mut self, table: &Table, changes: &RowChanges) {
         let Some(compound) = &mut self.compound else { return };
         let written = compound.written.entry(table.name.clone()).or_default();
-        written.extend(changes.deleted_locations.iter().map(|(_, row_id)| *row_id));
+        written.extend(changes.deleted_locations.iter().map(|location| location.row_id));
         written.extend(changes.inserted.iter().filter_map(|row| row.last().map(as_row_id)));
     }
 
@@ -113,10 +121,10 @@ impl SessionContext<'_> {
     pub(crate) fn plan_next_part(&mut self, statement: &Rc<Statement>) -> SqlResult<JobState> {
         let (txn, ctes) = (&mut self.session.txn, statement.ctes());
         if txn.compound.is_none() {
-            for write in
-                (0..ctes.len()).filter_map(|i| Some((ctes[i].name.span, writing_cte(ctes, i)?)))
-            {
-                txn.compound_mut().writing_ctes.push(write);
+            for (index, cte) in ctes.iter().enumerate() {
+                if let Some(write) = writing_cte(ctes, index) {
+                    txn.compound_mut().writing_ctes.push((cte.name.span, write));
+                }
             }
         }
         let mode = match **statement {
@@ -125,6 +133,8 @@ impl SessionContext<'_> {
             _ => SubstatementMode::Run,
         };
         let results = txn.compound.as_ref().map(|it| it.results.clone()).unwrap_or_default();
+        // The binder finds the known results in the working catalog, and leaves there its request
+        // for one that is missing.
         self.gateway.catalog.substatements =
             Substatements { mode, results, ..Substatements::default() };
         let planned = self.plan_statement(statement);

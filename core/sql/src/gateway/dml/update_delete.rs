@@ -19,14 +19,7 @@ use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions,
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
-fn dedup_target_rows(
-    plan: LogicalPlan,
-    row_id_column: ColumnId,
-    has_no_joins: bool,
-) -> LogicalPlan {
-    if has_no_joins {
-        return plan;
-    }
+fn dedup_target_rows(plan: LogicalPlan, row_id_column: ColumnId) -> LogicalPlan {
     LogicalPlan {
         columns: plan.columns.clone(),
         operation: LogicalOp::DistinctOn(plan.into(), vec![row_id_column]),
@@ -40,8 +33,8 @@ impl SessionContext<'_> {
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
         let table = self.resolve_target(&update.table)?.with_partition_defaults();
-        if let (Some(from), true) =
-            (update.from.first(), update.conflict_resolution != ConflictResolution::Fail)
+        if let Some(from) = update.from.first()
+            && update.conflict_resolution != ConflictResolution::Fail
         {
             let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
@@ -61,7 +54,9 @@ impl SessionContext<'_> {
         }
         // The input has the table's columns, then the row ID, then the columns joined by FROM.
         let row_id_position = table.columns.len();
-        plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
+        if !update.from.is_empty() {
+            plan = dedup_target_rows(plan, input_columns[row_id_position]);
+        }
         // The output has the old row, its row ID and the assigned values, then any joined columns
         // for RETURNING.
         let mut columns = input_columns[..=row_id_position].to_vec();
@@ -76,15 +71,12 @@ impl SessionContext<'_> {
             positions.push(position);
             binder.named_columns.push(TableColumn { table: Rc::clone(&table), position });
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
-            exprs.push(binder.bind_scalar(
-                &*column_defaults::expand_expr(expr, &table, position, &self.settings())?,
-                &scope,
-            )?);
-            binder.check_assignment(
-                &exprs[exprs.len() - 1],
-                &table.columns[position],
-                expr.span,
-            )?;
+            let expanded = column_defaults::expand_expr(expr, &table, position, &self.settings())?;
+            let value = binder.bind_scalar(&expanded, &scope)?;
+            binder.check_assignment(&value, &table.columns[position], expr.span)?;
+            exprs.push(value);
+            // The value becomes a new column of the plan, whose ID is its index in the binder's
+            // list.
             columns.push(binder.columns.len() as u32);
             binder.columns.push(ColumnInfo {
                 name: name.text.clone(),
@@ -133,7 +125,9 @@ impl SessionContext<'_> {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
         let row_id_position = table.columns.len();
-        plan = dedup_target_rows(plan, input_columns[row_id_position], delete.using.is_empty());
+        if !delete.using.is_empty() {
+            plan = dedup_target_rows(plan, input_columns[row_id_position]);
+        }
         if !options.reads_full_rows {
             let mut columns = table.sharding.key_column_ids(&input_columns);
             columns.push(input_columns[row_id_position]);

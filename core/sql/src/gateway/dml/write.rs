@@ -18,14 +18,14 @@ use super::foreign_keys::ForeignKeyAction;
 use super::global_index::WriteSet;
 use super::key_locks::{KeyPosition, TentativeLocks, merge_base_rows};
 use super::on_conflict::{BoundOnConflict, RowConflict};
-use super::plan::{Continuation, as_row_id};
+use super::plan::Continuation;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
 use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::PredicateLock;
 use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,15 +33,40 @@ use alloc::{format, vec};
 use shardlab_sql_query::bind::{DeferredOutputs, RowProjection};
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::{Interned, KeyInterner};
+use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
+/// The kind of statement that a write belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriteCommand {
+    Insert,
+    Update,
+    Delete,
+}
+
+impl WriteCommand {
+    fn keyword(self) -> &'static str {
+        match self {
+            Self::Insert => "INSERT",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+        }
+    }
+}
+
+/// Identifies a stored row of a table.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RowLocation {
+    pub(super) shard: usize,
+    pub(super) row_id: i64,
+}
+
 /// The rows written by a statement. An update is a delete plus an insert.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RowChanges {
-    /// Shard and row ID of each deleted row.
-    pub(super) deleted_locations: Vec<(usize, i64)>,
+    pub(super) deleted_locations: Vec<RowLocation>,
     pub(super) inserted: Vec<Row>,
     /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
     pub(super) joined_values: Vec<Row>,
@@ -89,8 +114,7 @@ pub(crate) struct WriteExecution {
     pub(crate) table: Rc<Table>,
     pub(crate) changes: RowChanges,
     pub(crate) options: WriteOptions,
-    /// `INSERT`, `UPDATE` or `DELETE`.
-    command: &'static str,
+    command: WriteCommand,
     pub(crate) affected_rows: usize,
     pub(crate) phase: WritePhase,
     /// The result of RETURNING.
@@ -133,6 +157,29 @@ pub(crate) enum WritePhase {
     },
 }
 
+/// The keys that the accepted new rows of a statement have in one unique index.
+#[derive(Default)]
+struct NewKeys {
+    keys: KeyInterner,
+    /// By key ID, the position of the latest new row with that key.
+    rows: Vec<usize>,
+}
+
+impl NewKeys {
+    fn find_row(&self, key: &[Value]) -> Option<usize> {
+        self.keys.find(key).map(|key_id| self.rows[key_id])
+    }
+
+    fn insert(&mut self, key: &[Value], row_position: usize) {
+        let Interned { id, is_new } = self.keys.intern(key);
+        if is_new {
+            self.rows.push(row_position);
+        } else {
+            self.rows[id] = row_position;
+        }
+    }
+}
+
 fn probed_rows(responses: Vec<ShardResponse>) -> SqlResult<Vec<Vec<ProbedRow>>> {
     let rows = |response| match response {
         ShardResponse::Probed(rows) => Ok(rows),
@@ -146,7 +193,7 @@ impl WriteExecution {
         table: Rc<Table>,
         changes: RowChanges,
         options: WriteOptions,
-        command: &'static str,
+        command: WriteCommand,
     ) -> Self {
         let affected_rows = changes.inserted.len().max(changes.deleted_locations.len());
         let is_optimistic =
@@ -177,11 +224,8 @@ impl WriteExecution {
             WritePhase::LockKeys(batch) => {
                 self.accept_key_locks(batch, responses);
                 let arbiters = self.options.on_conflict.as_ref().map(|it| it.arbiters.clone());
-                let (requests, probes) = self.probe_requests(
-                    cx.gateway,
-                    &arbiters.unwrap_or_else(|| self.unique_indexes().collect()),
-                );
-                Ok(self.send(requests, WritePhase::Probe(probes)))
+                let indexes = arbiters.unwrap_or_else(|| self.unique_indexes().collect());
+                Ok(self.send_probes(cx.gateway, &indexes))
             }
             WritePhase::Probe(probes) => {
                 let found = probed_rows(responses)?;
@@ -212,7 +256,7 @@ impl WriteExecution {
                     .entry(self.table.name.clone())
                     .or_default()
                     .observe(&self.changes.inserted);
-                let command_tag = format!("{} {}", self.command, self.reported_rows());
+                let command_tag = format!("{} {}", self.command.keyword(), self.reported_rows());
                 Ok(JobState::Done(Reply {
                     columns: self.options.returned_columns(),
                     rows: self.returned,
@@ -241,18 +285,20 @@ impl WriteExecution {
         JobState::send(requests, JobState::Write(self))
     }
 
+    /// Reports the write to the certifier. Then goes on to apply it, or first locks the new keys if
+    /// the gateway must check them.
     fn begin(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
         let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
             &self.changes;
         if inserted.is_empty() && deleted_locations.is_empty() {
             return Ok(self.apply(cx));
         }
+        // A row that was not read in full is reported as unknown, which conflicts with any read.
         let lacks_before_images =
             deleted_locations.len() > before_update.len().max(deleted_rows.len());
-        let images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
-        cx.session
-            .txn
-            .certify_writes(&self.table.name, images.chain(lacks_before_images.then_some(None)));
+        let known_images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
+        let unknown_image = lacks_before_images.then_some(None);
+        cx.session.txn.certify_writes(&self.table.name, known_images.chain(unknown_image));
         self.is_optimistic &= self.has_only_local_keys(cx.gateway);
         if self.is_optimistic || !self.changes.writes_unique_keys {
             return self.begin_apply(cx);
@@ -298,7 +344,7 @@ impl WriteExecution {
         self.phase = WritePhase::EvalReturning;
         let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
         let projection = match self.command {
-            "DELETE" => cx.plan_projection(&returning, deleted_rows)?,
+            WriteCommand::Delete => cx.plan_projection(&returning, deleted_rows)?,
             _ if joined_values.iter().all(|it| it.is_empty()) => {
                 cx.plan_projection(&returning, inserted)?
             }
@@ -331,8 +377,8 @@ impl WriteExecution {
     pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || !self.table.sharding.rule.has_key()
-            || index.backing_table.is_none()
-                && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
+            || (index.backing_table.is_none()
+                && self.table.sharding.columns.iter().all(|column| index.columns.contains(column)))
     }
 
     /// The positions of the unique indexes.
@@ -349,13 +395,9 @@ impl WriteExecution {
             || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update())
     }
 
-    /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
-    /// index.
-    fn probe_requests(
-        &self,
-        gateway: &Gateway,
-        indexes: &[usize],
-    ) -> (Vec<(usize, ShardRequest)>, Vec<Probe>) {
+    /// Looks up the new rows' keys in the indexes at these positions, on every shard that may have
+    /// them.
+    fn send_probes(self: Box<Self>, gateway: &Gateway, indexes: &[usize]) -> JobState {
         let (mut requests, mut probes) = (Vec::new(), Vec::new());
         for index_position in indexes.iter().copied() {
             let index = &self.table.indexes[index_position];
@@ -390,54 +432,53 @@ impl WriteExecution {
                 ));
             }
         }
-        (requests, probes)
+        self.send(requests, WritePhase::Probe(probes))
+    }
+
+    /// Returns, for each index, the keys of the probed rows that will remain. REPLACE leaves none,
+    /// because it deletes those rows here.
+    fn surviving_keys(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> Vec<KeyInterner> {
+        let indexes = &self.table.indexes;
+        let mut keys: Vec<KeyInterner> = indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut deleted_ids: BTreeSet<i64> =
+            self.changes.deleted_locations.iter().map(|location| location.row_id).collect();
+        for (&Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            for ProbedRow { row, .. } in rows {
+                let row_id = row_id(&row);
+                if deleted_ids.contains(&row_id) {
+                    continue;
+                }
+                if self.options.default_resolution == ConflictResolution::Replace {
+                    deleted_ids.insert(row_id);
+                    self.changes.deleted_locations.push(RowLocation { shard, row_id });
+                    self.changes.replaced.push(row);
+                } else {
+                    keys[index_position].intern(&indexes[index_position].key(&row));
+                }
+            }
+        }
+        keys
     }
 
     /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
     /// ones.
     fn resolve_conflicts(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
-        // A stored row ends with its row ID, after the declared columns.
-        let row_id_position = table.columns.len();
-        // For each index, the keys of existing rows that this statement does not delete.
-        let mut existing_keys: Vec<KeyInterner> =
-            table.indexes.iter().map(|_| KeyInterner::default()).collect();
-        let mut deleted_ids = KeyInterner::default();
-        for (_, row_id) in &self.changes.deleted_locations {
-            deleted_ids.intern(&[Value::Integer(*row_id)]);
-        }
-        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
-            for ProbedRow { row, .. } in rows {
-                let row_id = &row[row_id_position..=row_id_position];
-                if deleted_ids.find(row_id).is_some() {
-                    continue;
-                }
-                if self.options.default_resolution == ConflictResolution::Replace {
-                    deleted_ids.intern(row_id);
-                    if let Value::Integer(row_id) = row[row_id_position] {
-                        self.changes.deleted_locations.push((*shard, row_id));
-                        self.changes.replaced.push(row);
-                    }
-                } else {
-                    existing_keys[*index_position]
-                        .intern(&table.indexes[*index_position].key(&row));
-                }
-            }
-        }
+        let existing_keys = self.surviving_keys(probes, found);
+        let mut new_keys: Vec<NewKeys> = table.indexes.iter().map(|_| NewKeys::default()).collect();
+        // The accepted rows. An entry becomes `None` when a later row replaces it.
         let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
-        // For each index, the new rows' keys and the position in `inserted` of each key's row.
-        let mut new_keys: Vec<(KeyInterner, Vec<usize>)> =
-            table.indexes.iter().map(|_| Default::default()).collect();
         'rows: for row in core::mem::take(&mut self.changes.inserted) {
-            let unique = || table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
-            let keys: Vec<(usize, Vec<Value>)> = unique()
-                .map(|(index_position, index)| (index_position, index.key(&row)))
+            // The row's keys by index position, without those that have a NULL and so never
+            // conflict.
+            let keys: Vec<(usize, Vec<Value>)> = self
+                .unique_indexes()
+                .map(|index_position| (index_position, table.indexes[index_position].key(&row)))
                 .filter(|(_, key)| !key.iter().any(Value::is_null))
                 .collect();
             for (index_position, key) in &keys {
-                let (seen, positions) = &new_keys[*index_position];
-                let earlier = seen.find(key).map(|key_id| positions[key_id]);
-                let earlier = earlier.filter(|it| inserted[*it].is_some());
+                let earlier = new_keys[*index_position].find_row(key);
+                let earlier = earlier.filter(|position| inserted[*position].is_some());
                 if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
                     continue;
                 }
@@ -446,7 +487,7 @@ impl WriteExecution {
                         return Err(table.unique_violation(&table.indexes[*index_position], key));
                     }
                     // A skipped row would keep its old key, which an accepted row may have taken.
-                    ConflictResolution::Ignore if self.command == "UPDATE" => {
+                    ConflictResolution::Ignore if self.command == WriteCommand::Update => {
                         let message = "UPDATE OR IGNORE cannot skip a conflicting row";
                         return Err(SqlError::new(SqlState::FeatureNotSupported, message));
                     }
@@ -460,18 +501,12 @@ impl WriteExecution {
                 }
             }
             for (index_position, key) in &keys {
-                let (seen, positions) = &mut new_keys[*index_position];
-                let Interned { id: key_id, is_new } = seen.intern(key);
-                if is_new {
-                    positions.push(inserted.len());
-                } else {
-                    positions[key_id] = inserted.len();
-                }
+                new_keys[*index_position].insert(key, inserted.len());
             }
             inserted.push(Some(row));
         }
         self.changes.inserted = inserted.into_iter().flatten().collect();
-        if self.command == "INSERT" {
+        if self.command == WriteCommand::Insert {
             self.affected_rows = self.changes.inserted.len();
         }
         Ok(())
@@ -497,17 +532,17 @@ impl WriteExecution {
     /// it.
     fn write_set(&self, gateway: &Gateway) -> WriteSet {
         let RowChanges { deleted_locations, inserted, .. } = &self.changes;
-        let (table, shards, mut writes) =
-            (&*self.table, gateway.settings.shards, WriteSet::default());
+        let (table, shards) = (&*self.table, gateway.settings.shards);
+        let mut writes = WriteSet::default();
+        // By row ID, the shard of each new row. A plain INSERT moves nothing and skips this.
         let updated = inserted.iter().filter(|_| !deleted_locations.is_empty());
-        let new_shards: BTreeMap<i64, usize> = updated
-            .map(|row| (row.last().map_or(0, as_row_id), self.shard(gateway, row)))
-            .collect();
-        for &(shard, row_id) in deleted_locations {
-            let write = new_shards
-                .get(&row_id)
-                .filter(|new| **new != shard)
-                .map_or(RowWrite::Delete, |new| RowWrite::MoveTo(*new));
+        let new_shards: BTreeMap<i64, usize> =
+            updated.map(|row| (row_id(row), self.shard(gateway, row))).collect();
+        for &RowLocation { shard, row_id } in deleted_locations {
+            let write = match new_shards.get(&row_id) {
+                Some(&new_shard) if new_shard != shard => RowWrite::MoveTo(new_shard),
+                _ => RowWrite::Delete,
+            };
             let holders = if table.is_reference() { 0..shards } else { shard..shard + 1 };
             holders.for_each(|shard| writes.push(shard, table, row_id, write.clone()));
         }

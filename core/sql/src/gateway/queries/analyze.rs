@@ -21,7 +21,8 @@ use shardlab_sql_value::{Row, SqlResult, Value};
 /// error below one percentage point.
 const SAMPLE_ROWS: i64 = 3_000;
 
-/// Bernoulli sampling seeded by the row ID, so that the sample does not depend on sharding.
+/// Builds the filter `uniform(row_id, 0, row_count) <= SAMPLE_ROWS`. Its pseudo-random number is
+/// seeded by the row ID, so that the sample does not depend on sharding.
 fn is_sampled(row_id: ColumnId, row_count: u64) -> PlanExpr {
     let integer = |number| Expr::Literal(Value::Integer(number));
     let args = vec![Expr::Column(row_id), integer(0), integer(row_count as i64)];
@@ -32,17 +33,17 @@ fn is_sampled(row_id: ColumnId, row_count: u64) -> PlanExpr {
 impl SessionContext<'_> {
     /// Analyzes all tables if `names` is empty.
     pub(crate) fn plan_analyze(&self, names: &[Ident]) -> SqlResult<JobState> {
-        let named =
-            names.iter().filter(|name| !self.gateway.catalog.views.contains_key(&name.text));
-        self.sample_next(match names {
-            [] => self.gateway.catalog.tables.values().cloned().collect(),
-            _ => named
-                .map(|name| {
-                    self.resolve_target(name)
-                        .map(|it| self.gateway.catalog.table(&it.name).unwrap_or(it))
-                })
-                .collect::<SqlResult<_>>()?,
-        })
+        let catalog = &self.gateway.catalog;
+        if names.is_empty() {
+            return self.sample_next(catalog.tables.values().cloned().collect());
+        }
+        let mut tables = Vec::new();
+        for name in names.iter().filter(|name| !catalog.views.contains_key(&name.text)) {
+            // Statistics describe whole tables, so a partition stands for its root.
+            let target = self.resolve_target(name)?;
+            tables.push(catalog.table(&target.name).unwrap_or(target));
+        }
+        self.sample_next(tables)
     }
 
     /// Starts the scan of the next table, or completes the statement if none remains.

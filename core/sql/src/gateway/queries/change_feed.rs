@@ -16,10 +16,12 @@ use crate::gateway::ddl::schema_change::to_all_shards;
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::{JobState, ShardRequests};
-use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::gateway::transactions::lock_wait::{LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, Reply, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
-use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
+use crate::shard::{
+    Change, IndexOfTable, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse,
+};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -44,6 +46,7 @@ pub(crate) struct FeedRead {
     phase: Phase,
 }
 
+/// The recipient of the changes.
 #[derive(Clone, Debug)]
 enum Consumer {
     /// FETCH CHANGES. Without a cursor from the client, the changes are acknowledged at once.
@@ -66,21 +69,30 @@ pub(crate) fn change_requests(table: &Table, shards: usize, after: Timestamp) ->
     to_all_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
 }
 
-/// Merges the feeds of all shards by timestamp, and pairs each change with its shard. Within a
-/// commit, deletions come first, so a row that moves leaves one shard before it enters the next.
-fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<(usize, Rc<Change>)> {
+/// A change, and the shard that reported it.
+struct FeedEntry {
+    shard: usize,
+    change: Rc<Change>,
+}
+
+/// Merges the feeds of all shards by timestamp. Within a commit, deletions come first, so a row
+/// that moves leaves one shard before it enters the next.
+fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<FeedEntry> {
     let mut merged = Vec::new();
+    let mut seen = BTreeSet::new();
     for (shard, response) in responses.into_iter().enumerate() {
-        if let ShardResponse::Changes(changes) = response {
-            merged.extend(
-                changes.into_iter().filter(|it| it.images().next().is_some()).map(|it| (shard, it)),
-            );
+        let ShardResponse::Changes(changes) = response else { continue };
+        for change in changes {
+            // A row that one transaction inserted and deleted again has neither image.
+            let has_image = change.images().next().is_some();
+            // Every shard reports the same change to a reference table.
+            let identity = (change.timestamp, change.row_id, change.after.row().is_some());
+            if has_image && seen.insert(identity) {
+                merged.push(FeedEntry { shard, change });
+            }
         }
     }
-    // Every shard reports the same change to a reference table.
-    let mut seen = BTreeSet::new();
-    merged.retain(|(_, it)| seen.insert((it.timestamp, it.row_id, it.after.row().is_some())));
-    merged.sort_by_key(|(_, change)| (change.timestamp, change.after.row().is_some()));
+    merged.sort_by_key(|FeedEntry { change, .. }| (change.timestamp, change.after.row().is_some()));
     merged
 }
 
@@ -92,19 +104,19 @@ pub(crate) fn replay_changes(
     writes: &mut WriteSet,
 ) -> u64 {
     let changes = merge_feeds(responses);
-    for (_, change) in &changes {
-        for (shard, _) in change.before.iter().flat_map(|row| relocation.copies(row)) {
-            writes.push(shard, &relocation.target, change.row_id, RowWrite::Delete);
+    for FeedEntry { change, .. } in &changes {
+        for old in change.before.iter().flat_map(|row| relocation.copies(row)) {
+            writes.push(old.shard, &relocation.target, change.row_id, RowWrite::Delete);
         }
-        for (shard, copy) in change.after.row().into_iter().flat_map(|row| relocation.copies(row)) {
-            writes.put(shard, &relocation.target, copy);
+        for new in change.after.row().into_iter().flat_map(|row| relocation.copies(row)) {
+            writes.put(new.shard, &relocation.target, new.row);
         }
     }
     changes.len() as u64
 }
 
 /// Formats a change as a row of `FETCH_COLUMNS`.
-fn change_row((shard, change): &(usize, Rc<Change>)) -> Row {
+fn change_row(FeedEntry { shard, change }: &FeedEntry) -> Row {
     let image = |row: Option<&Row>| match row.and_then(|row| row.split_last()) {
         Some((_row_id, values)) => Value::text(&format!(
             "({})",
@@ -182,7 +194,8 @@ impl Gateway {
         else {
             return Ok(command_complete("REFRESH INDEX"));
         };
-        let (shards, index) = (self.settings.shards, Some((Rc::clone(table), index.clone())));
+        let shards = self.settings.shards;
+        let index = Some(IndexOfTable { table: Rc::clone(table), index: index.clone() });
         let relocation = Relocation {
             source: Rc::clone(table),
             source_shards: shards,
@@ -222,7 +235,9 @@ impl FeedRead {
 
     fn request_lock(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> JobState {
         let mut batch = LockBatch::default();
-        batch.push(cx, (), (0, LockTarget::Feed(self.name.as_str().into())), LockMode::Update);
+        // All gateways must use the same shard for the lock, and the first always exists.
+        let address = LockAddress { shard: 0, target: LockTarget::Feed(self.name.as_str().into()) };
+        batch.push(cx, /* purpose */ (), address, LockMode::Update);
         let requests = batch.requests(/* wait */ true);
         self.phase = Phase::Locking(batch);
         JobState::send(requests, JobState::Feed(self))
@@ -236,7 +251,10 @@ impl FeedRead {
         Ok(match core::mem::replace(&mut self.phase, Phase::ReadingChanges) {
             Phase::ReadingCursor => {
                 let cursor = input.timestamp()?;
-                if matches!(self.consumer, Consumer::Client { after: Some(after) } if after < cursor && after != Timestamp::ZERO)
+                // A client may pass zero to read from the stored cursor, whatever that is.
+                if let Consumer::Client { after: Some(after) } = self.consumer
+                    && after < cursor
+                    && after != Timestamp::ZERO
                 {
                     return Err(SqlError::new(
                         SqlState::InvalidParameterValue,
@@ -250,8 +268,9 @@ impl FeedRead {
             }
             Phase::ReadingChanges => self.consume(cx, input.shards),
             Phase::Locking(batch) => {
-                match batch.statuses(input.shards).find(|(_, status)| !status.blockers.is_empty()) {
-                    Some((lock, status)) => {
+                let mut results = batch.results(input.shards);
+                match results.find(|result| !result.status.blockers.is_empty()) {
+                    Some(LockResult { lock, status }) => {
                         let retry = self.request_lock(cx);
                         cx.wait_for_lock(lock.shard, status.blockers, retry)
                     }
@@ -281,6 +300,7 @@ impl FeedRead {
                 if replay_changes(relocation, responses, &mut writes) == 0 {
                     return done;
                 }
+                // There is work to do, so take the lock and read the changes again under it.
                 if !core::mem::replace(is_locked, true) {
                     return self.request_lock(cx);
                 }

@@ -20,16 +20,27 @@ pub(crate) struct StageStats {
     pub(crate) bytes: u64,
 }
 
+/// The totals that EXPLAIN ANALYZE has measured for a query.
+#[derive(Clone, Copy)]
+pub(crate) struct Measurements {
+    pub(crate) result_rows: usize,
+    pub(crate) traffic: Traffic,
+}
+
 impl QueryExecution {
-    /// Renders the plan. For ANALYZE, `actual` holds the result row count and the network traffic.
+    /// Renders the plan. `actual` is `None` without ANALYZE.
     pub(crate) fn explain_output(
         &self,
         explain: ExplainOptions,
-        actual: Option<(usize, &Traffic)>,
+        actual: Option<Measurements>,
     ) -> Reply {
         if explain.json {
-            let actual_json = actual.map(|(count, Traffic { rounds, messages, rows, bytes, .. })| {
-                format!(r#","rows":{count},"traffic":{{"rounds":{rounds},"messages":{messages},"rows":{rows},"bytes":{bytes}}}"#)
+            let actual_json = actual.map(|Measurements { result_rows, traffic }| {
+                let Traffic { rounds, messages, rows, bytes, .. } = traffic;
+                let traffic = format!(
+                    r#""rounds":{rounds},"messages":{messages},"rows":{rows},"bytes":{bytes}"#
+                );
+                format!(r#","rows":{result_rows},"traffic":{{{traffic}}}"#)
             });
             let plan = self.nodes_to_json(&self.explain_tree().children);
             return explain_reply(vec![format!(
@@ -40,8 +51,8 @@ impl QueryExecution {
         let mut plan = self.explain_tree().clone();
         self.annotate(&mut plan);
         let mut lines = plan.lines();
-        if let Some((rows, traffic)) = actual {
-            lines.push(format!("Execution: {rows} rows returned; {}", traffic.summary()));
+        if let Some(Measurements { result_rows, traffic }) = actual {
+            lines.push(format!("Execution: {result_rows} rows returned; {}", traffic.summary()));
         }
         explain_reply(lines)
     }
@@ -82,6 +93,7 @@ impl QueryExecution {
             let mut object = String::from(r#"{"step":""#);
             for ch in node.text.chars() {
                 match ch {
+                    // JSON strings must escape quotes, backslashes and control characters.
                     '"' | '\\' | '\0'..' ' => object += &format!("\\u{:04x}", u32::from(ch)),
                     _ => object.push(ch),
                 }

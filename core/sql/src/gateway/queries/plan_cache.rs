@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Table, TableColumn};
-use shardlab_sql_query::distributed_planner::{DistributedPlan, StageKind};
+use shardlab_sql_query::distributed_planner::{DistributedPlan, SEQ_SCAN_MAX_ROWS, StageKind};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use shardlab_sql_query::plan::Expr;
 use shardlab_sql_query::storage::{AccessPath, ShardingRule};
@@ -26,6 +26,7 @@ use shardlab_sql_syntax::ast::{
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{Type, Value};
 
+/// The number of plans kept. It is small because the cache is searched linearly.
 const CAPACITY: usize = 16;
 
 /// The distributed plan of a point lookup, with the description of its result.
@@ -70,7 +71,7 @@ impl<'q> PointLookup<'q> {
         };
         let [from] = &select.from[..] else { return None };
         let TableRefKind::Named(table) = &from.first.kind else { return None };
-        let (column, parameter) = equality(select.filter.as_ref()?)?;
+        let Equality { column, parameter } = equality(select.filter.as_ref()?)?;
         let is_lookup =
             has_no_other_clauses && from.joins.is_empty() && select.items.iter().all(is_column);
         is_lookup.then_some(Self { select, table, column, parameter })
@@ -107,22 +108,28 @@ impl<'q> PointLookup<'q> {
     }
 }
 
-/// Matches `column = integer`.
-fn equality(filter: &AstExpr) -> Option<(&Ident, i32)> {
+/// A filter of the form `column = parameter`.
+struct Equality<'q> {
+    column: &'q Ident,
+    parameter: i32,
+}
+
+/// Matches a filter that compares a column with an integer literal or statement parameter.
+fn equality(filter: &AstExpr) -> Option<Equality<'_>> {
     let ExprKind::Chain(first, rest) = &filter.kind else { return None };
     let [(BinaryOp::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
     let value = match &value.kind {
         ExprKind::Literal(value) => value,
-        ExprKind::Parameter(it)
-            if matches!(it.data_type.get(), None | Some(Type::Integer | Type::BigInt)) =>
+        ExprKind::Parameter(parameter)
+            if matches!(parameter.data_type.get(), None | Some(Type::Integer | Type::BigInt)) =>
         {
-            it.value.as_ref()?
+            parameter.value.as_ref()?
         }
         _ => return None,
     };
     match (&first.kind, value) {
         (ExprKind::Column { table: None, name: column }, Value::Integer(parameter)) => {
-            Some((column, i32::try_from(*parameter).ok()?))
+            Some(Equality { column, parameter: i32::try_from(*parameter).ok()? })
         }
         _ => None,
     }
@@ -133,7 +140,8 @@ fn are_columns(exprs: &[PhysicalExpr]) -> bool {
 }
 
 impl CachedPlan {
-    /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
+    /// Substitutes the parameter. Returns `None` unless the plan has one stage, which consists of
+    /// an index scan for one key, a filter on that key and at most a selection of columns.
     fn rebind(&mut self, parameter: i32, shard_count: usize) -> Option<()> {
         let [stage] = &mut self.plan.stages[..] else { return None };
         let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges, .. } =
@@ -205,15 +213,19 @@ impl CachedPlan {
 }
 
 impl SessionContext<'_> {
-    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if planning must
-    /// also produce an EXPLAIN tree or, under SERIALIZABLE, the predicate locks, and if the
-    /// enclosing statement has CTEs, which could shadow the table.
-    pub(crate) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
-        if self.gateway.settings.keep_explain_trees
+    /// The cache is bypassed if planning must also produce an EXPLAIN tree or the predicate locks
+    /// of SERIALIZABLE, under ON SHARD, and if the enclosing statement has CTEs, which could shadow
+    /// the table.
+    fn bypasses_plan_cache(&self) -> bool {
+        self.gateway.settings.keep_explain_trees
             || self.is_serializable()
             || self.target_shard.is_some()
             || !self.gateway.catalog.statement_ctes.is_empty()
-        {
+    }
+
+    /// Starts `query` from a cached plan, if there is one.
+    pub(crate) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
+        if self.bypasses_plan_cache() {
             return None;
         }
         let lookup = PointLookup::from_query(query)?;
@@ -224,9 +236,7 @@ impl SessionContext<'_> {
         let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
         let rows: u64 = self.gateway.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
-        if !is_schema_unchanged
-            || rows <= shardlab_sql_query::distributed_planner::SEQ_SCAN_MAX_ROWS
-        {
+        if !is_schema_unchanged || rows <= SEQ_SCAN_MAX_ROWS {
             return None;
         }
         cached.rebind(lookup.parameter, settings.shards)?;
@@ -243,11 +253,7 @@ impl SessionContext<'_> {
         read: &QueryExecution,
         column_names: &[String],
     ) {
-        if self.gateway.settings.keep_explain_trees
-            || self.is_serializable()
-            || self.target_shard.is_some()
-            || !self.gateway.catalog.statement_ctes.is_empty()
-        {
+        if self.bypasses_plan_cache() {
             return;
         }
         let Some(lookup) = PointLookup::from_query(query) else { return };

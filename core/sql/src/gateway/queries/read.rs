@@ -14,6 +14,7 @@
 
 use super::explain::StageStats;
 use super::recursion::RecursionState;
+use crate::gateway::state::ShardRequests;
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
 use alloc::rc::Rc;
@@ -23,9 +24,10 @@ use core::cell::Cell;
 use core::ops::Range;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::distributed_planner::{
-    DistributedPlan, Exchange, ExplainNode, Repartition, Stage, StageKind,
+    DistributedPlan, Exchange, ExplainNode, Repartition, StageKind,
 };
 use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
+use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
 use shardlab_sql_value::{Row, SqlResult, Type};
 use smallvec::SmallVec;
@@ -46,8 +48,8 @@ pub(crate) struct QueryExecution {
     stage_bytes: Vec<u64>,
     /// Half-open range of the stages awaiting responses.
     pending_stages: Range<usize>,
-    /// Stage and shard of each outstanding request.
-    outstanding: SmallVec<[(usize, usize); 1]>,
+    /// The outstanding requests, in the order in which their responses will come.
+    outstanding: SmallVec<[StageRequest; 1]>,
     /// Collected only for EXPLAIN ANALYZE.
     pub(crate) stage_stats: Option<Vec<StageStats>>,
     /// Stack of running recursive CTEs, each with the index of its `Iterate` stage.
@@ -59,10 +61,16 @@ pub(crate) struct QueryExecution {
     pub(crate) predicate_locks: Vec<PredicateLock>,
 }
 
+/// Identifies the request that runs one stage on one shard.
+#[derive(Clone, Copy, Debug)]
+struct StageRequest {
+    stage: usize,
+    shard: usize,
+}
+
 /// The outcome of advancing a query: another round of requests, or its complete result.
 pub(crate) enum QueryStep {
-    /// Requests to send, each with the index of its destination shard.
-    Send(Vec<(usize, ShardRequest)>),
+    Send(ShardRequests),
     Rows(Vec<Row>),
 }
 
@@ -96,7 +104,7 @@ impl QueryExecution {
 
     /// The stage of each outstanding request.
     pub(crate) fn outstanding_stages(&self) -> Vec<usize> {
-        self.outstanding.iter().map(|(stage, _)| *stage).collect()
+        self.outstanding.iter().map(|request| request.stage).collect()
     }
 
     /// Enables per-shard row and byte counts, for EXPLAIN ANALYZE.
@@ -128,22 +136,7 @@ impl QueryExecution {
                     stage_index += 1;
                 }
                 StageKind::Remote { .. } => {
-                    // The remote stages that follow join this round trip for as long as their
-                    // exchanges need only stages that have already finished.
-                    let stages = &self.distributed_plan.stages;
-                    let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
-                        StageKind::Remote { exchanges, .. } => {
-                            results.is_none()
-                                && exchanges
-                                    .iter()
-                                    .all(|exchange| exchange.source_stage < stage_index)
-                        }
-                        _ => false,
-                    };
-                    let next = stages[stage_index + 1..]
-                        .iter()
-                        .zip(&self.stage_outputs[stage_index + 1..]);
-                    let count = 1 + next.take_while(is_ready).count();
+                    let count = self.parallel_stage_count(stage_index);
                     self.pending_stages = stage_index..stage_index + count;
                     let requests = self.build_requests();
                     if !requests.is_empty() {
@@ -160,6 +153,21 @@ impl QueryExecution {
         (0..self.stage_outputs.len()).for_each(|stage| self.drop_output(stage, memory));
         memory.charge_rows(&rows)?;
         Ok(QueryStep::Rows(rows))
+    }
+
+    /// The number of stages that can share a round trip with the remote stage `first`, including
+    /// itself. The remote stages that follow it qualify for as long as their exchanges need only
+    /// stages that have already finished.
+    fn parallel_stage_count(&self, first: usize) -> usize {
+        let is_ready = |stage: &usize| {
+            let StageKind::Remote { exchanges, .. } = &self.distributed_plan.stages[*stage].kind
+            else {
+                return false;
+            };
+            self.stage_outputs[*stage].is_none()
+                && exchanges.iter().all(|exchange| exchange.source_stage < first)
+        };
+        1 + (first + 1..self.stage_outputs.len()).take_while(is_ready).count()
     }
 
     /// Records the output of a stage, in place of any earlier one.
@@ -209,6 +217,7 @@ impl QueryExecution {
         };
         let (work_table, work_table_output) =
             (*work_table_stage, self.stage_outputs[*work_table_stage].clone());
+        // On the first visit, the work table holds the rows of the non-recursive term.
         if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
             let recursion = RecursionState::new(
                 work_table_output.as_ref().map_or(&[], |it| it.rows()),
@@ -243,6 +252,7 @@ impl QueryExecution {
             self.stage_outputs[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
             return Ok(stage_index + 1);
         }
+        // Run the loop body again, with the new rows as the work table.
         let is_recomputed = |stage: &usize| !loop_invariant_stages.contains(stage);
         let recomputed: Vec<usize> = (work_table + 1..stage_index).filter(is_recomputed).collect();
         recomputed.into_iter().for_each(|stage| self.drop_output(stage, memory));
@@ -258,7 +268,7 @@ impl QueryExecution {
     ) -> SqlResult<()> {
         let outstanding = core::mem::take(&mut self.outstanding);
         if let Some(stage_stats) = &mut self.stage_stats {
-            for (&(stage, shard), response) in outstanding.iter().zip(&responses) {
+            for (&StageRequest { stage, shard }, response) in outstanding.iter().zip(&responses) {
                 stage_stats.push(StageStats {
                     stage,
                     shard,
@@ -270,16 +280,15 @@ impl QueryExecution {
         let mut responses = responses.into_iter();
         for stage_index in self.pending_stages.clone() {
             let (mut rows, mut partial_aggregates) = (Vec::new(), Vec::new());
-            for _ in
-                outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index)
-            {
+            for _ in outstanding.iter().filter(|request| request.stage == stage_index) {
                 match responses.next() {
+                    // Taking over the first shard's vector saves copying it.
                     Some(ShardResponse::Rows(mut shard_rows)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut shard_rows);
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
                     Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
-                    _ => return Err(shardlab_sql_value::error::protocol_error()),
+                    _ => return Err(protocol_error()),
                 }
             }
             self.store_output(stage_index, rows, partial_aggregates, memory)?;
@@ -289,7 +298,7 @@ impl QueryExecution {
 
     /// Builds a request for each pending stage and each of its shards, with that shard's part of
     /// the exchanged rows.
-    fn build_requests(&mut self) -> Vec<(usize, ShardRequest)> {
+    fn build_requests(&mut self) -> ShardRequests {
         let mut requests = Vec::new();
         for stage_index in self.pending_stages.clone() {
             let stage = &self.distributed_plan.stages[stage_index];
@@ -311,12 +320,11 @@ impl QueryExecution {
                 }) {
                     continue;
                 }
-                self.outstanding.push((stage_index, *shard));
+                self.outstanding.push(StageRequest { stage: stage_index, shard: *shard });
                 let shard_inputs = partitioned_inputs.map(|(exchange, partitions)| {
-                    (
-                        exchange.source_stage,
-                        Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
-                    )
+                    let is_broadcast = partitions.len() == 1;
+                    let rows = &partitions[if is_broadcast { 0 } else { *shard }];
+                    (exchange.source_stage, Rc::clone(rows))
                 });
                 requests.push((
                     *shard,
@@ -359,6 +367,7 @@ impl QueryExecution {
     }
 }
 
+/// Returns the seed and advances it, so that each stage draws different random numbers.
 fn next_seed(seed: &Cell<u64>) -> u64 {
     seed.replace(seed.get().wrapping_add(1))
 }

@@ -1,7 +1,19 @@
-//! Copies the rows of a planned resharding, catches up with later commits, and cuts over.
+//! Copies the rows of a planned resharding, catches up with later commits, and cuts over. The
+//! parent module explains the method, with an example.
 //!
 //! The gateway relays every row: it asks the source shards to export a page or their recent
 //! changes, computes where each row belongs under the new catalog, and has those shards import it.
+//! `Reshard` is the state machine that does so:
+//!
+//! ```text
+//! Start -> Export <-> AwaitPages
+//!            |
+//!            v
+//!       ReadChanges <-> AwaitChanges -> Verify -> AwaitChecksums
+//! ```
+//!
+//! After the checksums, other transactions are drained, and one last pass through `ReadChanges` and
+//! `AwaitChanges` leads to the commit of the new catalog.
 
 use super::{ReshardPhase, ReshardProgress};
 use crate::gateway::ddl::schema_change::{SchemaOps, SchemaPhase};
@@ -133,7 +145,9 @@ impl Reshard {
                 JobState::send(requests.collect(), self.then(Step::AwaitChanges))
             }
             Step::AwaitChanges => {
-                let (imports, count) = self.import_changes(input.shards);
+                let mut writes = WriteSet::default();
+                let count = self.replay_feeds(input.shards, &mut writes);
+                let imports = writes.into_requests(ShardRequest::Import);
                 progress.replayed_changes += count;
                 self.catch_up_rounds += 1;
                 let is_caught_up =
@@ -197,23 +211,25 @@ impl Reshard {
                 return Err(protocol_error());
             };
             progress.scanned_rows += scanned;
-            for (shard, copy) in rows.iter().flat_map(|row| scan.relocation.copies(row)) {
+            for copy in rows.iter().flat_map(|row| scan.relocation.copies(row)) {
                 progress.copied_rows += 1;
-                writes.put(shard, &scan.relocation.target, copy);
+                writes.put(copy.shard, &scan.relocation.target, copy.row);
             }
             self.scans.extend(next_row_id.map(|from_row_id| Scan { from_row_id, ..scan }));
         }
         Ok(writes.into_requests(ShardRequest::Import))
     }
 
-    /// Turns the change feed responses into import requests. Also returns the number of changes.
-    fn import_changes(&self, responses: Vec<ShardResponse>) -> (ShardRequests, u64) {
-        let (mut writes, mut responses) = (WriteSet::default(), responses.into_iter());
-        let replay = |it: &Rc<Relocation>| {
-            replay_changes(it, responses.by_ref().take(it.shards_to_read()), &mut writes)
-        };
-        let count = self.relocations.iter().map(replay).sum();
-        (writes.into_requests(ShardRequest::Import), count)
+    /// Adds the writes that bring the copies up to date, and returns the number of changes. The
+    /// responses are those of each relocation's source shards in turn.
+    fn replay_feeds(&self, responses: Vec<ShardResponse>, writes: &mut WriteSet) -> u64 {
+        let mut responses = responses.into_iter();
+        let mut count = 0;
+        for relocation in &self.relocations {
+            let feeds = responses.by_ref().take(relocation.shards_to_read());
+            count += replay_changes(relocation, feeds, writes);
+        }
+        count
     }
 
     /// Stages the new table definitions on all shards, each of which prunes the rows it has lost.
@@ -229,7 +245,7 @@ impl Reshard {
         }
         for table in self.relocations.iter().map(|it| &it.target) {
             ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
-            for (shard, ops) in ops.0.iter_mut().enumerate() {
+            for (shard, ops) in ops.by_shard.iter_mut().enumerate() {
                 ops.push(SchemaOp::Prune { table: table.name.clone(), shard, shard_count });
             }
         }

@@ -8,7 +8,7 @@ use super::copy::Reshard;
 use crate::gateway::SessionContext;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::state::JobState;
-use crate::shard::Relocation;
+use crate::shard::{IndexOfTable, Relocation};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -22,6 +22,13 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
+}
+
+/// The value at which a statement splits a table's rows, and the rule that places them so far.
+struct SplitPoint {
+    rule: ShardingRule,
+    /// Has the type of the first column of the shard key.
+    value: Value,
 }
 
 impl SessionContext<'_> {
@@ -41,7 +48,7 @@ impl SessionContext<'_> {
                     .hint(format!("the shards are s0 to s{}", shards - 1)));
             }
             ReshardAction::SplitAt(table, value) => {
-                let (rule, value) = self.bind_split_value(table, value)?;
+                let SplitPoint { rule, value } = self.bind_split_point(table, value)?;
                 if !matches!(rule.declared(), ShardingRule::Range(_)) {
                     return Err(invalid("SPLIT AT requires a table that is sharded by range")
                         .hint("use ALTER CLUSTER SPLIT SHARD"));
@@ -50,7 +57,7 @@ impl SessionContext<'_> {
                 add_split(&mut catalog, Split::At { rule: rule.declared().clone(), shard, value })?
             }
             ReshardAction::IsolateTenant(table, value) => {
-                let (rule, value) = self.bind_split_value(table, value)?;
+                let SplitPoint { rule, value } = self.bind_split_point(table, value)?;
                 add_split(&mut catalog, Split::Tenant { rule: rule.declared().clone(), value })?
             }
         };
@@ -61,8 +68,7 @@ impl SessionContext<'_> {
         Ok(JobState::Reshard(Box::new(reshard)))
     }
 
-    /// Returns the table's rule, and `value` cast to the type of its first shard key column.
-    fn bind_split_value(&self, table: &Ident, value: &Expr) -> SqlResult<(ShardingRule, Value)> {
+    fn bind_split_point(&self, table: &Ident, value: &Expr) -> SqlResult<SplitPoint> {
         let (table, dialect) = (self.resolve_table(table)?, self.gateway.settings.dialect);
         if table.is_reference() {
             return Err(invalid(format!("reference table \"{}\" has no shard key", table.name)));
@@ -71,10 +77,9 @@ impl SessionContext<'_> {
             return Err(invalid(format!("table \"{}\" is not sharded", table.name)));
         }
         let value = self.binder().eval_constant(value)?;
-        Ok((
-            table.sharding.rule.clone(),
-            table.columns[table.sharding.columns[0]].declared_type().cast(&value, dialect)?,
-        ))
+        let key_column = &table.columns[table.sharding.columns[0]];
+        let value = key_column.declared_type().cast(&value, dialect)?;
+        Ok(SplitPoint { rule: table.sharding.rule.clone(), value })
     }
 
     /// Gives a table a new shard key in `catalog`, and returns the relocations that this requires.
@@ -165,7 +170,7 @@ fn add_index_tables(catalog: &mut Catalog, source: &Rc<Table>) -> Vec<Relocation
         let backing_table = global_index_table(&catalog.layout, table, &table.indexes[position]);
         Rc::make_mut(table).indexes[position].backing_table = backing_table;
     }
-    index_relocations(source, 1, table, catalog.layout.shard_count())
+    index_relocations(source, /* source_shards */ 1, table, catalog.layout.shard_count())
 }
 
 /// Derives the entries of all global indexes of `target` from the rows of `source`.
@@ -181,7 +186,7 @@ fn index_relocations(
             source_shards,
             target: index.backing_table.clone()?,
             target_shards,
-            index: Some((Rc::clone(target), index.clone())),
+            index: Some(IndexOfTable { table: Rc::clone(target), index: index.clone() }),
         })
     };
     target.indexes.iter().filter_map(relocation).collect()

@@ -17,6 +17,8 @@
 //!
 //! The SQL statement PREPARE TRANSACTION is not the prepare phase above. It registers the
 //! transaction with the metadata service, and COMMIT PREPARED later runs the ordinary commit.
+//!
+//! The crate root defines *primary*, *participant*, *oracle* and *certifier*.
 
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::state::{JobState, ShardRequests};
@@ -128,6 +130,7 @@ impl SessionContext<'_> {
                 };
                 JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: false }, next))
             }
+            // The primary's answer to this request decides the transaction.
             (CommitPhase::AwaitTimestamp { one_phase }, Some(primary)) => {
                 let forget = self.gateway.settled_commits.remove(&primary).unwrap_or_default();
                 let timestamp = input.timestamp()?;
@@ -208,6 +211,7 @@ impl SessionContext<'_> {
     /// Ends the session's transaction, and rolls it back in the background unless it has committed.
     pub(crate) fn abort_txn(&mut self) {
         let mut txn = core::mem::take(&mut self.session.txn);
+        // A decided transaction must not be aborted. Another gateway will finish it.
         let Some(id) = txn.id.filter(|_| txn.status != TxnStatus::Decided) else { return };
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
         txn.notifications =
@@ -217,11 +221,12 @@ impl SessionContext<'_> {
             let state = resolve(&txn);
             self.spawn(txn, state);
         } else if is_known_to_service || !txn.participants.all.is_empty() {
-            let requests = finish_requests(&txn, Outcome::Aborted, None);
+            let requests = finish_requests(&txn, Outcome::Aborted, /* except */ None);
             self.spawn(txn, JobState::send(requests, JobState::Exit));
         }
     }
 
+    /// Takes one step of the background job that ends a transaction on its participants.
     pub(crate) fn advance_cleanup(
         &mut self,
         cleanup: Cleanup,
@@ -234,6 +239,8 @@ impl SessionContext<'_> {
                 Ok(if has_ended { JobState::Exit } else { resolve(txn) })
             }
             Cleanup::Resolving => {
+                // A schema change has no primary, and the metadata service knows its outcome
+                // instead.
                 let outcome = match (txn.primary, input.answer()) {
                     (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
                     _ => input.shards.first().and_then(ShardResponse::outcome),

@@ -3,22 +3,19 @@
 //! and leaves the commit protocol to `commit`.
 
 use super::commit::CommitPhase;
+use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
-use shardlab_sql_value::error::unsupported;
-
-use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
 use crate::gateway::state::JobState;
-use shardlab_sql_value::SqlState;
-
 use crate::metadata::MetadataRequest;
-use shardlab_sql_value::{SqlError, SqlResult};
-
-use shardlab_sql_syntax::statement::{Statement, TransactionControl, TransactionModes};
-
 use alloc::format;
+use shardlab_sql_syntax::statement::{Statement, TransactionControl, TransactionModes};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 impl SessionContext<'_> {
+    /// Runs one transaction control statement. The order of the cases matters: those that are
+    /// allowed in a failed transaction come before the one that rejects all others.
     pub(crate) fn run_transaction_control(
         &mut self,
         control: &TransactionControl,
@@ -118,7 +115,7 @@ impl SessionContext<'_> {
                     "DDL cannot run inside a transaction block",
                 ));
             }
-            Statement::Maintenance(it) if it.command_tag == "VACUUM" => {
+            Statement::Maintenance(maintenance) if maintenance.command_tag == "VACUUM" => {
                 return Err(in_transaction_error("VACUUM"));
             }
             Statement::Truncate(_) => "TRUNCATE",

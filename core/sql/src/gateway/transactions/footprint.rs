@@ -1,6 +1,7 @@
 //! The shards that a session's statements and transactions touch. A job records every round that it
 //! sends, so that a driver can tell whether a statement stayed on one shard.
 
+use crate::gateway::state::ShardRequests;
 use crate::shard::ShardRequest;
 use alloc::vec::Vec;
 
@@ -25,7 +26,7 @@ impl Footprint {
         }
     }
 
-    pub(crate) fn record(&mut self, requests: &[(usize, ShardRequest)]) {
+    pub(crate) fn record(&mut self, requests: &ShardRequests) {
         for (shard, request) in requests {
             match request {
                 ShardRequest::Run { any_shard: true, .. }
@@ -42,6 +43,7 @@ impl Footprint {
     }
 }
 
+/// Adds a shard to a sorted list, unless it is there already.
 fn insert(shards: &mut Vec<usize>, shard: usize) {
     if let Err(position) = shards.binary_search(&shard) {
         shards.insert(position, shard);

@@ -61,8 +61,11 @@ impl SessionContext<'_> {
         else {
             return false;
         };
-        self.gateway.grant.last_id = Some(last.successor());
-        (txn.id, txn.schema_version) = (self.gateway.grant.last_id, self.gateway.catalog.version);
+        let id = last.successor();
+        self.gateway.grant.last_id = Some(id);
+        txn.id = Some(id);
+        txn.schema_version = self.gateway.catalog.version;
+        // This is only a lower bound. The shard moves the snapshot up to its closed timestamp.
         txn.set_snapshot(last.whole_tick());
         true
     }

@@ -19,6 +19,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 
+/// A lock target, and the shard whose lock table has it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LockAddress {
+    pub(crate) shard: usize,
+    pub(crate) target: LockTarget,
+}
+
 /// Lock requests in lock order. `T` tells the caller what each is for.
 #[derive(Clone, Debug)]
 pub(crate) struct LockBatch<T>(Vec<BatchedLock<T>>);
@@ -29,6 +36,12 @@ pub(crate) struct BatchedLock<T> {
     pub(crate) purpose: T,
     pub(crate) shard: usize,
     pub(crate) request: LockRequest,
+}
+
+/// A requested lock, with the answer of its shard.
+pub(crate) struct LockResult<T> {
+    pub(crate) lock: BatchedLock<T>,
+    pub(crate) status: LockStatus,
 }
 
 impl<T> Default for LockBatch<T> {
@@ -43,7 +56,7 @@ impl<T> LockBatch<T> {
         &mut self,
         cx: &mut SessionContext<'_>,
         purpose: T,
-        (shard, target): (usize, LockTarget),
+        LockAddress { shard, target }: LockAddress,
         mode: LockMode,
     ) {
         let request =
@@ -74,10 +87,11 @@ impl<T> LockBatch<T> {
     }
 
     /// Pairs the locks with their statuses, up to the first that its shard did not attempt.
-    pub(crate) fn statuses(
+    pub(crate) fn results(
         self,
         responses: Vec<ShardResponse>,
-    ) -> impl Iterator<Item = (BatchedLock<T>, LockStatus)> {
+    ) -> impl Iterator<Item = LockResult<T>> {
+        // The responses are in shard order, like the requests.
         let shards: BTreeSet<usize> = self.0.iter().map(|lock| lock.shard).collect();
         let statuses = responses.into_iter().map(|response| match response {
             ShardResponse::Locks(statuses) => statuses.into_iter(),
@@ -85,7 +99,8 @@ impl<T> LockBatch<T> {
         });
         let mut by_shard: BTreeMap<usize, _> = shards.into_iter().zip(statuses).collect();
         self.0.into_iter().map_while(move |lock| {
-            by_shard.get_mut(&lock.shard)?.next().map(|status| (lock, status))
+            let status = by_shard.get_mut(&lock.shard)?.next()?;
+            Some(LockResult { lock, status })
         })
     }
 }

@@ -31,15 +31,20 @@ pub(crate) enum SnapshotPhase {
 
 /// The mode to announce to the metadata service, or `None` below SERIALIZABLE.
 fn serializable_mode(modes: TransactionModes) -> Option<SerializableMode> {
-    (modes.level == Some(IsolationLevel::Serializable)).then_some(
-        match (modes.read_only, modes.deferrable) {
-            (Some(true), Some(true)) => SerializableMode::Deferrable,
-            (Some(true), _) => SerializableMode::ReadOnly,
-            _ => SerializableMode::ReadWrite,
-        },
-    )
+    if modes.level != Some(IsolationLevel::Serializable) {
+        return None;
+    }
+    // As in PostgreSQL, DEFERRABLE has no effect without READ ONLY.
+    Some(if modes.read_only != Some(true) {
+        SerializableMode::ReadWrite
+    } else if modes.deferrable == Some(true) {
+        SerializableMode::Deferrable
+    } else {
+        SerializableMode::ReadOnly
+    })
 }
 
+/// Sends `request`, and enters `phase` with the reply.
 fn ask(request: MetadataRequest, phase: SnapshotPhase, next: JobState) -> JobState {
     JobState::ask(request, JobState::Snapshot(phase, Box::new(next)))
 }
@@ -61,8 +66,11 @@ impl SessionContext<'_> {
         }
     }
 
-    /// A check that a parent row exists reads like a statement. Any other foreign key action needs
-    /// the latest snapshot, since it also covers child rows that the transaction cannot see.
+    /// Takes the snapshot for a foreign key action. `required_rows` is the number of parents that a
+    /// check must find, 0 for a check that no child exists, and `None` for a cascade.
+    ///
+    /// A check for parents reads like a statement. Any other action needs the latest snapshot,
+    /// since it also covers child rows that the transaction cannot see.
     pub(crate) fn take_foreign_key_snapshot(
         &mut self,
         required_rows: Option<usize>,
@@ -86,14 +94,14 @@ impl SessionContext<'_> {
         let Some(snapshot) = self.gateway.stale_snapshot.filter(|_| is_eligible) else {
             return false;
         };
-        session
-            .txn
-            .set_snapshot(snapshot.max(session.last_commit).max(self.gateway.catalog.version));
-        (session.txn.is_stale_read, session.txn.schema_version) =
-            (true, self.gateway.catalog.version);
+        let schema_version = self.gateway.catalog.version;
+        session.txn.set_snapshot(snapshot.max(session.last_commit).max(schema_version));
+        session.txn.is_stale_read = true;
+        session.txn.schema_version = schema_version;
         true
     }
 
+    /// Handles the reply that `phase` awaits, and enters `next` once the snapshot is known.
     pub(crate) fn advance_snapshot(
         &mut self,
         phase: SnapshotPhase,

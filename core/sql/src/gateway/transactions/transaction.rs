@@ -8,13 +8,15 @@
 //! ROLLBACK TO marks 2 and 3 as rolled back and returns at once, while a background job asks the
 //! shards to release them. If the next statement gets to a shard first, its request tells the shard
 //! to ignore those writes.
+//!
+//! The crate root defines *participant*, *primary*, *certifier* and the other terms.
 
 use crate::gateway::SessionContext;
 use crate::gateway::connections::cursors::Cursors;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
-use crate::gateway::state::JobState;
-use crate::metadata::{MetadataRequest, Participants, PredicateLock};
+use crate::gateway::state::{JobState, ShardRequests};
+use crate::metadata::{MetadataRequest, Participants, PredicateLock, WrittenRow};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
 use alloc::boxed::Box;
@@ -198,7 +200,7 @@ impl Transaction {
     /// Records a round of requests, of which each shard gets at most one command. Shards that get
     /// more than a read become participants, and a request that may commit puts the outcome in
     /// doubt.
-    pub(crate) fn enlist(&mut self, requests: &[(usize, ShardRequest)]) {
+    pub(crate) fn enlist(&mut self, requests: &ShardRequests) {
         for (shard, request) in requests.iter().filter(|(_, request)| !request.is_read()) {
             self.next_seq();
             self.participants.all.insert(*shard);
@@ -219,7 +221,9 @@ impl Transaction {
     /// Queues a request that removes the transaction's edges from the wait-for graph, if it has
     /// any.
     pub(super) fn stop_waiting(&mut self) {
-        if let (Some(txn), true) = (self.id, core::mem::take(&mut self.is_waiting)) {
+        if core::mem::take(&mut self.is_waiting)
+            && let Some(txn) = self.id
+        {
             self.notifications.push(MetadataRequest::WaitFor { txn, blockers: Vec::new() });
         }
     }
@@ -240,7 +244,11 @@ impl Transaction {
     ) {
         if let Some(txn) = self.id.filter(|_| self.is_certified) {
             let table: Rc<str> = table.into();
-            let writes = images.map(|row| (Rc::clone(&table), row.cloned())).collect();
+            let written = |image: Option<&Row>| WrittenRow {
+                table: Rc::clone(&table),
+                image: image.cloned(),
+            };
+            let writes = images.map(written).collect();
             self.notifications.push(MetadataRequest::Certify { txn, reads: Vec::new(), writes });
         }
     }
@@ -277,6 +285,7 @@ impl SessionContext<'_> {
             read_seq: txn.compound.as_ref().map(|it| it.start_seq),
             named_columns: txn.named_columns.clone(),
             settings: self.settings(),
+            // `Job::send` fills in the actual number of requests.
             fan_out: 1,
         }
     }
@@ -311,6 +320,7 @@ impl SessionContext<'_> {
         };
         let Savepoint { last_seq: seq, defers_constraints, .. } = txn.savepoints[position];
         txn.cursors.end_savepoint(position, roll_back);
+        // ROLLBACK TO keeps the savepoint itself, whereas RELEASE removes it.
         txn.savepoints.truncate(position + usize::from(roll_back));
         if roll_back {
             txn.status = TxnStatus::Running;

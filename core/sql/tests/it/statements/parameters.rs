@@ -32,7 +32,7 @@ fn describing_infers_types_without_effects() {
         let prepared = cluster.describe(0, sql, &[]).unwrap();
         let types: Vec<_> = prepared.parameter_types.iter().map(|it| it.unwrap().name()).collect();
         assert_eq!(types.join(" "), parameters, "{sql}");
-        let types: Vec<_> = prepared.columns.iter().map(|it| it.1.name()).collect();
+        let types: Vec<_> = prepared.columns.iter().map(|column| column.data_type.name()).collect();
         assert_eq!(types.join(" "), columns, "{sql}");
     }
     assert_eq!(

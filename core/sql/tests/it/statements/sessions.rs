@@ -5,6 +5,7 @@
 //! Values are separated by spaces and rows by commas. As in PostgreSQL, `commit` also reports `ok`
 //! if there is no transaction, or if it rolls back a failed one.
 
+use shardlab_sql::gateway::Resumed;
 use shardlab_sql::{Cluster, Progress, Reply};
 use shardlab_sql_query::{DefaultSharding, Settings};
 use shardlab_sql_syntax::parse;
@@ -37,7 +38,7 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
             Progress::Done(reply) => output.push(format_result(&reply)),
             Progress::Blocked => output.push("waits".to_string()),
         }
-        while let Some((session, reply)) = cluster.resume_next_blocked() {
+        while let Some(Resumed { session, result: reply }) = cluster.resume_next_blocked() {
             output.push(format!("{session}: {}", format_result(&reply)));
         }
     }

@@ -19,13 +19,16 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 impl SchemaEdit<'_, '_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
-        let (name, kind) = (&alter.name, self.cx.gateway.catalog.relation_kind(&alter.name.text));
+        let name = &alter.name;
+        let kind = self.cx.gateway.catalog.relation_kind(&name.text);
         self.cx.check_visible(&name.text)?;
-        let mut actions: Vec<_> =
-            alter.actions.iter().filter(|_| kind.is_some() || !alter.if_exists).collect();
+        let is_skipped = alter.if_exists && kind.is_none();
+        let mut actions = if is_skipped { Vec::new() } else { Vec::from_iter(&alter.actions) };
         // As in PostgreSQL, drops come first.
-        actions
-            .sort_by_key(|it| !matches!(it, Action::DropColumn(..) | Action::DropConstraint(..)));
+        actions.sort_by_key(|action| {
+            !matches!(action, Action::DropColumn(..) | Action::DropConstraint(..))
+        });
+        let is_only_action = alter.actions.len() == 1;
         for action in actions {
             if alter.is_only {
                 self.check_only(name, action)?;
@@ -39,7 +42,7 @@ impl SchemaEdit<'_, '_> {
                     self.cx.alter_partitions(name, *action, bound)?;
                 }
                 Action::Add(element) if self.repeats_key_of_root(element) => {}
-                _ => self.alter_definition(name, action, alter.actions.len() == 1)?,
+                _ => self.alter_definition(name, action, is_only_action)?,
             }
         }
         if let Some(view) = self.cx.affected_views().first() {
@@ -67,12 +70,8 @@ impl SchemaEdit<'_, '_> {
                     | Action::AlterColumn(_, ColumnAction::SetDefault(_))
             ),
         };
-        let has_partitions = self
-            .cx
-            .gateway
-            .catalog
-            .table(&name.text)
-            .is_some_and(|it| !it.partitions.partitions.is_empty());
+        let table = self.cx.gateway.catalog.table(&name.text);
+        let has_partitions = table.is_some_and(|table| !table.partitions.partitions.is_empty());
         if has_partitions && !is_allowed {
             Err(unsupported("this ALTER TABLE ONLY on a partitioned table"))
         } else {
@@ -80,6 +79,7 @@ impl SchemaEdit<'_, '_> {
         }
     }
 
+    /// Applies an action that changes the table's columns or constraints.
     fn alter_definition(
         &mut self,
         name: &Ident,
@@ -126,10 +126,8 @@ impl SchemaEdit<'_, '_> {
         }
         let (position, settings) = (table.columns.len(), self.cx.settings());
         self.add_columns(table, &element.columns)?;
-        if let Some(value) = self
-            .uniform_default(table, position)
-            .filter(|_| is_only_action && !element.has_constraints() && !table.has_index_tables())
-        {
+        let is_simple = is_only_action && !element.has_constraints() && !table.has_index_tables();
+        if is_simple && let Some(value) = self.uniform_default(table, position) {
             self.shard_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
             return Ok(());
         }
@@ -146,10 +144,10 @@ impl SchemaEdit<'_, '_> {
     /// The value of a new column, if it is valid and the same in all rows.
     fn uniform_default(&self, table: &Table, position: usize) -> Option<Value> {
         let (column, settings) = (&table.columns[position], &self.cx.settings());
-        let default = column
-            .default_value(settings)
-            .ok()
-            .filter(|_| !column.is_identity && column.generated.is_none())?;
+        if column.is_identity || column.generated.is_some() {
+            return None;
+        }
+        let default = column.default_value(settings).ok()?;
         table.coerce_value(position, &default, settings.dialect).ok()
     }
 
@@ -162,6 +160,7 @@ impl SchemaEdit<'_, '_> {
         is_only_action: bool,
     ) -> SqlResult<()> {
         self.add_element(table, element, is_only_action)?;
+        // Only a column that the shards add by themselves can be reserved.
         if self.shard_ops.is_empty() {
             let message =
                 "cannot reserve a column in a table with a global index, or among other actions";
@@ -193,6 +192,7 @@ impl SchemaEdit<'_, '_> {
                 column: new.text.clone(),
             });
         }
+        // The backing table of a global index has a copy of the column definitions.
         if table.has_index_tables() {
             self.rewrite(table);
         }
@@ -209,12 +209,11 @@ impl SchemaEdit<'_, '_> {
             self.rename_sequence(&old.text, &new.text)?;
         } else if let Some(table) = catalog.table_of_index(&old.text) {
             let mut table = Table::clone(table);
-            let owned = Rc::make_mut(&mut table.partitions)
-                .partitions
-                .values_mut()
-                .flat_map(|it| &mut it.indexes);
-            let names = table.indexes.iter_mut().map(|it| &mut it.name).chain(owned);
-            names.filter(|it| **it == old.text).for_each(|it| it.clone_from(&new.text));
+            // A partition lists its own indexes by name, so that list changes too.
+            let partitions = Rc::make_mut(&mut table.partitions).partitions.values_mut();
+            let listed_names = partitions.flat_map(|partition| &mut partition.indexes);
+            let names = table.indexes.iter_mut().map(|index| &mut index.name).chain(listed_names);
+            names.filter(|name| **name == old.text).for_each(|name| name.clone_from(&new.text));
             if table.has_index_tables() {
                 self.rewrite(&table);
             }
@@ -231,6 +230,7 @@ impl SchemaEdit<'_, '_> {
             return Err(unsupported("renaming a table with a change feed"));
         }
         if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
+            // The shards store rows under the table's name, so they must load them again.
             table.name = new.into();
             self.rewrite(&table);
         } else {

@@ -21,6 +21,12 @@ use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::memory::value_bytes;
 use shardlab_sql_value::{CastContext, SqlError, SqlResult, SqlState, Type, Value, limits};
 
+/// Whether the expression of a generated column reads the column at `position`.
+fn is_used_by_generated(table: &Table, position: usize) -> bool {
+    let mut exprs = table.columns.iter().flat_map(|column| &column.generated);
+    exprs.any(|expr| references(expr, position))
+}
+
 /// Fails if the table already has a column with this name.
 pub(super) fn check_new_column(table: &Table, name: &str) -> SqlResult<()> {
     match table.column_position(name) {
@@ -32,37 +38,43 @@ pub(super) fn check_new_column(table: &Table, name: &str) -> SqlResult<()> {
     }
 }
 
-/// The reason why `action` does not apply to the column, if there is one.
-fn objection(
+/// Fails if `action` does not apply to the column `name`, which is at `position`.
+fn check_action(
     table: &Table,
+    name: &Ident,
     position: usize,
     action: &ColumnAction,
-) -> Option<(SqlState, &'static str)> {
-    use ColumnAction::{AlterIdentity, DropIdentity, SetDefault, SetNotNull};
-    let (column, state) = (&table.columns[position], SqlState::ObjectNotInPrerequisiteState);
+) -> SqlResult<()> {
+    use ColumnAction::{AlterIdentity, DropIdentity, SetDefault, SetNotNull, SetType};
+    let column = &table.columns[position];
+    let refuse = |state: SqlState, reason: &str| {
+        Err(SqlError::at(state, name.span, format!("column \"{}\" {reason}", name.text)))
+    };
+    let is_in_primary_key =
+        table.indexes.iter().any(|index| index.primary && index.columns.contains(&position));
     match action {
         SetDefault(Some(ColumnDefault::Identity(..))) => {
-            (!column.not_null || column.default_source.is_some() || column.generated.is_some())
-                .then_some((state, "must be NOT NULL and have no default"))
+            if column.not_null && column.default_source.is_none() && column.generated.is_none() {
+                return Ok(());
+            }
+            refuse(SqlState::ObjectNotInPrerequisiteState, "must be NOT NULL and have no default")
         }
         SetDefault(Some(ColumnDefault::Generated(_))) => {
-            Some((SqlState::SyntaxError, "cannot become a generated column"))
+            refuse(SqlState::SyntaxError, "cannot become a generated column")
         }
         SetDefault(_) | SetNotNull(false) if column.identity.is_some() => {
-            Some((SqlState::SyntaxError, "is an identity column"))
+            refuse(SqlState::SyntaxError, "is an identity column")
         }
-        SetDefault(_) | ColumnAction::SetType(_, Some(_)) if column.generated.is_some() => {
-            Some((SqlState::SyntaxError, "is a generated column"))
+        SetDefault(_) | SetType(_, Some(_)) if column.generated.is_some() => {
+            refuse(SqlState::SyntaxError, "is a generated column")
         }
-        SetNotNull(false)
-            if table.indexes.iter().any(|it| it.primary && it.columns.contains(&position)) =>
-        {
-            Some((SqlState::InvalidTableDefinition, "is in a primary key"))
+        SetNotNull(false) if is_in_primary_key => {
+            refuse(SqlState::InvalidTableDefinition, "is in a primary key")
         }
         AlterIdentity(..) | DropIdentity { if_exists: false } if column.identity.is_none() => {
-            Some((state, "is not an identity column"))
+            refuse(SqlState::ObjectNotInPrerequisiteState, "is not an identity column")
         }
-        _ => None,
+        _ => Ok(()),
     }
 }
 
@@ -84,14 +96,13 @@ impl SchemaEdit<'_, '_> {
                 .columns
                 .push(Column { not_null: spec.not_null, ..Column::new(&spec.name.text, declared) });
         }
-        (first..).zip(specs).try_for_each(|(position, spec)| {
-            self.set_default(table, position, spec.default.as_ref())
-        })?;
-        let generated = || {
-            table.columns.iter().enumerate().filter_map(|(i, it)| Some((i, it.generated.as_ref()?)))
-        };
-        if generated().any(|(position, _)| generated().any(|(_, expr)| references(expr, position)))
-        {
+        // A generated column may refer to a later one, so defaults are bound once all columns
+        // exist.
+        for (position, spec) in (first..).zip(specs) {
+            self.set_default(table, position, spec.default.as_ref())?;
+        }
+        let is_generated = |position: &usize| table.columns[*position].generated.is_some();
+        if (0..count).filter(is_generated).any(|position| is_used_by_generated(table, position)) {
             return Err(SqlError::new(
                 SqlState::InvalidObjectDefinition,
                 "a generated column cannot reference another",
@@ -140,6 +151,7 @@ impl SchemaEdit<'_, '_> {
             None => StoredExpr::constant(Value::Null),
         };
         self.cx.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
+        // Despite its name, this flag marks every default that differs in each row.
         column.is_identity = has_volatile_call(&column.default.expr);
         Ok(())
     }
@@ -151,13 +163,7 @@ impl SchemaEdit<'_, '_> {
         action: &ColumnAction,
     ) -> SqlResult<()> {
         let position = column_position(table, name)?;
-        if let Some((state, reason)) = objection(table, position, action) {
-            return Err(SqlError::at(
-                state,
-                name.span,
-                format!("column \"{}\" {reason}", name.text),
-            ));
-        }
+        check_action(table, name, position, action)?;
         let column = &mut table.columns[position];
         match action {
             ColumnAction::SetNotNull(false) => column.not_null = false,
@@ -174,11 +180,8 @@ impl SchemaEdit<'_, '_> {
             }
             ColumnAction::DropIdentity { .. } => {
                 if column.identity.take().is_some() {
-                    self.cx
-                        .gateway
-                        .catalog
-                        .sequences
-                        .retain(|name, _| !column.sequences().contains(name));
+                    let sequences = &mut self.cx.gateway.catalog.sequences;
+                    sequences.retain(|name, _| !column.sequences().contains(name));
                     self.set_default_expr(column, None)?;
                 }
             }
@@ -201,8 +204,9 @@ impl SchemaEdit<'_, '_> {
         type_name: &TypeName,
         using: Option<&Expr>,
     ) -> SqlResult<()> {
-        let (position, target) =
-            (column_position(table, name)?, self.cx.gateway.catalog.resolve_type(type_name)?);
+        let position = column_position(table, name)?;
+        let target = self.cx.gateway.catalog.resolve_type(type_name)?;
+        // Bind the conversion, which without USING is the column itself.
         let itself = Expr {
             kind: ExprKind::Column { table: None, name: name.clone() },
             span: name.span,
@@ -227,11 +231,13 @@ impl SchemaEdit<'_, '_> {
                 .hint("add a USING clause"));
         }
         check_type_change(table, position, target.data_type)?;
+        // Change the definition, and bind the default again for the new type.
         let column = &mut table.columns[position];
         (column.data_type, column.refinement) = (target.data_type, target.refinement);
         self.retype_identity(column)?;
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;
+        // Convert the rows.
         let (settings, meter) = (self.cx.settings(), self.cx.gateway.settings.meter());
         let mut rows = core::mem::take(self.rewrite(table));
         let memory = &self.cx.session.memory;
@@ -247,35 +253,30 @@ impl SchemaEdit<'_, '_> {
 /// Refuses a type change that would affect a partition key, a stored expression or a vendor's hash
 /// function. Compiled expressions are not bound again, so they must keep their meaning.
 fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<()> {
-    if table.time_partitions.is_some_and(|it| it.column == position)
-        || table
-            .partitions
-            .keys
-            .values()
-            .flat_map(|it| &it.exprs)
-            .any(|it| references(it, position))
+    let uses_column = |expr: &PhysicalExpr| references(expr, position);
+    let mut partition_exprs = table.partitions.keys.values().flat_map(|key| &key.exprs);
+    if table.time_partitions.is_some_and(|partitions| partitions.column == position)
+        || partition_exprs.any(uses_column)
     {
         return Err(SqlError::new(
             SqlState::InvalidTableDefinition,
             "cannot alter a column of the partition key",
         ));
     }
-    let indexed = table.indexes.iter().flat_map(|it| {
-        it.key_exprs
-            .iter()
-            .filter(|it| !matches!(it, PhysicalExpr::Column(_)))
-            .chain(it.predicate.iter().map(|it| &it.condition))
+    let is_used_by_index = table.indexes.iter().any(|index| {
+        // A key that is a plain column means the same under any type.
+        let mut computed_keys =
+            index.key_exprs.iter().filter(|key| !matches!(key, PhysicalExpr::Column(_)));
+        computed_keys.any(uses_column)
+            || index.predicate.iter().any(|predicate| uses_column(&predicate.condition))
     });
-    let is_compiled = table
-        .checks
-        .iter()
-        .map(|it| &it.condition.expr)
-        .chain(indexed)
-        .any(|it| references(it, position))
-        || table.sharding.columns.contains(&position)
-            && matches!(table.sharding.rule.declared(), ShardingRule::Vendor(..));
-    if is_compiled && !table.columns[position].data_type.has_same_representation(target)
-        || table.columns.iter().flat_map(|it| &it.generated).any(|it| references(it, position))
+    let is_used_by_check = table.checks.iter().any(|check| uses_column(&check.condition.expr));
+    let is_vendor_hashed = table.sharding.columns.contains(&position)
+        && matches!(table.sharding.rule.declared(), ShardingRule::Vendor(..));
+    let needs_same_representation = is_used_by_index || is_used_by_check || is_vendor_hashed;
+    let changes_representation = !table.columns[position].data_type.has_same_representation(target);
+    if (needs_same_representation && changes_representation)
+        || is_used_by_generated(table, position)
     {
         return Err(unsupported(
             "changing the type of a column that a stored expression or hash function uses",

@@ -14,34 +14,40 @@ use shardlab_sql_query::constraints::references;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::schema::{DropOptions, UniqueConstraint};
 use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
-use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::limits::MAX_CONSTRAINTS;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
+/// PostgreSQL's limit on the length of an identifier.
 const MAX_NAME_BYTES: usize = 63;
 
-/// Generates an unused name of the form `table_columns_suffix`, shortened as PostgreSQL does.
+/// Generates an unused name of the form `table_columns_suffix`, such as `users_email_key`. As in
+/// PostgreSQL, a number is appended if the name is taken, and the longer part is shortened until
+/// the name fits.
 pub(crate) fn choose_name(
     catalog: &Catalog,
     table: &Table,
     columns: &[usize],
     suffix: &str,
 ) -> String {
-    let columns = columns
-        .iter()
-        .filter(|_| suffix != "pkey")
-        .map(|it| format!("{}_", table.columns[*it].name));
-    let (mut first, mut second) = (table.relation_name().clone(), columns.collect::<String>());
-    let separator = if second.pop().is_some() { "_" } else { "" };
+    // The name of a primary key does not list its columns.
+    let columns = if suffix == "pkey" { &[] } else { columns };
+    let column_names: Vec<&str> =
+        columns.iter().map(|position| table.columns[*position].name.as_str()).collect();
+    let mut table_part = table.relation_name().clone();
+    let mut column_part = column_names.join("_");
+    let separator = if columns.is_empty() { "" } else { "_" };
     let mut candidates = (0_u32..).map(|number| {
         let suffix = if number == 0 { format!("_{suffix}") } else { format!("_{suffix}{number}") };
-        while first.len() + separator.len() + second.len() + suffix.len() > MAX_NAME_BYTES {
-            if first.len() > second.len() {
-                first.pop()
+        let fixed_bytes = separator.len() + suffix.len();
+        while table_part.len() + column_part.len() + fixed_bytes > MAX_NAME_BYTES {
+            if table_part.len() > column_part.len() {
+                table_part.pop();
             } else {
-                second.pop()
-            };
+                column_part.pop();
+            }
         }
-        format!("{first}{separator}{second}{suffix}")
+        format!("{table_part}{separator}{column_part}{suffix}")
     });
     let is_taken = |name: &str| {
         has_constraint(table, name)
@@ -59,10 +65,13 @@ fn has_constraint(table: &Table, name: &str) -> bool {
 
 /// Fails unless the existence of the named constraint equals `must_exist`.
 fn require_constraint(table: &Table, name: &Ident, must_exist: bool) -> SqlResult<()> {
-    let (state, problem) = match has_constraint(table, &name.text) {
-        exists if exists == must_exist => return Ok(()),
-        true => (SqlState::DuplicateObject, "already exists"),
-        false => (SqlState::UndefinedObject, "does not exist"),
+    if has_constraint(table, &name.text) == must_exist {
+        return Ok(());
+    }
+    let (state, problem) = if must_exist {
+        (SqlState::UndefinedObject, "does not exist")
+    } else {
+        (SqlState::DuplicateObject, "already exists")
     };
     Err(SqlError::at(
         state,
@@ -95,22 +104,18 @@ pub(super) fn drop_constraint(
 }
 
 impl SchemaEdit<'_, '_> {
+    /// Adds the constraints of a CREATE TABLE, or of an ALTER TABLE ... ADD, which has the same
+    /// syntax tree.
     pub(super) fn add_constraints(
         &mut self,
         table: &mut Table,
         create: &CreateTable,
     ) -> SqlResult<()> {
         let existing = table.indexes.len() + table.checks.len() + table.foreign_keys.len();
-        if existing
-            + create.unique_constraints.len()
-            + create.checks.len()
-            + create.foreign_keys.len()
-            > shardlab_sql_value::limits::MAX_CONSTRAINTS
-        {
-            let message = format!(
-                "tables can have at most {} constraints",
-                shardlab_sql_value::limits::MAX_CONSTRAINTS
-            );
+        let added =
+            create.unique_constraints.len() + create.checks.len() + create.foreign_keys.len();
+        if existing + added > MAX_CONSTRAINTS {
+            let message = format!("tables can have at most {MAX_CONSTRAINTS} constraints");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
         create.unique_constraints.iter().try_for_each(|it| self.add_unique(table, create, it))?;
@@ -123,6 +128,7 @@ impl SchemaEdit<'_, '_> {
         }
         for spec in &create.foreign_keys {
             let key = self.bind_foreign_key(table, spec)?;
+            // The rows of a table that this statement creates are validated when it is filled.
             if !create.skips_validation && table.created_at != self.cx.txn_id() {
                 self.validate_foreign_key(table, &key)?;
             }
@@ -175,17 +181,17 @@ impl SchemaEdit<'_, '_> {
             predicate: None,
         };
         check_partitioned_index(table, &index)?;
-        // SQLite lets the columns of a primary key be NULL.
         if !self.cx.gateway.settings.dialect.is_sqlite() {
-            spec.name
-                .iter()
-                .try_for_each(|it| self.cx.gateway.check_name_conflict(it, false).map(drop))?;
-            index
-                .columns
-                .iter()
-                .filter(|_| primary)
-                .try_for_each(|it| self.set_not_null(table, *it))?;
-        } else if let (&[position], true) = (&index.columns[..], primary) {
+            if let Some(name) = &spec.name {
+                self.cx.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
+            }
+            if primary {
+                for position in &index.columns {
+                    self.set_not_null(table, *position)?;
+                }
+            }
+        } else if primary && let [position] = index.columns[..] {
+            // SQLite lets a primary key be NULL, and makes an INTEGER one an alias of the row ID.
             let column =
                 create.columns.get(position).filter(|it| it.name.text == spec.columns[0].text);
             table.rowid_alias = column.is_some_and(|it| it.can_alias_rowid).then_some(position);
@@ -204,12 +210,9 @@ impl SchemaEdit<'_, '_> {
         let BoundCheck { text, condition } = binder.bind_check(expr, &scope, plan.columns)?;
         let columns: Vec<_> =
             (0..table.columns.len()).filter(|it| references(&condition.expr, *it)).collect();
-        let name = self.constraint_name(
-            table,
-            name,
-            if columns.len() == 1 { &columns } else { &[] },
-            "check",
-        )?;
+        // As in PostgreSQL, a generated name mentions a column only if the check uses no other.
+        let named_columns: &[usize] = if columns.len() == 1 { &columns } else { &[] };
+        let name = self.constraint_name(table, name, named_columns, "check")?;
         Ok(Check { name, text, condition })
     }
 
@@ -218,10 +221,7 @@ impl SchemaEdit<'_, '_> {
         if child.name == name {
             return Ok(Rc::new(child.clone()));
         }
-        self.cx.resolve_table(&Ident {
-            text: name.into(),
-            span: shardlab_sql_value::error::Span::default(),
-        })
+        self.cx.resolve_table(&Ident { text: name.into(), span: Span::default() })
     }
 
     fn bind_foreign_key(
@@ -229,8 +229,8 @@ impl SchemaEdit<'_, '_> {
         table: &Table,
         spec: &ForeignKey,
     ) -> SqlResult<ForeignKeyConstraint> {
-        let (ForeignKey { on_delete, on_update, deferral, .. }, span) =
-            (spec.clone(), spec.referenced_table.span);
+        let ForeignKey { on_delete, on_update, deferral, .. } = *spec;
+        let span = spec.referenced_table.span;
         let parent =
             self.parent(table, &spec.referenced_table.text).map_err(|it| it.with_span(span))?;
         if parent.is_temporary != table.is_temporary {
@@ -274,20 +274,20 @@ impl SchemaEdit<'_, '_> {
         key: &ForeignKeyConstraint,
         parent: &Table,
     ) -> SqlResult<()> {
-        for (column, referenced) in key
-            .columns
-            .iter()
-            .zip(&key.referenced_columns)
-            .filter(|_| !self.cx.gateway.settings.dialect.is_sqlite())
-        {
-            let (source, target) =
-                (child.columns[*column].data_type, parent.columns[*referenced].data_type);
+        if self.cx.gateway.settings.dialect.is_sqlite() {
+            return Ok(());
+        }
+        for (column, referenced) in key.columns.iter().zip(&key.referenced_columns) {
+            let source = child.columns[*column].data_type;
+            let target = parent.columns[*referenced].data_type;
+            // `converts` holds if the pair is valid SQL. Of those pairs, the engine supports the
+            // ones whose keys it can compare without a conversion.
             let converts =
                 source.is_comparable_with(target) && (source.is_integer() || !target.is_integer());
-            if source == target
-                || source.is_integer() && target.is_number()
-                || converts && (source.has_same_representation(target) || source.is_string())
-            {
+            let is_supported = source == target
+                || (source.is_integer() && target.is_number())
+                || (converts && (source.has_same_representation(target) || source.is_string()));
+            if is_supported {
                 continue;
             }
             let subject =
@@ -313,22 +313,21 @@ impl SchemaEdit<'_, '_> {
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {
         let parent = self.parent(child, &key.referenced_table)?;
         self.check_key_types(child, key, &parent)?;
-        let (used, _) = distinct_keys(self.stored_rows(child).iter(), &key.columns);
+        let used = distinct_keys(self.stored_rows(child).iter(), &key.columns).list;
         if used.is_empty() {
             return Ok(());
         }
-        let (_, present) = distinct_keys(self.stored_rows(&parent).iter(), &key.referenced_columns);
+        let present = distinct_keys(self.stored_rows(&parent).iter(), &key.referenced_columns).set;
         // An unread table looks empty, so a missing parent counts only once all tables are read.
         let is_violated = self.unread.is_none() && used.iter().any(|it| present.find(it).is_none());
         if is_violated { Err(missing_parent_error(child, key)) } else { Ok(()) }
     }
 
-    /// Validates the constraints that span rows, after the table's rows have changed.
+    /// Stores the table, and validates the constraints that span rows after its rows have changed.
     pub(super) fn validate_keys(&mut self, table: &Table) -> SqlResult<()> {
-        table
-            .indexes
-            .iter()
-            .try_for_each(|index| table.check_unique(index, self.stored_rows(table)))?;
+        for index in &table.indexes {
+            table.check_unique(index, self.stored_rows(table))?;
+        }
         self.store(table.clone());
         table.foreign_keys.iter().try_for_each(|key| self.validate_foreign_key(table, key))?;
         let catalog = self.cx.gateway.catalog.clone();
@@ -339,16 +338,13 @@ impl SchemaEdit<'_, '_> {
 
     pub(super) fn validate_constraint(&mut self, table: &Table, name: &Ident) -> SqlResult<()> {
         require_constraint(table, name, /* must_exist */ true)?;
-        table
-            .checks
-            .iter()
-            .filter(|it| it.name == name.text)
-            .try_for_each(|it| self.validate_check(table, it))?;
-        table
-            .foreign_keys
-            .iter()
-            .filter(|it| it.name == name.text)
-            .try_for_each(|it| self.validate_foreign_key(table, it))
+        for check in table.checks.iter().filter(|check| check.name == name.text) {
+            self.validate_check(table, check)?;
+        }
+        for key in table.foreign_keys.iter().filter(|key| key.name == name.text) {
+            self.validate_foreign_key(table, key)?;
+        }
+        Ok(())
     }
 
     pub(super) fn rename_constraint(
@@ -358,21 +354,21 @@ impl SchemaEdit<'_, '_> {
         new: &Ident,
     ) -> SqlResult<()> {
         require_constraint(table, old, /* must_exist */ true)?;
+        // This result is checked later, so that a clash with a relation is reported first.
         let is_free = require_constraint(table, new, /* must_exist */ false);
         if let Some(index) =
             table.indexes.iter_mut().find(|it| it.is_constraint && it.name == old.text)
         {
             // The constraint's index is a relation, so its name must be free in the schema too.
-            self.cx.gateway.check_name_conflict(new, false)?;
+            self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
             return is_free.map(|()| index.name.clone_from(&new.text));
         }
         is_free?;
-        let names = table
-            .checks
-            .iter_mut()
-            .map(|it| &mut it.name)
-            .chain(table.foreign_keys.iter_mut().map(|it| &mut it.name));
-        names.filter(|it| **it == old.text).for_each(|it| it.clone_from(&new.text));
+        let check_names = table.checks.iter_mut().map(|check| &mut check.name);
+        let key_names = table.foreign_keys.iter_mut().map(|key| &mut key.name);
+        for name in check_names.chain(key_names).filter(|name| **name == old.text) {
+            name.clone_from(&new.text);
+        }
         Ok(())
     }
 
@@ -384,14 +380,8 @@ impl SchemaEdit<'_, '_> {
                 .get(&key.referenced_table)
                 .is_some_and(|it| has_unique_key(&it.indexes, &key.referenced_columns))
         };
-        for table in self
-            .cx
-            .gateway
-            .catalog
-            .tables
-            .values_mut()
-            .filter(|it| !it.foreign_keys.iter().all(is_intact))
-        {
+        let children = self.cx.gateway.catalog.tables.values_mut();
+        for table in children.filter(|child| !child.foreign_keys.iter().all(is_intact)) {
             require_cascade(cascade, "table", &table.name)?;
             Rc::make_mut(table).foreign_keys.retain(is_intact);
         }

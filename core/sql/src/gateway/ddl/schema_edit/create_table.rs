@@ -2,10 +2,10 @@
 //! the partitioning and constraints, and last the sharding, whose default depends on the primary
 //! key.
 
-use super::{SchemaEdit, choose_name};
+use super::{SchemaEdit, choose_name, next_row_id};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
 use crate::gateway::dml::column_defaults::check_writable;
-use crate::gateway::dml::plan::{Continuation, as_row_id};
+use crate::gateway::dml::plan::Continuation;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, SessionContext};
@@ -67,6 +67,7 @@ impl SchemaEdit<'_, '_> {
         if let Some(rows) = self.query_rows {
             return self.fill_table(table, rows);
         }
+        // The statement runs again once the gateway has the query's rows.
         self.unread_query = Some(query.clone());
         Ok(done)
     }
@@ -82,8 +83,7 @@ impl SchemaEdit<'_, '_> {
             )
         };
         let rows = source.iter().zip(1..).map(stored_row).collect::<SqlResult<Vec<_>>>()?;
-        let last_row_id = rows.iter().filter_map(|row| row.last()).map(as_row_id).fold(0, i64::max);
-        table.min_row_id = last_row_id.saturating_add(1);
+        table.min_row_id = next_row_id(&rows);
         self.rewrite(&table).clone_from(&rows);
         self.validate_keys(&table)?;
         Ok(JobState::TableFilled(table.name, rows))
@@ -134,25 +134,23 @@ impl SchemaEdit<'_, '_> {
     ) -> SqlResult<()> {
         let mut binder = self.cx.binder();
         let bound = binder.bind(query)?;
-        let fallback =
-            if self.cx.gateway.settings.dialect.is_sqlite() { Type::Any } else { Type::Text };
-        for (i, (name, id)) in bound
-            .output_names
-            .iter()
-            .zip(&bound.plan.columns)
-            .enumerate()
-            .filter(|_| create.columns.is_empty())
-        {
-            let declared = binder.declared_type_of(&PlanExpr::Column(*id));
-            let declared =
-                declared.unwrap_or_else(|| self.cx.gateway.catalog.declared_type(fallback));
-            let name = create.column_aliases.get(i).map_or(name, |it| &it.text);
-            if !self.cx.gateway.settings.dialect.is_sqlite() {
-                super::columns::check_new_column(table, name)?;
+        let is_sqlite = self.cx.gateway.settings.dialect.is_sqlite();
+        // The type of a column whose expression is untyped, such as NULL.
+        let fallback = if is_sqlite { Type::Any } else { Type::Text };
+        if create.columns.is_empty() {
+            let outputs = bound.output_names.iter().zip(&bound.plan.columns);
+            for (position, (name, id)) in outputs.enumerate() {
+                let declared = binder.declared_type_of(&PlanExpr::Column(*id));
+                let declared =
+                    declared.unwrap_or_else(|| self.cx.gateway.catalog.declared_type(fallback));
+                let name = create.column_aliases.get(position).map_or(name, |alias| &alias.text);
+                if !is_sqlite {
+                    super::columns::check_new_column(table, name)?;
+                }
+                let mut column = Column::new(name, declared);
+                self.set_default_expr(&mut column, None)?;
+                table.columns.push(column);
             }
-            let mut column = Column::new(name, declared);
-            self.set_default_expr(&mut column, None)?;
-            table.columns.push(column);
         }
         for (id, column) in bound.plan.columns.iter().zip(&table.columns) {
             binder.check_assignment(&PlanExpr::Column(*id), column, create.name.span)?;
@@ -169,8 +167,8 @@ impl SchemaEdit<'_, '_> {
 
     /// Copies the columns of a LIKE clause's table, and whatever its INCLUDING options name.
     fn copy_definition(&mut self, table: &mut Table, like: &LikeClause) -> SqlResult<()> {
-        let (source, includes) =
-            (self.cx.resolve_target(&like.table)?, |option| like.including.contains(&option));
+        let source = self.cx.resolve_target(&like.table)?;
+        let includes = |option| like.including.contains(&option);
         for (position, column) in source.columns.iter().enumerate() {
             let generated = column.generated.clone().filter(|_| includes("generated"));
             table.columns.push(Column {

@@ -30,13 +30,8 @@ impl SchemaEdit<'_, '_> {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
                     let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());
-                    return Err(self
-                        .cx
-                        .gateway
-                        .catalog
-                        .not_a(kind, text)
-                        .with_span(*span)
-                        .hint(hint));
+                    let error = self.cx.gateway.catalog.not_a(kind, text);
+                    return Err(error.with_span(*span).hint(hint));
                 }
                 None if options.if_exists => {}
                 None => {
@@ -57,6 +52,8 @@ impl SchemaEdit<'_, '_> {
         Ok(command_complete(&format!("DROP {}", kind.to_uppercase())))
     }
 
+    /// Removes the object with this name, whatever its kind. A partition or an index has no entry
+    /// of its own in the catalog, and is removed from its table.
     fn drop_object(&mut self, Ident { text: name, .. }: &Ident, cascade: bool) -> SqlResult<()> {
         let catalog = &mut self.cx.gateway.catalog;
         catalog.tables.remove(name);
@@ -75,10 +72,9 @@ impl SchemaEdit<'_, '_> {
                 .hint("use ALTER TABLE ... DROP CONSTRAINT"));
         }
         table.indexes.retain(|it| it.name != *name);
-        Rc::make_mut(&mut table.partitions)
-            .partitions
-            .values_mut()
-            .for_each(|it| it.indexes.retain(|it| it != name));
+        for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+            partition.indexes.retain(|index| index != name);
+        }
         self.store(table);
         Ok(())
     }
@@ -96,6 +92,7 @@ impl SchemaEdit<'_, '_> {
         });
         self.drop_dangling_keys(cascade)?;
         self.update_dangling_defaults(|edit, column| {
+            // An identity column cannot do without its sequence, even under CASCADE.
             require_cascade(cascade && column.identity.is_none(), "column", &column.name)?;
             edit.set_default_expr(column, None)
         })?;
@@ -119,11 +116,11 @@ impl SchemaEdit<'_, '_> {
             column.sequences().iter().any(|it| !self.cx.gateway.catalog.sequences.contains_key(it))
         };
         for table in tables.values_mut().filter(|it| it.columns.iter().any(is_dangling)) {
-            Rc::make_mut(table)
-                .columns
-                .iter_mut()
-                .filter(|it| is_dangling(it))
-                .try_for_each(|it| update(self, it))?;
+            for column in &mut Rc::make_mut(table).columns {
+                if is_dangling(column) {
+                    update(self, column)?;
+                }
+            }
         }
         self.cx.gateway.catalog.tables = tables;
         Ok(())

@@ -2,9 +2,9 @@
 //! all references to later columns must be renumbered. For example, dropping `b` from `(a, b, c)`
 //! turns an index on position 2 into one on position 1, and removes any index that uses `b`.
 
-use super::SchemaEdit;
 use super::drop::require_cascade;
-use crate::gateway::dml::plan::{as_row_id, column_position};
+use super::{SchemaEdit, next_row_id};
+use crate::gateway::dml::plan::column_position;
 use alloc::{format, rc::Rc};
 use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_query::clock::CLOCK_SLOTS;
@@ -15,14 +15,23 @@ use shardlab_sql_syntax::schema::DropOptions;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The position of a dropped column. Used to renumber references to the columns after it.
-struct DroppedColumn(usize);
+struct DroppedColumn {
+    position: usize,
+}
 
 impl DroppedColumn {
     /// Renumbers `positions`. Returns false if they included the dropped column.
     fn shift(&self, positions: &mut [usize]) -> bool {
-        let unaffected = !positions.contains(&self.0);
-        positions.iter_mut().for_each(|position| *position -= usize::from(*position > self.0));
+        let unaffected = !positions.contains(&self.position);
+        positions
+            .iter_mut()
+            .for_each(|position| *position -= usize::from(*position > self.position));
         unaffected
+    }
+
+    /// Like `shift`, for a single position.
+    fn shift_one(&self, position: &mut usize) -> bool {
+        self.shift(core::slice::from_mut(position))
     }
 
     /// Renumbers the columns in `expr`. Returns false, leaving it unchanged, if it uses the dropped
@@ -35,11 +44,12 @@ impl DroppedColumn {
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
     fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
         match *column {
+            // These slots stand for `now()` and its relatives, rather than for columns.
             slot if CLOCK_SLOTS.contains(&slot) => Ok(Expr::Column(slot)),
             // `Local` is a column of the current row, as opposed to that of an enclosing query.
-            ColumnSlot::Local(position) if position != self.0 => {
-                Ok(Expr::Column(ColumnSlot::Local(position - usize::from(position > self.0))))
-            }
+            ColumnSlot::Local(position) if position != self.position => Ok(Expr::Column(
+                ColumnSlot::Local(position - usize::from(position > self.position)),
+            )),
             _ => Err(SqlError::new(
                 SqlState::UndefinedColumn,
                 "expression references a dropped column",
@@ -67,7 +77,9 @@ pub(crate) fn drop_column(
             format!("cannot drop column \"{}\" because {reason}", name.text),
         )
     };
-    let mut dropped = DroppedColumn(position);
+    let mut dropped = DroppedColumn { position };
+    // Refuse if the table cannot do without the column. Each test also renumbers what it examines;
+    // after an error, the caller discards the table.
     if table.columns.len() == 1 {
         return Err(error(SqlState::FeatureNotSupported, "it is the only column"));
     }
@@ -75,21 +87,23 @@ pub(crate) fn drop_column(
         return Err(error(SqlState::FeatureNotSupported, "it is part of the shard key")
             .hint("change the shard key first with ALTER TABLE ... SHARD BY"));
     }
-    if !table.columns.iter_mut().flat_map(|it| &mut it.generated).all(|it| dropped.shift_expr(it)) {
+    let mut generated = table.columns.iter_mut().flat_map(|column| &mut column.generated);
+    if !generated.all(|expr| dropped.shift_expr(expr)) {
         return Err(error(SqlState::FeatureNotSupported, "a generated column uses it"));
     }
-    let mut keys =
-        Rc::make_mut(&mut table.partitions).keys.values_mut().flat_map(|it| &mut it.exprs);
-    if !keys.all(|it| dropped.shift_expr(it))
-        || table
-            .time_partitions
-            .as_mut()
-            .is_some_and(|it| !dropped.shift(core::slice::from_mut(&mut it.column)))
-    {
+    let keys = Rc::make_mut(&mut table.partitions).keys.values_mut();
+    let keeps_partition_keys =
+        keys.flat_map(|key| &mut key.exprs).all(|expr| dropped.shift_expr(expr));
+    let keeps_time_column = table
+        .time_partitions
+        .as_mut()
+        .is_none_or(|partitions| dropped.shift_one(&mut partitions.column));
+    if !keeps_partition_keys || !keeps_time_column {
         return Err(error(SqlState::InvalidTableDefinition, "the table is partitioned by it"));
     }
+    // Remove the column with the indexes and constraints that use it, and renumber the rest.
     table.columns.remove(position);
-    table.rowid_alias.take_if(|it| !dropped.shift(core::slice::from_mut(it)));
+    table.rowid_alias.take_if(|alias| !dropped.shift_one(alias));
     table.indexes.retain(|it| !it.references_column(position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
@@ -102,12 +116,13 @@ pub(crate) fn drop_column(
     }
     table.foreign_keys.retain_mut(|it| dropped.shift(&mut it.columns));
     table.checks.retain_mut(|it| dropped.shift_expr(&mut it.condition.expr));
-    let others = catalog
+    // Foreign keys that refer to the table, including its own, hold positions in it too.
+    let children = catalog
         .tables
         .values_mut()
-        .filter(|it| it.name != table.name && it.references(&table.name));
-    for keys in others.map(|it| &mut Rc::make_mut(it).foreign_keys).chain([&mut table.foreign_keys])
-    {
+        .filter(|child| child.name != table.name && child.references(&table.name));
+    let keys_of_children = children.map(|child| &mut Rc::make_mut(child).foreign_keys);
+    for keys in keys_of_children.chain([&mut table.foreign_keys]) {
         let mut broken = keys.extract_if(.., |key| {
             key.referenced_table == table.name && !dropped.shift(&mut key.referenced_columns)
         });
@@ -133,12 +148,7 @@ impl SchemaEdit<'_, '_> {
             .for_each(|row| *row = [&row[..position], &row[position + 1..]].concat().into());
         if table.rowid_alias == Some(position) {
             // An UPDATE of the dropped column may have set a row ID ahead of the counter.
-            table.min_row_id = rows
-                .iter()
-                .filter_map(|row| row.last())
-                .map(as_row_id)
-                .fold(0, i64::max)
-                .saturating_add(1);
+            table.min_row_id = next_row_id(rows);
         }
         // A shard key that the user did not choose is replaced.
         let reshards = table.has_default_sharding

@@ -41,6 +41,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::ast::Query;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
@@ -48,6 +49,11 @@ use shardlab_sql_value::{Row, SqlResult};
 
 /// The rows of several tables, keyed by `Table::created_at`, which a rename preserves.
 type TableRows = BTreeMap<Timestamp, Vec<Row>>;
+
+/// The lowest positive row ID above those of `rows`.
+fn next_row_id(rows: &[Row]) -> i64 {
+    rows.iter().map(row_id).fold(0, i64::max).saturating_add(1)
+}
 
 /// The rows that have been read for a statement so far.
 #[derive(Clone, Debug, Default)]
@@ -75,7 +81,7 @@ impl PendingEdit {
     ) -> SqlResult<JobState> {
         if let Some(table) = self.awaited {
             // Sort by row ID, the last value, so that the order does not depend on the sharding.
-            rows.sort_by(|a, b| a.last().cmp(&b.last()));
+            rows.sort_by_key(row_id);
             self.inputs.tables.insert(table, rows);
         } else {
             self.inputs.query_rows = Some(rows);
@@ -143,6 +149,7 @@ impl SessionContext<'_> {
             let ops = edit.into_ops();
             return Ok(self.gateway.change_schema_then(ops, next?));
         }
+        // The run failed, changed nothing or lacked an input, so its edits are discarded.
         self.gateway.catalog = (*self.gateway.committed_catalog).clone();
         let next = next?;
         let resume = |awaited| {
@@ -174,29 +181,22 @@ impl SchemaEdit<'_, '_> {
 
     /// Puts an edited table definition into the working catalog.
     fn store(&mut self, table: Table) {
-        self.cx
-            .gateway
-            .catalog
-            .tables
-            .insert(table.name.clone(), Rc::new(Table { target_partition: None, ..table }));
+        let table = Table { target_partition: None, ..table };
+        self.cx.gateway.catalog.tables.insert(table.name.clone(), Rc::new(table));
     }
 
     /// The table's rows. If an existing table has not been read yet, returns no rows and notes the
     /// table in `unread`, so that the statement runs again.
     fn stored_rows(&mut self, table: &Table) -> &mut Vec<Row> {
         self.rows.entry(table.created_at).or_insert_with(|| {
-            let old = self
-                .cx
-                .gateway
-                .committed_catalog
-                .tables
-                .values()
-                .find(|it| it.created_at == table.created_at);
+            let mut committed = self.cx.gateway.committed_catalog.tables.values();
+            let old = committed.find(|old| old.created_at == table.created_at);
             self.unread = self.unread.take().or(old.cloned());
             Vec::new()
         })
     }
 
+    /// A copy of `stored_rows`, for callers that go on using `self` while they hold it.
     fn read(&mut self, table: &Table) -> Vec<Row> {
         self.stored_rows(table).clone()
     }
@@ -207,10 +207,12 @@ impl SchemaEdit<'_, '_> {
         self.stored_rows(table)
     }
 
-    /// Once rows have been read, the change must commit even if it only validated them.
+    /// Whether the run has something to commit. Once rows have been read, it must commit even if it
+    /// only validated them.
     fn has_changes(&self) -> bool {
         let (new, old) = (&self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         !self.rows.is_empty()
+            // Editing a table replaces its `Rc`, so comparing pointers is enough.
             || new.tables.values().map(Rc::as_ptr).ne(old.tables.values().map(Rc::as_ptr))
             || new.views.keys().ne(old.views.keys())
             || (&new.sequences, &new.feeds) != (&old.sequences, &old.feeds)
@@ -219,6 +221,7 @@ impl SchemaEdit<'_, '_> {
     /// Derives the shards' steps: drop the tables that are gone or rewritten, load the rewritten
     /// ones again, and redefine those whose definition alone has changed.
     fn into_ops(mut self) -> SchemaOps {
+        // Those steps install the table's new definition too, so it needs no `Define`.
         let adds_column = !self.shard_ops.is_empty();
         let mut ops = self.cx.gateway.schema_ops(self.shard_ops);
         let (new, old) = (&mut self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);

@@ -6,11 +6,15 @@
 //!
 //! In this module, a partition is passed around as a copy of the root's `Table` whose
 //! `target_partition` names it.
+//!
+//! For example, if `logs` has the partition `logs_a` FOR VALUES IN ('a'), the shards store only
+//! `logs`. Detaching `logs_a` loads its rows into a new table of that name, and loads `logs` again
+//! without them.
 
-use super::SchemaEdit;
 use super::drop::require_cascade;
+use super::{SchemaEdit, next_row_id};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
-use crate::gateway::dml::plan::{as_row_id, column_positions};
+use crate::gateway::dml::plan::column_positions;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -19,13 +23,26 @@ use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::partitions::{
     Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue,
 };
-use shardlab_sql_query::storage::VendorHash;
+use shardlab_sql_query::storage::{VendorHash, row_id};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
 use shardlab_sql_syntax::schema::{BoundSpec, PartitionStrategy};
 use shardlab_sql_syntax::statement::CreateTable;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::memory::value_bytes;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
+
+/// The rows of a root table, divided by whether they belong to a given partition.
+struct SplitRows {
+    inside: Vec<Row>,
+    outside: Vec<Row>,
+}
+
+/// What a root table loses with a partition.
+struct RemovedPartition {
+    /// The partition and its descendants.
+    subtree: PartitionTree,
+    rows: Vec<Row>,
+}
 
 fn invalid(message: &str) -> SqlError {
     SqlError::new(SqlState::InvalidObjectDefinition, message)
@@ -49,18 +66,20 @@ impl SchemaEdit<'_, '_> {
                 "this partition key can have at most {max_keys} column(s)"
             )));
         }
-        let (exprs, types): (Vec<_>, Vec<Type>) = keys
-            .iter()
-            .map(|key| {
-                self.cx.binder().bind_row_expr(table, key).map(|key| (key.expr, key.data_type))
-            })
-            .collect::<SqlResult<_>>()?;
+        let (mut exprs, mut types) = (Vec::new(), Vec::new());
+        for key in keys {
+            let bound = self.cx.binder().bind_row_expr(table, key)?;
+            exprs.push(bound.expr);
+            types.push(bound.data_type);
+        }
         if exprs.iter().any(|it| it.literal().is_some()) {
             return Err(invalid("cannot use constant expression as partition key"));
         }
-        if let Some(data_type) = types.iter().find(|it| {
-            *strategy == PartitionStrategy::Hash && VendorHash::Postgres.key_type(**it).is_none()
-        }) {
+        let is_unhashable =
+            |data_type: &&Type| VendorHash::Postgres.key_type(**data_type).is_none();
+        if *strategy == PartitionStrategy::Hash
+            && let Some(data_type) = types.iter().find(is_unhashable)
+        {
             return Err(unsupported(format_args!(
                 "PARTITION BY HASH on type {}",
                 data_type.name()
@@ -108,8 +127,8 @@ impl SchemaEdit<'_, '_> {
                 "cannot mix temporary and permanent relations in a partition tree",
             ));
         }
-        let (bound, siblings) =
-            (self.bind_bound(key, spec)?, || parent.partitions.children(parent.tree_node()));
+        let bound = self.bind_bound(key, spec)?;
+        let siblings = || parent.partitions.children(parent.tree_node());
         if let Some((other, _)) = siblings().find(|(_, it)| it.conflicts_with(&bound)) {
             return Err(invalid(&format!(
                 "partition \"{name}\" conflicts with partition \"{other}\""
@@ -129,8 +148,8 @@ impl SchemaEdit<'_, '_> {
                 format!("tables can have at most {} partitions", limits::MAX_PARTITIONS),
             ));
         }
-        if siblings().any(|(_, it)| *it == Bound::Default) && !self.split_rows(&table)?.0.is_empty()
-        {
+        let has_default = siblings().any(|(_, bound)| *bound == Bound::Default);
+        if has_default && !self.split_rows(&table)?.inside.is_empty() {
             let message = format!("the default partition has rows that belong in \"{name}\"");
             return Err(SqlError::new(SqlState::CheckViolation, message));
         }
@@ -156,7 +175,7 @@ impl SchemaEdit<'_, '_> {
                 Ok(Bound::List(values))
             }
             (Range, BoundSpec::Range(from, to))
-                if [from.len(), to.len()] == [key.types.len(); 2] =>
+                if from.len() == key.types.len() && to.len() == key.types.len() =>
             {
                 let (from, to) =
                     (self.bind_range_limit(key, from)?, self.bind_range_limit(key, to)?);
@@ -179,6 +198,8 @@ impl SchemaEdit<'_, '_> {
         self.cx.binder().cast_value(&value, data_type)
     }
 
+    /// Evaluates the FROM or TO list of a range bound. The parser reads MINVALUE and MAXVALUE as
+    /// column names.
     fn bind_range_limit(&self, key: &PartitionKey, exprs: &[Expr]) -> SqlResult<Vec<RangeValue>> {
         let values = exprs.iter().zip(&key.types).map(|(expr, data_type)| match &expr.kind {
             ExprKind::Column { name, .. } if name.text == "minvalue" => Ok(RangeValue::Min),
@@ -201,16 +222,16 @@ impl SchemaEdit<'_, '_> {
         Ok(values)
     }
 
-    /// The rows of the root that are in `partition`, and the others.
-    fn split_rows(&mut self, partition: &Table) -> SqlResult<(Vec<Row>, Vec<Row>)> {
-        let (meter, tree) = (self.cx.gateway.settings.meter(), &partition.partitions);
-        let (executor, mut inside, mut outside) =
-            (Executor::scalar(self.cx.gateway.settings.dialect, &meter), Vec::new(), Vec::new());
+    fn split_rows(&mut self, partition: &Table) -> SqlResult<SplitRows> {
+        let tree = &partition.partitions;
+        let meter = self.cx.gateway.settings.meter();
+        let executor = Executor::scalar(self.cx.gateway.settings.dialect, &meter);
+        let (mut inside, mut outside) = (Vec::new(), Vec::new());
         for row in self.read(partition) {
             let is_inside = tree.is_within(tree.route(&row, &executor)?, partition.tree_node());
             if is_inside { inside.push(row) } else { outside.push(row) }
         }
-        Ok((inside, outside))
+        Ok(SplitRows { inside, outside })
     }
 
     /// Turns a standalone table into a partition, moving its rows and its own partitions to the
@@ -231,6 +252,8 @@ impl SchemaEdit<'_, '_> {
         }
         let mut root = self.add_partition(parent, &name.text, bound, child.is_temporary)?;
         self.check_attachable(&child, &root)?;
+        // Graft the child's partition tree onto the root's. Columns for which the child had no
+        // default do not gain the root's.
         let mut subtree = PartitionTree::clone(&child.partitions);
         subtree.rename(ROOT, &child.name);
         let without_default = child.columns.iter().filter(|column| column.default_source.is_none());
@@ -246,6 +269,7 @@ impl SchemaEdit<'_, '_> {
         tree.partitions.append(&mut subtree.partitions);
         root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
         self.cx.gateway.catalog.tables.remove(&child.name);
+        // Move the child's rows into the root.
         let (rows, settings) = (self.read(&child), self.cx.settings());
         if rows.is_empty() {
             self.store(root);
@@ -254,7 +278,7 @@ impl SchemaEdit<'_, '_> {
         // Generated row IDs are positive, so the attached rows get negative ones.
         let mut merged = core::mem::take(self.rewrite(&root));
         let memory = &self.cx.session.memory;
-        let lowest = merged.iter().filter_map(|it| it.last()).map(as_row_id).fold(0, i64::min);
+        let lowest = merged.iter().map(row_id).fold(0, i64::min);
         for (row, row_id) in rows.iter().zip(lowest.saturating_sub(rows.len() as i64)..) {
             let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
             merged.push(root.coerce_and_validate(values.collect(), &settings, memory)?);
@@ -265,10 +289,12 @@ impl SchemaEdit<'_, '_> {
 
     /// A partition shares the definition of its root, so the table must add nothing to it.
     fn check_attachable(&self, child: &Table, root: &Table) -> SqlResult<()> {
+        // PostgreSQL itself requires the parent's columns and constraints.
         let matches = |column: &Column| {
-            root.columns.iter().any(|it| {
-                (&it.name, it.declared_type()) == (&column.name, column.declared_type())
-                    && (column.not_null || !it.not_null)
+            root.columns.iter().any(|inherited| {
+                inherited.name == column.name
+                    && inherited.declared_type() == column.declared_type()
+                    && (column.not_null || !inherited.not_null)
             })
         };
         if child.columns.len() != root.columns.len()
@@ -281,9 +307,10 @@ impl SchemaEdit<'_, '_> {
             );
             return Err(SqlError::new(SqlState::DatatypeMismatch, message));
         }
-        let (catalog, mut columns) =
-            (&self.cx.gateway.catalog, child.columns.iter().zip(&root.columns));
-        if columns.clone().any(|(a, b)| a.name != b.name) {
+        // The remaining conditions are limits of this engine.
+        let catalog = &self.cx.gateway.catalog;
+        let mut columns = child.columns.iter().zip(&root.columns);
+        if columns.clone().any(|(own, inherited)| own.name != inherited.name) {
             return Err(unsupported("attaching a table whose columns are in a different order"));
         }
         let is_implied = |index: &Index| {
@@ -295,17 +322,21 @@ impl SchemaEdit<'_, '_> {
             inherited
                 .any(|other| *key == ForeignKeyConstraint { created_at: key.created_at, ..other })
         };
-        let adds_nothing = columns.all(|(a, b)| {
-            (a.not_null, &a.generated) == (b.not_null, &b.generated)
-                && (a.default_source.is_none() || a.default == b.default)
-        }) && child.indexes.iter().all(is_implied)
-            && child
-                .checks
-                .iter()
-                .all(|check| root.checks.iter().any(|it| it.condition == check.condition))
+        let has_same_columns = columns.all(|(own, inherited)| {
+            own.not_null == inherited.not_null
+                && own.generated == inherited.generated
+                && (own.default_source.is_none() || own.default == inherited.default)
+        });
+        let has_inherited_checks = child
+            .checks
+            .iter()
+            .all(|own| root.checks.iter().any(|inherited| inherited.condition == own.condition));
+        let adds_nothing = has_same_columns
+            && has_inherited_checks
+            && child.indexes.iter().all(is_implied)
             && child.foreign_keys.iter().all(is_inherited)
             && catalog.referencing(&child.name).next().is_none()
-            && catalog.feeds.values().all(|it| it.table != child.name);
+            && catalog.feeds.values().all(|feed| feed.table != child.name);
         if adds_nothing {
             Ok(())
         } else {
@@ -313,16 +344,17 @@ impl SchemaEdit<'_, '_> {
         }
     }
 
-    /// Removes a partition from its root, and returns its descendants and rows.
-    fn remove_partition(&mut self, partition: &Table) -> SqlResult<(PartitionTree, Vec<Row>)> {
-        let (mut root, (inside, outside)) = (partition.clone(), self.split_rows(partition)?);
+    /// Removes a partition from its root, with its descendants, indexes and rows.
+    fn remove_partition(&mut self, partition: &Table) -> SqlResult<RemovedPartition> {
+        let SplitRows { inside, outside } = self.split_rows(partition)?;
+        let mut root = partition.clone();
         let subtree = Rc::make_mut(&mut root.partitions).split_off(partition.tree_node());
         root.indexes.retain(|it| !subtree.owns_index(&it.name));
         if !inside.is_empty() {
             *self.rewrite(&root) = outside;
         }
         self.validate_keys(&root)?;
-        Ok((subtree, inside))
+        Ok(RemovedPartition { subtree, rows: inside })
     }
 
     pub(super) fn drop_partition(&mut self, partition: &Table, cascade: bool) -> SqlResult<()> {
@@ -346,18 +378,13 @@ impl SchemaEdit<'_, '_> {
             );
             return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
         }
-        let (mut subtree, rows) = self.remove_partition(&partition)?;
+        let RemovedPartition { mut subtree, rows } = self.remove_partition(&partition)?;
         if partition.indexes.iter().any(|it| it.unique && subtree.owns_index(&it.name)) {
             return Err(unsupported("detaching a partition with its own unique index"));
         }
         subtree.partitions.remove(&name.text);
         subtree.rename(&name.text, ROOT);
-        let min_row_id = rows
-            .iter()
-            .filter_map(|it| it.last())
-            .map(as_row_id)
-            .fold(0, i64::max)
-            .saturating_add(1);
+        let min_row_id = next_row_id(&rows);
         let mut table = Table {
             name: name.text.clone(),
             indexes: Vec::new(),
@@ -379,12 +406,8 @@ impl SchemaEdit<'_, '_> {
 
     /// Whether `element` adds a key to a partition whose root already has it, as `pg_dump` does.
     pub(super) fn repeats_key_of_root(&self, element: &CreateTable) -> bool {
-        let partition = self
-            .cx
-            .gateway
-            .catalog
-            .table(&element.name.text)
-            .filter(|it| it.target_partition.is_some());
+        let relation = self.cx.gateway.catalog.table(&element.name.text);
+        let partition = relation.filter(|table| table.target_partition.is_some());
         let (Some(table), [key], []) =
             (partition, &element.unique_constraints[..], &element.columns[..])
         else {

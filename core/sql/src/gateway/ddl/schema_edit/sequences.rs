@@ -38,6 +38,7 @@ fn require_plain_nextval(column: &Column) -> SqlResult<()> {
 }
 
 impl SchemaEdit<'_, '_> {
+    /// Runs CREATE or ALTER SEQUENCE. `is_conditional` stands for IF NOT EXISTS or IF EXISTS.
     pub(super) fn define_sequence(&mut self, define: &DefineSequence) -> SqlResult<JobState> {
         let DefineSequence { name, options, .. } = define;
         if !define.is_new {
@@ -76,14 +77,10 @@ impl SchemaEdit<'_, '_> {
         mut sequence: Sequence,
         options: &SequenceOptions,
     ) -> SqlResult<()> {
-        let mut identities = self
-            .cx
-            .gateway
-            .catalog
-            .tables
-            .values()
-            .flat_map(|it| &it.columns)
-            .filter(|it| it.identity.is_some());
+        let columns = self.cx.gateway.catalog.tables.values().flat_map(|table| &table.columns);
+        let mut identities = columns.filter(|column| column.identity.is_some());
+        // The outer `None` means that the statement has no OWNED BY, and the inner one OWNED BY
+        // NONE.
         match &options.owner {
             None => {}
             Some(_) if identities.any(|it| it.sequences() == [name]) => {
@@ -120,7 +117,8 @@ impl SchemaEdit<'_, '_> {
         options.cache.get_or_insert(COLUMN_CACHE);
         let name = match &options.name {
             Some(name) => {
-                self.cx.gateway.check_name_conflict(name, false).map(|_| name.text.clone())?
+                self.cx.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
+                name.text.clone()
             }
             None => choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
         };
@@ -136,6 +134,7 @@ impl SchemaEdit<'_, '_> {
         position: usize,
         source: &Table,
     ) -> SqlResult<()> {
+        // The default of an identity column names exactly one sequence, which `concat` yields.
         let mut sequence = Sequence::clone(
             self.cx.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
         );
@@ -143,6 +142,7 @@ impl SchemaEdit<'_, '_> {
             created_at: self.cx.txn_id(),
             original_name: choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
         };
+        // `Some(None)` is RESTART without a value.
         sequence.alter(&SequenceOptions { restart: Some(None), ..SequenceOptions::default() })?;
         self.attach_sequence(table, position, sequence)
     }
@@ -161,6 +161,7 @@ impl SchemaEdit<'_, '_> {
         self.set_generator(column, &name)
     }
 
+    /// Makes `nextval` of the named sequence the column's default.
     fn set_generator(&self, column: &mut Column, sequence: &str) -> SqlResult<()> {
         let call = parse_expression(&format!("nextval({})", quote_regclass(sequence)))?;
         self.set_default_expr(column, Some(&call))
@@ -168,13 +169,12 @@ impl SchemaEdit<'_, '_> {
 
     /// Makes the sequence of an identity column follow a change of the column's type.
     pub(super) fn retype_identity(&mut self, column: &Column) -> SqlResult<()> {
+        if column.identity.is_none() {
+            return Ok(());
+        }
         let options =
             SequenceOptions { data_type: Some(column.data_type), ..SequenceOptions::default() };
-        column
-            .sequences()
-            .iter()
-            .filter(|_| column.identity.is_some())
-            .try_for_each(|it| self.alter_sequence(it, &options))
+        column.sequences().iter().try_for_each(|name| self.alter_sequence(name, &options))
     }
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
@@ -196,17 +196,11 @@ impl SchemaEdit<'_, '_> {
         }
         require_plain_nextval(column)?;
         let txn = self.cx.txn_id();
-        let sequence = self
-            .cx
-            .gateway
-            .catalog
-            .sequences
-            .get_mut(&column.sequences().concat())
-            .filter(|it| it.id.created_at == txn);
-        let sequence = Rc::make_mut(
-            sequence
-                .ok_or_else(|| unsupported("filling a new column from an existing sequence"))?,
-        );
+        let sequence = self.cx.gateway.catalog.sequences.get_mut(&column.sequences().concat());
+        let Some(sequence) = sequence.filter(|sequence| sequence.id.created_at == txn) else {
+            return Err(unsupported("filling a new column from an existing sequence"));
+        };
+        let sequence = Rc::make_mut(sequence);
         sequence.initial = sequence.next(sequence.initial)?;
         Ok(Value::Integer(sequence.initial.value))
     }
