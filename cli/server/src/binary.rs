@@ -71,7 +71,7 @@ fn encode_array(output: &mut BytesMut, array: &Array, element: Type) -> SqlResul
         output.put_i32(dimension.count() as i32);
         output.put_i32(dimension.lower as i32);
     }
-    array.elements.iter().try_for_each(|it| put_value(output, it, element, Format::Binary))
+    array.elements.iter().try_for_each(|value| put_value(output, value, element, Format::Binary))
 }
 
 /// Decodes a parameter, which must use all of `bytes`. Some types, such as NUMERIC, UUID and
@@ -124,7 +124,8 @@ fn decode_array(input: &mut &[u8], element: Type) -> SqlResult<Value> {
     while !input.is_empty() {
         // A negative length marks a NULL element.
         let length = usize::try_from(i32::from_be_bytes(take(input)?)).ok();
-        let bytes = length.map(|it| input.split_off(..it).ok_or_else(invalid)).transpose()?;
+        let bytes =
+            length.map(|length| input.split_off(..length).ok_or_else(invalid)).transpose()?;
         elements.push(decode_value(bytes, element, Format::Binary)?);
     }
     Ok(Value::text(&Array::with_dimensions(element, dimensions, elements)?.to_text()))
@@ -132,7 +133,7 @@ fn decode_array(input: &mut &[u8], element: Type) -> SqlResult<Value> {
 
 /// Removes the first `N` bytes from `input`, or fails if it is too short.
 pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> SqlResult<[u8; N]> {
-    input.split_off(..N).and_then(|it| it.try_into().ok()).ok_or_else(invalid)
+    input.split_off(..N).and_then(|bytes| bytes.try_into().ok()).ok_or_else(invalid)
 }
 
 fn take_date(input: &mut &[u8]) -> SqlResult<i32> {

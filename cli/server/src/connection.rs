@@ -192,7 +192,7 @@ impl<'e> Connection<'e> {
         let text = substitute.as_deref().unwrap_or(text);
         self.source = text.into();
         let statements =
-            parse(text, Dialect::Postgres).map_err(|it| self.record_error(text, it))?;
+            parse(text, Dialect::Postgres).map_err(|error| self.record_error(text, error))?;
         if statements.is_empty() {
             self.send(&EmptyQueryResponse::new());
         }
@@ -201,8 +201,9 @@ impl<'e> Connection<'e> {
             let is_batched = statements.len() > 1;
             let reply = self.run_statement(statement, text, is_batched).await?;
             let columns = reply.columns.iter().zip(&reply.column_types);
-            let fields: Vec<_> =
-                columns.map(|(name, it)| Field::new(name, *it, Format::Text)).collect();
+            let fields: Vec<_> = columns
+                .map(|(name, data_type)| Field::new(name, *data_type, Format::Text))
+                .collect();
             let is_query = matches!(statement, Statement::Query(_)) || !reply.rows.is_empty();
             if is_query || !fields.is_empty() {
                 self.send_description(&fields, is_query);
@@ -246,12 +247,12 @@ impl<'e> Connection<'e> {
     fn report_variables(&mut self) {
         let current = Rc::clone(self.cluster().variables(self.id));
         let previous = self.reported_variables.replace(Rc::clone(&current));
-        if previous.as_ref().is_some_and(|it| Rc::ptr_eq(it, &current)) {
+        if previous.as_ref().is_some_and(|previous| Rc::ptr_eq(previous, &current)) {
             return;
         }
         for name in REPORTED_VARIABLES {
             if let Ok(value) = current.get(name)
-                && previous.as_ref().is_none_or(|it| it.get(name) != Ok(value))
+                && previous.as_ref().is_none_or(|previous| previous.get(name) != Ok(value))
             {
                 self.send(&ParameterStatus::new(name.into(), value.into()));
             }
@@ -262,7 +263,8 @@ impl<'e> Connection<'e> {
 /// Parses the startup parameter `options`, which has settings of the form `-c name=value` or
 /// `--name=value`.
 fn command_line_settings(options: &str) -> impl Iterator<Item = (&str, &str)> {
-    let words =
-        options.split_whitespace().map(|it| it.trim_start_matches("-c").trim_start_matches("--"));
-    words.filter(|it| !it.is_empty()).map(|it| it.split_once('=').unwrap_or((it, "")))
+    let words = options
+        .split_whitespace()
+        .map(|word| word.trim_start_matches("-c").trim_start_matches("--"));
+    words.filter(|word| !word.is_empty()).map(|word| word.split_once('=').unwrap_or((word, "")))
 }

@@ -73,7 +73,7 @@ impl Connection<'_> {
 /// Removes the end marker, and converts data in COPY's text format to CSV.
 fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
     let before_marker = text.trim_end_matches(['\r', '\n']).strip_suffix(END_MARKER);
-    let text = before_marker.filter(|it| it.is_empty() || it.ends_with('\n')).unwrap_or(text);
+    let text = before_marker.filter(|data| data.is_empty() || data.ends_with('\n')).unwrap_or(text);
     if options.is_csv || text.is_empty() {
         return Ok(text.into());
     }

@@ -50,7 +50,7 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     // white space.
     let starts_with = |prefix: &str| {
         let mut words = text.split_whitespace();
-        prefix.split(' ').all(|it| words.next() == Some(it))
+        prefix.split(' ').all(|word| words.next() == Some(word))
     };
     if text == POOL_RESET {
         Some("RESET ALL".into())
@@ -86,13 +86,13 @@ pub(crate) fn check_arguments(text: &str, arguments: &[Value]) -> SqlResult<()> 
 
 /// Prefixes `query` with a WITH clause that defines `pg_namespace`, `pg_class` and `pg_type`.
 fn with_names(query: &str, catalog: &Catalog) -> String {
-    let indexes = catalog.tables.values().flat_map(|it| &it.indexes);
+    let indexes = catalog.tables.values().flat_map(|table| &table.indexes);
     // The letters are PostgreSQL's `relkind` for a table, a view, a sequence and an index.
     let relations = [
         select_names('r', catalog.tables.keys()),
         select_names('v', catalog.views.keys()),
         select_names('S', catalog.sequences.keys()),
-        select_names('i', indexes.map(|it| &it.name)),
+        select_names('i', indexes.map(|index| &index.name)),
     ];
     format!(
         "{NAMES_START}, pg_class (relname, relnamespace, relkind, relpersistence, relispartition) \

@@ -58,7 +58,7 @@ pub(crate) async fn wait_for<T>(mut poll: impl FnMut() -> Option<T>) -> T {
 
 impl<'e> Connection<'e> {
     pub(crate) fn cluster(&self) -> RefMut<'e, Cluster> {
-        RefMut::map(self.engine.borrow_mut(), |it| &mut it.cluster)
+        RefMut::map(self.engine.borrow_mut(), |engine| &mut engine.cluster)
     }
 
     /// The time at which the timeout in `variable` would expire if it started now, or `None` if the

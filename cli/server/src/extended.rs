@@ -80,7 +80,7 @@ impl Connection<'_> {
             let _ = self.cluster().prepared_statements(self.id).remove("");
         }
         let statement =
-            self.prepare(request).map_err(|it| self.record_error(&request.query, it))?;
+            self.prepare(request).map_err(|error| self.record_error(&request.query, error))?;
         let name = request.name.as_deref().unwrap_or_default();
         self.cluster().prepared_statements(self.id).insert(name, statement)?;
         self.send(&ParseComplete::new());
@@ -155,8 +155,10 @@ impl Connection<'_> {
         let (fields, is_query) = match target {
             TARGET_TYPE_BYTE_STATEMENT => {
                 let prepared = self.cluster().prepared_statements(self.id).get(name)?;
-                let oids =
-                    prepared.parameter_types.iter().map(|it| oid_of(it.unwrap_or(Type::Text)));
+                let oids = prepared
+                    .parameter_types
+                    .iter()
+                    .map(|data_type| oid_of(data_type.unwrap_or(Type::Text)));
                 self.send(&ParameterDescription::new(oids.collect()));
                 // Bind NULLs only to learn whether the statement is a query.
                 let statement = prepared.bind(&vec![Value::Null; prepared.parameter_types.len()]);
@@ -247,8 +249,8 @@ fn decode_arguments(request: &Bind, types: &[Option<Type>]) -> SqlResult<Vec<Val
     let formats = Format::expand(&request.parameter_format_codes, supplied)?;
     let arguments = request.parameters.iter().zip(types).zip(formats);
     arguments
-        .map(|((bytes, it), format)| {
-            decode_value(bytes.as_deref(), it.unwrap_or(Type::Text), format)
+        .map(|((bytes, data_type), format)| {
+            decode_value(bytes.as_deref(), data_type.unwrap_or(Type::Text), format)
         })
         .collect()
 }

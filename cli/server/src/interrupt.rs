@@ -37,11 +37,11 @@ fn clock(_rows: u32) -> u32 {
 
 /// Makes the cluster's executor report to this thread's budget.
 pub(crate) fn install(cluster: &mut Cluster) {
-    cluster.set_budget(Some(BUDGET.with(|it| *it)));
+    cluster.set_budget(Some(BUDGET.with(|budget| *budget)));
 }
 
 pub(crate) fn has_passed(deadline: Option<Instant>) -> bool {
-    deadline.is_some_and(|it| it <= Instant::now())
+    deadline.is_some_and(|deadline| deadline <= Instant::now())
 }
 
 /// The conditions that end a statement early.
@@ -81,9 +81,9 @@ impl Interrupt {
     /// Makes the executor check the conditions periodically during `run`.
     pub(crate) fn watch<T>(&self, run: impl FnOnce() -> T) -> T {
         RUNNING.set(Some(self.clone()));
-        BUDGET.with(|it| it.begin());
+        BUDGET.with(|budget| budget.begin());
         let result = run();
-        BUDGET.with(|it| it.end());
+        BUDGET.with(|budget| budget.end());
         RUNNING.set(None);
         result
     }

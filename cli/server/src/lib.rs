@@ -120,9 +120,12 @@ impl Server {
         while !self.stop.load(Ordering::Relaxed) {
             thread::park_timeout(TICK);
             connections.extend(
-                accepted.try_iter().map(|it| Box::pin(Connection::new(&engine, it).serve())),
+                accepted
+                    .try_iter()
+                    .map(|transport| Box::pin(Connection::new(&engine, transport).serve())),
             );
-            connections.retain_mut(|it| it.as_mut().poll(&mut context).is_pending());
+            connections
+                .retain_mut(|connection| connection.as_mut().poll(&mut context).is_pending());
             engine.borrow_mut().resume_blocked();
         }
         drop((connections, accepted));

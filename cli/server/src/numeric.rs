@@ -31,15 +31,16 @@ pub(crate) fn encode(output: &mut BytesMut, text: &str) {
     // Pad both sides of the point with zeros, so that every four characters form one digit.
     let (left, right) = (whole.len().next_multiple_of(4), fraction.len().next_multiple_of(4));
     let padded = format!("{whole:0>left$}{fraction:0<right$}");
-    let to_digit = |chunk: &[u8]| chunk.iter().fold(0, |sum, it| sum * 10 + u16::from(it - b'0'));
+    let to_digit =
+        |chunk: &[u8]| chunk.iter().fold(0, |sum, byte| sum * 10 + u16::from(byte - b'0'));
     let mut digits: Vec<u16> =
-        padded.as_bytes().chunks(4).map(to_digit).skip_while(|it| *it == 0).collect();
+        padded.as_bytes().chunks(4).map(to_digit).skip_while(|digit| *digit == 0).collect();
     // The digits that are not part of the fraction determine the weight. Leading zero digits are
     // already gone, and trailing ones can be dropped once the weight is known.
     let weight = if digits.is_empty() { 0 } else { digits.len() as i16 - right as i16 / 4 - 1 };
-    while digits.pop_if(|it| *it == 0).is_some() {}
+    while digits.pop_if(|digit| *digit == 0).is_some() {}
     let header = [digits.len() as u16, weight as u16, sign, fraction.len() as u16];
-    header.into_iter().chain(digits).for_each(|it| output.put_u16(it));
+    header.into_iter().chain(digits).for_each(|word| output.put_u16(word));
 }
 
 /// Consumes one binary NUMERIC from `input` and returns it as text, possibly with leading zeros.
@@ -53,7 +54,7 @@ pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
     if let Some((text, _)) = SPECIAL_SIGNS.iter().find(|(_, special)| *special == sign) {
         return Ok((*text).into());
     }
-    if !matches!(sign, POSITIVE | NEGATIVE) || digits.iter().any(|it| *it > 9_999) {
+    if !matches!(sign, POSITIVE | NEGATIVE) || digits.iter().any(|digit| *digit > 9_999) {
         return Err(invalid());
     }
     // A few bytes can claim a huge weight or scale, so bound the text before building it.
@@ -65,11 +66,11 @@ pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
     }
     // Formats the digit for a given power of 10,000. Digits that were not sent are zero.
     let digit = |exponent: i32| {
-        let digit = usize::try_from(weight - exponent).ok().and_then(|it| digits.get(it));
+        let digit = usize::try_from(weight - exponent).ok().and_then(|index| digits.get(index));
         format!("{:04}", digit.unwrap_or(&0))
     };
     let whole: String = (0..=weight.max(0)).rev().map(digit).collect();
-    let fraction: String = (1..=scale.div_ceil(4)).map(|it| digit(-i32::from(it))).collect();
+    let fraction: String = (1..=scale.div_ceil(4)).map(|place| digit(-i32::from(place))).collect();
     let sign = if sign == NEGATIVE { "-" } else { "" };
     Ok(format!("{sign}{whole}.{}", &fraction[..scale.into()]))
 }

@@ -29,8 +29,8 @@ pub(crate) fn unsupported(feature: impl Display) -> SqlError {
 /// Converts an error to its protocol message. `source` is the SQL text that the error's span refers
 /// to; the protocol wants the position in characters, counted from 1.
 pub(crate) fn error_response(severity: &str, error: &SqlError, source: &str) -> ErrorResponse {
-    let prefix = error.span.and_then(|it| source.get(..it.start as usize));
-    let position = prefix.map(|it| (it.chars().count() + 1).to_string());
+    let prefix = error.span.and_then(|span| source.get(..span.start as usize));
+    let position = prefix.map(|prefix| (prefix.chars().count() + 1).to_string());
     // The tags stand for the severity (localized, then untranslated), the SQLSTATE, the message,
     // the hint and the position.
     let fields = [

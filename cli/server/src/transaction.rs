@@ -91,7 +91,7 @@ impl Connection<'_> {
         if self.block().is_none() {
             self.end_transaction();
         }
-        result.map_err(|it| self.record_error(text, it))
+        result.map_err(|error| self.record_error(text, error))
     }
 
     async fn control(&self, control: Control) -> SqlResult<Reply> {
@@ -129,7 +129,7 @@ impl Connection<'_> {
     /// A failed or read-only block is not committed; the cluster gets the statement as it is.
     async fn run_ddl(&mut self, statement: &Statement) -> SqlResult<Reply> {
         let Some(block) =
-            self.block().filter(|it| !it.has_failed && it.modes.read_only != Some(true))
+            self.block().filter(|block| !block.has_failed && block.modes.read_only != Some(true))
         else {
             return self.run_on_cluster(statement).await;
         };
@@ -193,7 +193,7 @@ impl Connection<'_> {
             }
             _ => return,
         };
-        let text = prepared.as_ref().map_or(text, |it| &it.text);
+        let text = prepared.as_ref().map_or(text, |prepared| &prepared.text);
         let shards = cluster.footprint(self.id).statement.len();
         report.add_statement(&mut self.transaction.log, text, shards, reply.traffic.scatters);
     }

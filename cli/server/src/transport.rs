@@ -102,7 +102,7 @@ impl Registry {
     /// Registers a client with a new secret key. Returns `None` if there are too many clients.
     fn add(&self, id: u32) -> Option<Arc<Client>> {
         let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        clients.retain(|it| it.strong_count() > 0);
+        clients.retain(|client| client.strong_count() > 0);
         let secret = RandomState::new().hash_one(id) as i32;
         let client = Arc::new(Client { id, secret, ..Client::default() });
         clients.push(Arc::downgrade(&client));
@@ -246,7 +246,7 @@ impl Reader {
         };
         let mut strings = frame[TAG_BYTES + LENGTH_BYTES..].split_inclusive(|byte| *byte == 0);
         for _ in 0..string_count {
-            let string = strings.next().and_then(|it| it.strip_suffix(&[0]));
+            let string = strings.next().and_then(|string| string.strip_suffix(&[0]));
             crate::types::utf8(string.ok_or_else(|| protocol_error("invalid string in message"))?)?;
         }
         self.decode(&mut frame)

@@ -142,7 +142,7 @@ impl Field {
 
 /// Validates a client's text. Like PostgreSQL, this rejects NUL bytes as well as invalid UTF-8.
 pub(crate) fn utf8(bytes: &[u8]) -> SqlResult<&str> {
-    str::from_utf8(bytes).ok().filter(|it| !it.contains('\0')).ok_or_else(|| {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or_else(|| {
         SqlError::new(
             SqlState::CharacterNotInRepertoire,
             "invalid byte sequence for encoding \"UTF8\"",

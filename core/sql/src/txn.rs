@@ -128,7 +128,7 @@ impl GcHorizon {
     pub(crate) fn for_table(&self, table: &str) -> Timestamp {
         self.feed_cursors
             .get(table)
-            .map_or(self.oldest_snapshot, |it| self.oldest_snapshot.min(*it))
+            .map_or(self.oldest_snapshot, |cursor| self.oldest_snapshot.min(*cursor))
     }
 }
 

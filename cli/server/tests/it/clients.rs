@@ -5,7 +5,8 @@ use shardlab_test_scale::report_skipped;
 use std::process::Command;
 
 fn is_installed(program: &str, args: &[&str]) -> bool {
-    let works = Command::new(program).args(args).output().is_ok_and(|it| it.status.success());
+    let works =
+        Command::new(program).args(args).output().is_ok_and(|output| output.status.success());
     if !works {
         report_skipped(format!("`{program} {}` failed", args.join(" ")));
     }

@@ -90,7 +90,7 @@ impl Client {
                 (b'G', _) => return summary + "copying",
                 (b'D', _) => text.get(6..).unwrap_or("NULL"),
                 (b'C', _) => text.trim_end_matches('\0'),
-                (b'E', _) => text.split('\0').find_map(|it| it.strip_prefix('C')).unwrap(),
+                (b'E', _) => text.split('\0').find_map(|field| field.strip_prefix('C')).unwrap(),
                 (b's', _) => "suspended",
                 _ => continue,
             };

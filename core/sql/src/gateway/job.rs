@@ -470,7 +470,8 @@ impl Job {
     /// Takes the next generated statement: first from the script, then an immediate foreign key
     /// action, and finally, if the transaction is about to commit, a deferred check.
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
-        txn.deferred_checks.extend(self.foreign_key_actions.extract_if(.., |it| it.is_deferred));
+        txn.deferred_checks
+            .extend(self.foreign_key_actions.extract_if(.., |action| action.is_deferred));
         let immediate = self.script.pop().or_else(|| self.foreign_key_actions.pop());
         immediate.or_else(|| txn.deferred_checks.pop_if(|_| !txn.in_block))
     }

@@ -46,7 +46,7 @@ impl Traffic {
     pub(super) fn record_requests(&mut self, requests: &ShardRequests) {
         self.rounds += u64::from(!requests.is_empty());
         self.prepared_shards +=
-            requests.iter().filter(|(_, it)| matches!(it, ShardRequest::Prepare)).count();
+            requests.iter().filter(|(_, request)| matches!(request, ShardRequest::Prepare)).count();
         requests.iter().for_each(|(_, request)| self.record_message(request.size()));
     }
 

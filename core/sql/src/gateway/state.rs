@@ -174,7 +174,7 @@ impl SessionContext<'_> {
             // `plan_next_part` takes care of writing CTEs, except in a statement that is wrapped in
             // another.
             _ if self.session.txn.compound.is_none()
-                && statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) =>
+                && statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) =>
             {
                 unsupported("EXPLAIN and ON SHARD do not support data-modifying WITH queries")
             }
@@ -183,19 +183,19 @@ impl SessionContext<'_> {
                 self.plan_query(&query, explain)
             }
             Statement::Query(query) => self.plan_query(query, explain),
-            _ if explain.is_some_and(|it| it.analyze) => {
+            _ if explain.is_some_and(|options| options.analyze) => {
                 unsupported("EXPLAIN ANALYZE supports only queries")
             }
             Statement::Update(update) => {
-                self.with_ctes(&update.with, |it| it.plan_update(update, explain))
+                self.with_ctes(&update.with, |cx| cx.plan_update(update, explain))
             }
             Statement::Delete(delete) => {
-                self.with_ctes(&delete.with, |it| it.plan_delete(delete, explain))
+                self.with_ctes(&delete.with, |cx| cx.plan_delete(delete, explain))
             }
             _ if explain.is_some() => {
                 unsupported("EXPLAIN supports only queries, UPDATE and DELETE")
             }
-            Statement::Insert(insert) => self.with_ctes(&insert.with, |it| it.plan_insert(insert)),
+            Statement::Insert(insert) => self.with_ctes(&insert.with, |cx| cx.plan_insert(insert)),
             Statement::CreateTable(_)
             | Statement::AlterTable(_)
             | Statement::DefineSequence(_)

@@ -76,8 +76,10 @@ impl MetadataService {
     /// certifier and the schema lock. Within a Raft term, a transaction that has stopped being live
     /// never becomes live again.
     pub(super) fn expire_txns(&mut self, now: Time) {
-        let unreported_from = self.current_reports(now).map(|it| it.live.unreported_from).min();
-        let reported = self.current_reports(now).flat_map(|it| it.live.reported.iter().copied());
+        let unreported_from =
+            self.current_reports(now).map(|report| report.live.unreported_from).min();
+        let reported =
+            self.current_reports(now).flat_map(|report| report.live.reported.iter().copied());
         self.live = LiveTxns {
             unreported_from: unreported_from.unwrap_or(self.clock).max(self.live.unreported_from),
             reported: reported

@@ -313,7 +313,7 @@ impl MetadataService {
 
     /// The oldest versions that a live transaction, a stale read or a change feed may still need.
     pub(crate) fn gc_horizon(&self, now: Time) -> GcHorizon {
-        let stale_snapshots = self.current_reports(now).filter_map(|it| it.stale_snapshot);
+        let stale_snapshots = self.current_reports(now).filter_map(|report| report.stale_snapshot);
         let mut horizon = GcHorizon {
             oldest_snapshot: stale_snapshots.fold(self.live.oldest(), Ord::min),
             ..GcHorizon::default()

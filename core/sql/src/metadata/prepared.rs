@@ -87,7 +87,8 @@ impl MetadataService {
     /// counts as gone already.
     pub(super) fn decide_prepared(&mut self, name: &str, commit: bool) -> SqlResult<DecidedTxn> {
         let registration = self.durable_mut().prepared.get_mut(name);
-        let Some(registration) = registration.filter(|it| it.decision != Some(!commit)) else {
+        let Some(registration) = registration.filter(|entry| entry.decision != Some(!commit))
+        else {
             let message = format!("prepared transaction with identifier \"{name}\" does not exist");
             return Err(SqlError::new(SqlState::UndefinedObject, message));
         };
@@ -96,7 +97,7 @@ impl MetadataService {
     }
 
     pub(super) fn forget_prepared(&mut self, txn: TxnId) {
-        self.durable_mut().prepared.retain(|_, it| it.id() != txn);
+        self.durable_mut().prepared.retain(|_, registration| registration.id() != txn);
         self.ssi.abort(txn, &mut self.clock);
     }
 }

@@ -151,12 +151,14 @@ impl MetadataService {
         durable.catalog = Rc::clone(catalog);
         durable.schema_lock = SchemaLock { latest: txn, held_since: None, last_committed: txn };
         // Forget the counters and cursors of the objects that were dropped.
-        durable.sequence_states.retain(|id, _| catalog.sequences.values().any(|it| it.id == *id));
+        durable
+            .sequence_states
+            .retain(|id, _| catalog.sequences.values().any(|sequence| sequence.id == *id));
         Rc::make_mut(&mut durable.setval_times)
             .retain(|id, _| durable.sequence_states.contains_key(id));
         durable
             .row_ids
-            .retain(|table, _| catalog.tables.values().any(|it| it.created_at == *table));
+            .retain(|table, _| catalog.tables.values().any(|current| current.created_at == *table));
         durable.feed_cursors.retain(|name, _| catalog.feeds.contains_key(name));
         Ok(())
     }

@@ -36,7 +36,7 @@ impl MetadataService {
         sequence: &Sequence,
         update: SequenceUpdate,
     ) -> SqlResult<MetadataResponse> {
-        if !self.durable.catalog.sequences.values().any(|it| **it == *sequence) {
+        if !self.durable.catalog.sequences.values().any(|current| **current == *sequence) {
             return if matches!(update, SequenceUpdate::Release { .. }) {
                 Ok(MetadataResponse::Done)
             } else {

@@ -107,8 +107,9 @@ fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
             LogicalOp::Scan(table) => {
                 // A condition with a subquery does not compile. Dropping it is safe: it only widens
                 // the lock.
-                let predicates =
-                    conditions.iter().filter_map(|it| compile_scalar(it, &input.columns).ok());
+                let predicates = conditions
+                    .iter()
+                    .filter_map(|condition| compile_scalar(condition, &input.columns).ok());
                 locks.push(lock(&table.name, predicates.collect()));
             }
             _ => collect_locks(input, locks),
@@ -180,7 +181,7 @@ impl SsiTracker {
     /// failure; `None` if it must keep waiting.
     pub(super) fn safe_snapshot(&self, txn_id: TxnId) -> SqlResult<Option<Timestamp>> {
         let deferred = self.deferred.get(&txn_id).ok_or_else(unknown_txn)?;
-        let is_safe = self.active_writers().iter().all(|it| !deferred.writers.contains(it));
+        let is_safe = self.active_writers().iter().all(|writer| !deferred.writers.contains(writer));
         Ok(is_safe.then_some(deferred.snapshot))
     }
 
@@ -188,15 +189,15 @@ impl SsiTracker {
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
         self.txns
             .iter()
-            .filter(|(_, it)| it.commit_ts.is_none() && !it.read_only)
+            .filter(|(_, txn)| txn.commit_ts.is_none() && !txn.read_only)
             .map(|(txn_id, _)| *txn_id)
             .collect()
     }
 
     /// Returns the commit timestamps of the transaction's committed out-conflicts.
     pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<Timestamp> {
-        let out_conflicts = self.txns.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
-        out_conflicts.iter().filter_map(|it| self.txns.get(it)?.earliest_commit()).collect()
+        let out_conflicts = self.txns.get(&txn_id).map_or(&[][..], |txn| &txn.out_conflicts);
+        out_conflicts.iter().filter_map(|writer| self.txns.get(writer)?.earliest_commit()).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
@@ -353,7 +354,9 @@ impl SsiTracker {
         // A deferred snapshot is unsafe if it misses this transaction but sees one that must
         // serialize after it. It then starts over.
         let (out_commits, writers) = (self.out_conflict_commits(txn_id), self.active_writers());
-        for deferred in self.deferred.values_mut().filter(|it| it.writers.contains(&txn_id)) {
+        for deferred in
+            self.deferred.values_mut().filter(|deferred| deferred.writers.contains(&txn_id))
+        {
             if out_commits.iter().any(|commit| *commit <= deferred.snapshot) {
                 *deferred = DeferredSnapshot { snapshot: now, writers: writers.clone() };
             }
@@ -380,11 +383,11 @@ impl SsiTracker {
             *clock = certified_at.commit_deadline().max(*clock);
             // A prepared transaction cannot fail to commit.
             let _ = self.commit(txn_id, *clock);
-        } else if self.txns.get(&txn_id).is_some_and(|it| it.commit_ts.is_none()) {
+        } else if self.txns.get(&txn_id).is_some_and(|txn| txn.commit_ts.is_none()) {
             self.txns.remove(&txn_id);
             for txn in self.txns.values_mut() {
-                txn.in_conflicts.retain(|it| *it != txn_id);
-                txn.out_conflicts.retain(|it| *it != txn_id);
+                txn.in_conflicts.retain(|reader| *reader != txn_id);
+                txn.out_conflicts.retain(|writer| *writer != txn_id);
             }
             self.collect_garbage();
         }

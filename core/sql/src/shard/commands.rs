@@ -257,7 +257,7 @@ impl ShardStore {
     ) -> ShardResponse {
         let mut statuses: Vec<LockStatus> = Vec::with_capacity(locks.len());
         for lock in locks {
-            if wait && statuses.last().is_some_and(|it| !it.blockers.is_empty()) {
+            if wait && statuses.last().is_some_and(|status| !status.blockers.is_empty()) {
                 break;
             }
             statuses.push(self.lock(context, lock, wait, effects));
@@ -375,7 +375,8 @@ impl ShardStore {
         let mut row_counts = self.row_counts(txn.tables());
         for (table, count) in &mut row_counts.tables {
             for (row_id, write) in txn.writes(table) {
-                let exists = self.partition(table).is_some_and(|it| it.row(row_id).is_some());
+                let exists =
+                    self.partition(table).is_some_and(|partition| partition.row(row_id).is_some());
                 *count = *count + u64::from(write.row().is_some()) - u64::from(exists);
             }
         }
@@ -421,8 +422,9 @@ impl ShardStore {
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
         for table in txn.tables() {
             for (row_id, write) in txn.writes(table) {
-                let before =
-                    self.partition_mut(table).and_then(|it| it.replace(row_id, write.row()));
+                let before = self
+                    .partition_mut(table)
+                    .and_then(|partition| partition.replace(row_id, write.row()));
                 self.state.last_seq += 1;
                 let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
                 let change = Rc::new(Change { seq, timestamp, table, row_id, before, after });
@@ -445,7 +447,8 @@ impl ShardStore {
         self.prune_absent_columns();
         for (table, rows) in &txn.imported {
             effects.rows_processed +=
-                self.partition_mut(table).map_or(0, |it| it.load(rows.values())) as u64;
+                self.partition_mut(table).map_or(0, |partition| partition.load(rows.values()))
+                    as u64;
         }
     }
 }

@@ -53,7 +53,10 @@ impl ShardRequest {
         match self {
             Self::Run { fragment, inputs, .. } => {
                 visit_constants(fragment, visit);
-                inputs.iter().flat_map(|(_, it)| it.rows()).for_each(|row| visit(None, row));
+                inputs
+                    .iter()
+                    .flat_map(|(_, output)| output.rows())
+                    .for_each(|row| visit(None, row));
             }
             Self::Modify(modification) => visit_constants(&modification.fragment, visit),
             Self::Probe { keys, .. } => keys.iter().for_each(|key| visit(None, key)),
@@ -66,7 +69,7 @@ impl ShardRequest {
             }
             Self::Write { writes, .. } | Self::Import(writes) => {
                 for write in writes {
-                    let rows = write.rows.iter().filter_map(|(_, it)| it.row());
+                    let rows = write.rows.iter().filter_map(|(_, new)| new.row());
                     rows.for_each(|row| visit(Some(&write.table), row));
                 }
             }
@@ -94,8 +97,8 @@ impl ShardResponse {
                 rows.iter().for_each(|row| visit(None, row));
             }
             Self::PartialAggregates(block) => block.rows().for_each(|row| visit(None, row)),
-            Self::Probed(rows) => rows.iter().for_each(|it| visit(None, &it.row)),
-            Self::Changes(changes) => changes.iter().for_each(|it| it.visit_values(visit)),
+            Self::Probed(rows) => rows.iter().for_each(|probed| visit(None, &probed.row)),
+            Self::Changes(changes) => changes.iter().for_each(|change| change.visit_values(visit)),
             Self::Receipt(receipt) => {
                 let returned = receipt.returned.iter().map(|(_, row)| row);
                 returned.chain(&receipt.images).for_each(|row| visit(None, row));
@@ -108,7 +111,7 @@ impl ShardResponse {
 impl TransferBatch {
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
         self.rows.iter().for_each(|(table, row)| visit(Some(table), row));
-        self.changes.iter().for_each(|it| it.visit_values(visit));
+        self.changes.iter().for_each(|change| change.visit_values(visit));
     }
 }
 
@@ -118,6 +121,6 @@ impl ShardStore {
         for (table, partition) in self.partitions() {
             partition.rows().for_each(|row| visit(Some(table), row));
         }
-        self.changes().for_each(|it| it.visit_values(visit));
+        self.changes().for_each(|change| change.visit_values(visit));
     }
 }

@@ -89,7 +89,7 @@ impl ShardTxn {
     /// Builds the table's entry in `overlays`, if the transaction has written enough rows to it.
     pub(super) fn cache_overlay(&mut self, table: &Rc<Table>) {
         let name = table.name.as_str();
-        if self.intents.get(name).is_some_and(|it| it.len() >= MIN_CACHED_INTENTS)
+        if self.intents.get(name).is_some_and(|chains| chains.len() >= MIN_CACHED_INTENTS)
             && !self.overlays.contains_key(name)
         {
             let mut overlay = Overlay::new(table);
@@ -165,7 +165,7 @@ impl ShardTxn {
     /// The simulated size of this state.
     pub(super) fn bytes(&self) -> u64 {
         let intents =
-            self.tables().flat_map(|table| self.writes(table)).filter_map(|(_, it)| it.row());
+            self.tables().flat_map(|table| self.writes(table)).filter_map(|(_, write)| write.row());
         let imported = self.imported.values().flat_map(BTreeMap::values);
         let staged =
             self.staged_schema.iter().flat_map(|staged| &staged.ops).flat_map(SchemaOp::rows);

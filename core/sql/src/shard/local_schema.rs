@@ -51,7 +51,7 @@ fn accesses(request: &ShardRequest, table: &str) -> bool {
     match request {
         ShardRequest::Run { fragment, .. } => scans(fragment),
         ShardRequest::Modify(modification) => scans(&modification.fragment),
-        ShardRequest::Write { writes, .. } => writes.iter().any(|it| *it.table == *table),
+        ShardRequest::Write { writes, .. } => writes.iter().any(|write| *write.table == *table),
         _ => false,
     }
 }
@@ -95,7 +95,8 @@ impl ShardStore {
     pub(super) fn prune_absent_columns(&mut self) {
         self.state.absent_columns.retain(|name, _| {
             let partition = self.partitions.get(name.table.as_str());
-            partition.is_some_and(|it| it.table().column_position(&name.column).is_some())
+            partition
+                .is_some_and(|partition| partition.table().column_position(&name.column).is_some())
         });
     }
 }

@@ -78,7 +78,7 @@ impl Modification {
             let input = [write.row().map_or(old, |new| new), joined].concat();
             let meter = context.settings.meter_within(memory);
             let executor = Executor::scalar(context.settings.dialect, &meter);
-            let values = exprs.iter().map(|it| executor.evaluate(it, &input));
+            let values = exprs.iter().map(|expr| executor.evaluate(expr, &input));
             let returned = values.collect::<SqlResult<Row>>()?;
             memory.charge(row_bytes(&returned))?;
             receipt.returned.push((self.row_id(row), returned));

@@ -163,7 +163,7 @@ impl TablePartition {
             self.bytes = self.children.all().map(|child| child.bytes).sum();
         }
         let indexes = table.indexes.iter().map(|index| {
-            let old = self.table.indexes.iter().position(|it| it == index);
+            let old = self.table.indexes.iter().position(|existing| existing == index);
             if let Some(old) = old.and_then(|position| self.indexes.get_mut(position)) {
                 return core::mem::take(old);
             }
@@ -203,8 +203,10 @@ impl TablePartition {
         low: Option<&Value>,
         high: Option<&'p Value>,
     ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
-        let children =
-            self.children.range(time_range).map(|it| it.own_index_range(index, prefix, low, high));
+        let children = self
+            .children
+            .range(time_range)
+            .map(|child| child.own_index_range(index, prefix, low, high));
         let children = children.collect::<SqlResult<Vec<_>>>()?;
         Ok(self.own_index_range(index, prefix, low, high)?.chain(children.into_iter().flatten()))
     }

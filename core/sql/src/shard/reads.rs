@@ -113,7 +113,7 @@ impl ShardStore {
     fn images<'s>(&'s self, txn: &'s ShardTxn, table: &str) -> impl Iterator<Item = &'s Row> {
         let partition = self.partition(table);
         txn.writes(table).flat_map(move |(row_id, write)| {
-            partition.and_then(|it| it.row(row_id)).into_iter().chain(write.row())
+            partition.and_then(|partition| partition.row(row_id)).into_iter().chain(write.row())
         })
     }
 
@@ -167,7 +167,7 @@ impl ShardStore {
             ShardRequest::Changes { table, after } => {
                 let changes = self
                     .changes_after(table, *after)
-                    .take_while(|it| it.timestamp <= context.snapshot);
+                    .take_while(|change| change.timestamp <= context.snapshot);
                 Ok(ShardResponse::Changes(changes.cloned().collect()))
             }
             ShardRequest::Export { relocation, from_row_id } => {
@@ -184,8 +184,8 @@ impl ShardStore {
             (_, ShardRequest::Probe { keys, .. }) => keys.len() as u64,
             (_, ShardRequest::Verify { relocations, .. }) => relocations
                 .iter()
-                .filter_map(|it| self.partition(&it.source.name))
-                .map(|it| it.len() as u64)
+                .filter_map(|relocation| self.partition(&relocation.source.name))
+                .map(|partition| partition.len() as u64)
                 .sum(),
             _ => meter.rows_processed(),
         };
@@ -433,8 +433,11 @@ impl ShardStore {
     ) -> Option<ConcurrentChange> {
         let (_, latest) =
             self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot).last()?;
-        let is_overwritten =
-            self.state.active.get(&context.txn.id).is_some_and(|it| it.has_written(table, row_id));
+        let is_overwritten = self
+            .state
+            .active
+            .get(&context.txn.id)
+            .is_some_and(|txn| txn.has_written(table, row_id));
         (!is_overwritten).then_some(match latest.after {
             RowWrite::Put(_) => ConcurrentChange::Updated,
             RowWrite::Delete => ConcurrentChange::Deleted,

@@ -107,7 +107,9 @@ impl ShardStore {
         shard: usize,
     ) -> SqlResult<ShardResponse> {
         let mut sum = 0_u64;
-        for relocation in relocations.iter().filter(|it| shard < it.shards_to_read()) {
+        for relocation in
+            relocations.iter().filter(|relocation| shard < relocation.shards_to_read())
+        {
             self.with_table(context, &relocation.source.name, context.snapshot, |view| {
                 view.scan(&mut |row| {
                     for copy in relocation.copies(row) {

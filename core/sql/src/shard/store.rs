@@ -106,7 +106,7 @@ impl ShardStore {
 
     /// The transactions that have locks or intents here.
     pub fn active_txns(&self) -> impl Iterator<Item = &TxnRef> {
-        self.state.active.values().map(|it| &it.txn)
+        self.state.active.values().map(|active| &active.txn)
     }
 
     #[must_use]
@@ -197,31 +197,31 @@ impl ShardStore {
                 0
             }
             SchemaOp::Load { table, rows } => {
-                self.partition_mut(table).map_or(0, |it| it.load(rows))
+                self.partition_mut(table).map_or(0, |partition| partition.load(rows))
             }
-            SchemaOp::AddColumns(table, values) => {
-                self.partition_mut(&table.name).map_or(0, |it| it.add_columns(table, values))
-            }
+            SchemaOp::AddColumns(table, values) => self
+                .partition_mut(&table.name)
+                .map_or(0, |partition| partition.add_columns(table, values)),
             SchemaOp::Reserve(name) => {
                 self.state.absent_columns.insert(name.clone(), Absence::Reserved);
                 0
             }
-            SchemaOp::Prune { table, shard, shard_count } => {
-                self.partition_mut(table).map_or(0, |it| it.prune(*shard, *shard_count))
-            }
+            SchemaOp::Prune { table, shard, shard_count } => self
+                .partition_mut(table)
+                .map_or(0, |partition| partition.prune(*shard, *shard_count)),
         }
     }
 
     #[must_use]
     pub fn row_count(&self) -> u64 {
-        self.partitions.values().map(|it| it.len() as u64).sum()
+        self.partitions.values().map(|partition| partition.len() as u64).sum()
     }
 
     /// Simulated size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let rows: u64 = self.partitions.values().map(|it| it.bytes).sum();
-        rows + self.changes().map(|it| it.bytes()).sum::<u64>() + self.state.bytes()
+        let rows: u64 = self.partitions.values().map(|partition| partition.bytes).sum();
+        rows + self.changes().map(|change| change.bytes()).sum::<u64>() + self.state.bytes()
     }
 
     /// A cheap fingerprint for comparing replicas.

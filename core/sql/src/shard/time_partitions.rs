@@ -28,9 +28,9 @@ fn child_schema(table: &Table) -> Rc<Table> {
 
 /// The range of partitions that may hold a row which satisfies `conditions`.
 pub(super) fn prune(table: &Table, conditions: &[PhysicalExpr]) -> Range<i64> {
-    table
-        .time_partitions
-        .map_or(ALL_PARTITIONS, |it| it.prune(&ColumnSlot::Local(it.column), conditions))
+    table.time_partitions.map_or(ALL_PARTITIONS, |partitions| {
+        partitions.prune(&ColumnSlot::Local(partitions.column), conditions)
+    })
 }
 
 impl Children {

@@ -92,7 +92,7 @@ impl TransferBatch {
     pub fn bytes(&self) -> u64 {
         let rows: u64 = self.rows.iter().map(|(_, row)| row_bytes(row)).sum();
         let tables = self.schema.as_ref().map_or(0, Vec::len) as u64;
-        ITEM_BYTES * tables + rows + self.changes.iter().map(|it| it.bytes()).sum::<u64>()
+        ITEM_BYTES * tables + rows + self.changes.iter().map(|change| change.bytes()).sum::<u64>()
     }
 }
 
@@ -115,7 +115,9 @@ impl ShardStore {
         let has_current_schema = cursor.schema_version == Some(state.schema_version);
         let has_missed_changes = state.collected_seq > copied_seq;
         if !has_current_schema || has_missed_changes {
-            batch.schema = Some(self.partitions.values().map(|it| Rc::clone(it.table())).collect());
+            batch.schema = Some(
+                self.partitions.values().map(|partition| Rc::clone(partition.table())).collect(),
+            );
             cursor = TransferCursor {
                 schema_version: Some(state.schema_version),
                 scan_seq: state.last_seq,
@@ -161,8 +163,8 @@ impl ShardStore {
     /// it is complete.
     fn changes_into(&self, batch: &mut TransferBatch, after_seq: u64, max_bytes: u64) -> u64 {
         let mut changes: Vec<&Rc<Change>> =
-            self.changes().filter(|it| it.seq > after_seq).collect();
-        changes.sort_by_key(|it| it.seq);
+            self.changes().filter(|change| change.seq > after_seq).collect();
+        changes.sort_by_key(|change| change.seq);
         let mut bytes = 0;
         for change in changes {
             if bytes > max_bytes {
@@ -217,7 +219,9 @@ impl ShardStore {
     /// An order-independent checksum of the latest rows.
     #[must_use]
     pub fn checksum(&self) -> u64 {
-        let rows = self.partitions().flat_map(|(table, it)| it.rows().map(move |row| (table, row)));
+        let rows = self
+            .partitions()
+            .flat_map(|(table, partition)| partition.rows().map(move |row| (table, row)));
         rows.fold(0, |sum, row| sum.wrapping_add(StableHasher::of(&row)))
     }
 }

@@ -325,10 +325,13 @@ impl ShardRequest {
     #[must_use]
     pub fn size(&self) -> WireSize {
         match self {
-            Self::Run { inputs, .. } => WireSize::of(inputs.iter().flat_map(|(_, it)| it.rows())),
+            Self::Run { inputs, .. } => {
+                WireSize::of(inputs.iter().flat_map(|(_, output)| output.rows()))
+            }
             Self::Probe { keys, .. } => WireSize::of(keys),
             Self::Write { writes, .. } | Self::Import(writes) => {
-                let rows = writes.iter().flat_map(|it| &it.rows).map(|(_, write)| write.row());
+                let rows =
+                    writes.iter().flat_map(|write| &write.rows).map(|(_, write)| write.row());
                 let deletions = rows.clone().filter(Option::is_none).count() as u64;
                 let size = WireSize::of(rows.flatten());
                 WireSize { bytes: size.bytes + ITEM_BYTES * deletions, ..size }
@@ -346,8 +349,10 @@ impl ShardResponse {
         match self {
             Self::Rows(rows) | Self::Page { rows, .. } => WireSize::of(rows),
             Self::PartialAggregates(block) => WireSize::of(block.rows()),
-            Self::Probed(rows) => WireSize::of(rows.iter().map(|it| &it.row)),
-            Self::Changes(changes) => WireSize::of(changes.iter().flat_map(|it| it.images())),
+            Self::Probed(rows) => WireSize::of(rows.iter().map(|probed| &probed.row)),
+            Self::Changes(changes) => {
+                WireSize::of(changes.iter().flat_map(|change| change.images()))
+            }
             Self::Receipt(receipt) => {
                 WireSize::of(receipt.returned.iter().map(|(_, row)| row).chain(&receipt.images))
             }

@@ -13,7 +13,7 @@ fn with_feed() -> Cluster {
 /// The operation and the images of each new change.
 fn fetch(cluster: &mut Cluster) -> Vec<String> {
     let changes = rows(cluster, "fetch changes from f");
-    changes.iter().filter_map(|it| it.splitn(3, '|').last()).map(String::from).collect()
+    changes.iter().filter_map(|change| change.splitn(3, '|').last()).map(String::from).collect()
 }
 
 fn retained_versions(cluster: &Cluster) -> usize {
@@ -98,7 +98,9 @@ fn versions_are_kept_until_the_oldest_snapshot_ends() {
     assert_eq!(retained_versions(&cluster), 6);
     for (session, sum, remaining) in [(1, 0, 3), (2, 3, 0)] {
         let read = start(&mut cluster, session, "select sum(n) from t");
-        assert!(matches!(read, Progress::Done(Ok(it)) if it.rows[0][0] == Value::Integer(sum)));
+        assert!(
+            matches!(read, Progress::Done(Ok(reply)) if reply.rows[0][0] == Value::Integer(sum))
+        );
         start(&mut cluster, session, "commit");
         // An in-process cluster collects garbage after each write statement.
         reply(&mut cluster, "delete from t where id = 99");

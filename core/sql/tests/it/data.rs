@@ -63,7 +63,9 @@ fn approx_count_distinct_is_accurate_for_any_shard_count() {
         assert!(reply(&mut sharded_cluster, query).traffic.bytes < 7 * 4_200);
         // The tolerance of 5 % is three standard errors of the sketch.
         assert!(
-            single_shard_result[0].parse::<u32>().is_ok_and(|it| it.abs_diff(count) <= count / 20),
+            single_shard_result[0]
+                .parse::<u32>()
+                .is_ok_and(|estimate| estimate.abs_diff(count) <= count / 20),
             "{single_shard_result:?} for {count}"
         );
     }

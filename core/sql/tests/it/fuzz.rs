@@ -131,10 +131,10 @@ fn mutated_writes_do_not_panic() {
         let mut generator = typed::StatementGenerator::new(seed);
         let mut cluster = cluster(5, "set semi_join = on; set eager_aggregate = on");
         typed::TABLES
-            .map(|it| generator.setup_statements(it))
+            .map(|table| generator.setup_statements(table))
             .concat()
             .iter()
-            .for_each(|it| drop(cluster.run(it)));
+            .for_each(|statement| drop(cluster.run(statement)));
         for iteration in 0..40 {
             let text = match iteration % 4 {
                 0 => format!(
@@ -195,7 +195,8 @@ fn mutated_ddl_does_not_panic() {
         "fetch changes from f after '1.4294967295'",
         "drop changefeed f",
     ];
-    let vocabulary: Vec<&str> = statements.iter().flat_map(|it| it.split(' ')).collect();
+    let vocabulary: Vec<&str> =
+        statements.iter().flat_map(|statement| statement.split(' ')).collect();
     let (mut rng, mut accepted) = (Rng::derive(16, 1), 0);
     let mut random_index = |count: usize| rng.below(count as u64) as usize;
     for _ in 0..input_count() / 20 {

@@ -16,10 +16,10 @@ fn schema_import_keeps_hash_function_or_warns() {
         { "vindexes": { "x": { "type": "xxhash" } }, "tables": { "d": { "column_vindexes": [{ "column": "k", "name": "x" }] } } }"#,
     );
     let using_clauses: Vec<&str> =
-        imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
+        imported.sql.lines().filter_map(|line| line.strip_prefix(") shard by hash (k)")).collect();
     assert_eq!(using_clauses, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
     // Only table `c`, on line 4 and with a `jsonb` key, cannot keep its hash function.
-    assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
+    assert_eq!(imported.warnings.iter().map(|warning| warning.line).collect::<Vec<_>>(), [4]);
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn adding_a_ring_shard_moves_keys_only_to_that_shard() {
     // Growing from 8 to 9 shards should move about a ninth of the keys, all to shard index 8.
     let (before, after) = (ShardingRule::ring(8), ShardingRule::ring(9));
     let moves = (0..9_000)
-        .map(|it| [Value::Integer(it)])
-        .map(|it| (before.shard(&it, 8), after.shard(&it, 9)));
+        .map(|id| [Value::Integer(id)])
+        .map(|key| (before.shard(&key, 8), after.shard(&key, 9)));
     let moves: Vec<_> = moves.filter(|(from, to)| from != to).collect();
     assert!(moves.iter().all(|(_, to)| *to == 8));
     assert!((750..1_250).contains(&moves.len()), "{}", moves.len());

@@ -71,7 +71,10 @@ fn rechecks_agree_with_locking_through_the_gateway() {
                 let result = cluster.resume_next_blocked().expect(second).result;
                 (result.expect(second).rows, rows(&mut cluster, "select * from t order by id"))
             });
-            assert!(results.iter().all(|it| *it == results[0]), "{first}; {second}: {results:?}");
+            assert!(
+                results.iter().all(|result| *result == results[0]),
+                "{first}; {second}: {results:?}"
+            );
         }
     }
 }

@@ -114,7 +114,7 @@ fn resharding_under_writes_preserves_results() {
         let (mut trial, mut splits) = (Trial::new(seed, sharding), split_statements(sharding));
         while !splits.is_empty() {
             let split = trial.generator.choose(&splits);
-            splits.retain(|it| *it != split);
+            splits.retain(|other| *other != split);
             trial.reshard_under_writes(&split);
             trial.compare_queries();
         }

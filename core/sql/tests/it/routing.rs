@@ -119,7 +119,7 @@ fn disabling_scatter_affects_only_that_session() {
     {
         assert_eq!(shop.run(text).expect_err(text).message, SCATTER_DISABLED_MESSAGE);
         assert!(
-            matches!(start(&mut shop, /* session */ 1, text), Progress::Done(Ok(it)) if it.traffic.scatters)
+            matches!(start(&mut shop, /* session */ 1, text), Progress::Done(Ok(reply)) if reply.traffic.scatters)
         );
     }
     // With a global index, a delete by age no longer counts as a scatter.

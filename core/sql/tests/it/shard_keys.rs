@@ -162,8 +162,8 @@ fn eager_aggregation_and_semi_join_transfer_fewer_rows() {
         ("semi_join", "select count(*) from t where exists (select 1 from o where o.n = t.n)"),
         ("semi_join", "select count(*) from t where not exists (select 1 from o where o.n = t.n)"),
     ] {
-        let [off, on] =
-            ["off", "on"].map(|it| reply(&mut cluster, &format!("set {option} = {it}; {sql}")));
+        let [off, on] = ["off", "on"]
+            .map(|value| reply(&mut cluster, &format!("set {option} = {value}; {sql}")));
         assert_eq!(off.rows, on.rows, "{sql}");
         assert!(
             on.traffic.rows * 3 < off.traffic.rows,

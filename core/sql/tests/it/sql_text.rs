@@ -139,8 +139,8 @@ fn requoting_preserves_results() {
     assert!(!rewritten.contains('"'), "{rewritten}");
     let rows = |text: &str| {
         let mut cluster = shardlab_sql::Cluster::new(shardlab_sql::Settings::default());
-        let replies = cluster.run(text).unwrap_or_else(|it| panic!("{}", it.render(text)));
-        replies.last().map(|it| it.rows.clone())
+        let replies = cluster.run(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
+        replies.last().map(|reply| reply.rows.clone())
     };
     assert_eq!(rows(text), rows(&rewritten));
 }

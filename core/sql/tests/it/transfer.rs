@@ -50,7 +50,7 @@ fn assert_is_copy(copy: &ShardStore, source: &ShardStore, seed: u64) {
         assert!(copied.rows().eq(original.rows()), "seed {seed}: rows of {name}");
     }
     for change in source.changes() {
-        assert!(copy.changes().any(|it| it == change), "seed {seed}: {change:?}");
+        assert!(copy.changes().any(|copied| copied == change), "seed {seed}: {change:?}");
     }
 }
 

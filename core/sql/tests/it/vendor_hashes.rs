@@ -8,15 +8,17 @@ use shardlab_sql_import::import_schema;
 #[test]
 fn keys_land_on_their_recorded_shards() {
     let mut cluster = Cluster::new(Settings::default());
-    for line in include_str!("vendor_hashes.txt").lines().filter(|it| !it.starts_with('#')) {
+    for line in include_str!("vendor_hashes.txt").lines().filter(|line| !line.starts_with('#')) {
         let fields: Vec<&str> = line.split('|').collect();
         let [keyword, types, key, shard] = fields[..] else { panic!("{line}") };
-        let (_, vendor) = VendorHash::ALL.into_iter().find(|it| it.0 == keyword).expect(line);
+        let (_, vendor) =
+            VendorHash::ALL.into_iter().find(|(name, _)| *name == keyword).expect(line);
         let literals = key.split(',').zip(types.split(','));
         let literals: Vec<_> = literals.map(|(value, name)| format!("'{value}'::{name}")).collect();
         let query = format!("select {}", literals.join(", ")).replace("'NULL'", "null");
         let reply = cluster.run(&query).expect(line).remove(0);
-        let types = reply.column_types.iter().map(|it| vendor.key_type(*it).expect(line));
+        let types =
+            reply.column_types.iter().map(|data_type| vendor.key_type(*data_type).expect(line));
         let rule = ShardingRule::Vendor(vendor, types.collect());
         // A result pads CHAR(n), which is stored without its padding.
         let key = reply.rows[0].iter().zip(&reply.column_types);
@@ -43,5 +45,5 @@ fn imported_composite_key_routes_only_when_complete() {
         assert_eq!((reply.rows.len(), reply.traffic.scatters), expected, "{filter}");
     }
     let refused = cluster.run("alter table t shard by hash (a, b) using mongodb");
-    assert!(refused.is_err_and(|it| it.message.contains("single-column")));
+    assert!(refused.is_err_and(|error| error.message.contains("single-column")));
 }

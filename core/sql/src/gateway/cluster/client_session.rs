@@ -104,7 +104,7 @@ impl Cluster {
     /// because DDL would have to wait for it.
     pub(super) fn drop_orphaned_tables(&mut self) {
         if self.orphaned_tables.is_empty()
-            || self.gateway.sessions.values().any(|it| it.txn.id.is_some())
+            || self.gateway.sessions.values().any(|session| session.txn.id.is_some())
         {
             return;
         }

@@ -147,9 +147,12 @@ impl Cluster {
     /// Whether no transaction is open or prepared.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.gateway.sessions.values().all(|it| !it.txn.in_block && it.txn.id.is_none())
+        self.gateway
+            .sessions
+            .values()
+            .all(|session| !session.txn.in_block && session.txn.id.is_none())
             && self.service.durable().prepared_names().next().is_none()
-            && self.shards.iter().all(|it| it.active_txns().next().is_none())
+            && self.shards.iter().all(|store| store.active_txns().next().is_none())
     }
 
     /// Runs a script in session 0, stopping at the first error.
@@ -249,13 +252,13 @@ impl Cluster {
     /// Whether any shard cannot answer its request yet. The whole round is then held back.
     fn must_wait(&self, round: &Round) -> bool {
         round.shards.iter().any(|(shard, request)| {
-            self.shards.get(*shard).is_some_and(|it| it.must_wait(&round.context, request))
+            self.shards.get(*shard).is_some_and(|store| store.must_wait(&round.context, request))
         })
     }
 
     fn deliver(&mut self, round: &Round) -> Responses {
         let metadata =
-            round.metadata.iter().map(|it| self.service.handle(it, Time::ZERO)).collect();
+            round.metadata.iter().map(|request| self.service.handle(request, Time::ZERO)).collect();
         // Resharding may just have asked for another shard.
         self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
         let shards = round
@@ -298,7 +301,7 @@ impl Cluster {
             Time::ZERO,
         );
         let horizon = self.service.gc_horizon(Time::ZERO);
-        for store in self.shards.iter_mut().filter(|it| it.has_garbage(&horizon)) {
+        for store in self.shards.iter_mut().filter(|store| store.has_garbage(&horizon)) {
             store.collect_garbage(&horizon);
         }
     }

@@ -115,8 +115,10 @@ impl Cursors {
     /// that were declared after the savepoint.
     pub(crate) fn end_savepoint(&mut self, position: usize, roll_back: bool) {
         self.pending = None;
-        self.open.retain(|_, it| !roll_back || it.savepoint_count <= position);
-        self.open.values_mut().for_each(|it| it.savepoint_count = it.savepoint_count.min(position));
+        self.open.retain(|_, cursor| !roll_back || cursor.savepoint_count <= position);
+        self.open
+            .values_mut()
+            .for_each(|cursor| cursor.savepoint_count = cursor.savepoint_count.min(position));
     }
 
     /// The columns of a cursor's rows; empty if no such cursor is open.

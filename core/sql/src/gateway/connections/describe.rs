@@ -95,11 +95,13 @@ impl SessionContext<'_> {
         declared: &[Option<Type>],
     ) -> SqlResult<PreparedStatement> {
         let dialect = self.gateway.settings.dialect;
-        let declared =
-            declared.iter().map(|it| Parameter::new(it.map(Type::without_precision), None));
+        let declared = declared
+            .iter()
+            .map(|data_type| Parameter::new(data_type.map(Type::without_precision), None));
         let ParameterizedStatement { statement, parameters } =
             parse_with_parameters(text, dialect, declared.collect())?;
-        let parameter_types = || parameters.iter().map(|it| it.data_type.get()).collect::<Vec<_>>();
+        let parameter_types =
+            || parameters.iter().map(|parameter| parameter.data_type.get()).collect::<Vec<_>>();
         let initial_types = parameter_types();
         let mut columns = self.describe_statement(&statement)?;
         // A result column may use a parameter before the context that determines its type.
@@ -150,7 +152,8 @@ impl SessionContext<'_> {
     /// statement. Returns the statement's result columns.
     fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<ResultColumn>> {
         let ctes = statement.ctes();
-        let writes: Vec<_> = (0..ctes.len()).filter_map(|it| writing_cte(ctes, it)).collect();
+        let writes: Vec<_> =
+            (0..ctes.len()).filter_map(|position| writing_cte(ctes, position)).collect();
         let mut state = JobState::Exit;
         for part in writes.iter().map(Rc::as_ref).chain([statement]) {
             self.infer_assigned_parameters(part);
@@ -189,7 +192,7 @@ impl SessionContext<'_> {
 }
 
 fn infer_from_column(table: &Table, position: Option<usize>, expr: &Expr) {
-    if let Some(column) = position.and_then(|it| table.columns.get(it)) {
+    if let Some(column) = position.and_then(|position| table.columns.get(position)) {
         expr.infer_parameter(column.data_type);
     }
 }
@@ -205,10 +208,10 @@ fn infer_inserted(table: &Table, insert: &Insert) {
     let infer = |(index, expr): (usize, &Expr)| {
         // Without a column list, the values go into the table's columns in order.
         let position =
-            insert.columns.get(index).map_or(Some(index), |it| table.column_position(&it.text));
+            insert.columns.get(index).map_or(Some(index), |name| table.column_position(&name.text));
         infer_from_column(table, position, expr);
     };
-    match insert.rows.as_ref().map(|it| &it.first) {
+    match insert.rows.as_ref().map(|query| &query.first) {
         Some(QueryTerm::Values(rows, _)) => {
             rows.iter().flat_map(|row| row.iter().enumerate()).for_each(infer);
         }
@@ -221,7 +224,8 @@ fn infer_inserted(table: &Table, insert: &Insert) {
         }
         _ => {}
     }
-    if let Some((assignments, _)) = insert.on_conflict.as_ref().and_then(|it| it.do_update.as_ref())
+    if let Some((assignments, _)) =
+        insert.on_conflict.as_ref().and_then(|clause| clause.do_update.as_ref())
     {
         infer_assigned(table, assignments);
     }

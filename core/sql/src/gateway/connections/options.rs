@@ -47,7 +47,9 @@ impl SessionOptions {
     /// Sets one of `OPTION_NAMES`; without a value, to its default.
     pub(crate) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
         let parse_on_off_or = |default| {
-            value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
+            value.map_or(Ok(default), |keyword| {
+                parse_choice(keyword, &[("on", true), ("off", false)])
+            })
         };
         match name.text.as_str() {
             "scatter" => self.rejects_scatter = !parse_on_off_or(true)?,
@@ -57,7 +59,7 @@ impl SessionOptions {
             // The only other option is `join_strategy`.
             _ => {
                 self.forced_join =
-                    value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
+                    value.map_or(Ok(None), |keyword| parse_choice(keyword, &JoinStrategy::ALL))?;
             }
         }
         Ok(())

@@ -42,7 +42,8 @@ impl PreparedStatement {
             return Err(SqlError::new(SqlState::SyntaxError, message));
         }
         let parameters = self.parameter_types.iter().zip(arguments);
-        let parameters = parameters.map(|(it, value)| Parameter::new(*it, Some(value.clone())));
+        let parameters =
+            parameters.map(|(data_type, value)| Parameter::new(*data_type, Some(value.clone())));
         Ok(parse_with_parameters(&self.text, self.dialect, parameters.collect())?.statement)
     }
 }
@@ -90,12 +91,12 @@ impl SessionContext<'_> {
         let declared = prepare
             .parameter_types
             .iter()
-            .map(|it| Ok(Some(self.gateway.catalog.resolve_type(it)?.data_type)));
+            .map(|type_name| Ok(Some(self.gateway.catalog.resolve_type(type_name)?.data_type)));
         let declared = declared.collect::<SqlResult<Vec<_>>>()?;
         // The position of an error would be relative to the inner statement.
         let statement = self
             .describe(&prepare.text, &declared)
-            .map_err(|it| it.with_span(prepare.name.span))?;
+            .map_err(|error| error.with_span(prepare.name.span))?;
         self.session.statements.insert(&prepare.name.text, statement)?;
         Ok(command_complete("PREPARE"))
     }

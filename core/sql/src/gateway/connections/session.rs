@@ -88,7 +88,7 @@ impl Gateway {
 
     #[must_use]
     pub fn in_transaction_block(&self, session: u32) -> bool {
-        self.sessions.get(&session).is_some_and(|it| it.txn.in_block)
+        self.sessions.get(&session).is_some_and(|session| session.txn.in_block)
     }
 
     /// Runs `action` in the numbered session, which is created if necessary. The session is absent

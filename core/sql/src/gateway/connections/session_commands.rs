@@ -37,7 +37,7 @@ impl Session {
             let message = "SET LOCAL is not supported for sharding options";
             return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
         }
-        let value = value.map(|it| Ident { text: it.text.to_lowercase(), span: it.span });
+        let value = value.map(|value| Ident { text: value.text.to_lowercase(), span: value.span });
         self.options.set(name, value.as_ref())
     }
 
@@ -193,8 +193,10 @@ impl SessionContext<'_> {
         let is_local = cast(&binder.eval_constant(is_local)?, Type::Boolean, dialect)?;
         let mut text = |expr: &Expr| {
             expr.infer_parameter(Type::Text);
-            let value = Some(binder.eval_constant(expr)?).filter(|it| !it.is_null());
-            SqlResult::Ok(value.map(|it| Ident { text: it.to_text(dialect), span: expr.span }))
+            let value = Some(binder.eval_constant(expr)?).filter(|value| !value.is_null());
+            SqlResult::Ok(
+                value.map(|value| Ident { text: value.to_text(dialect), span: expr.span }),
+            )
         };
         let (name, value) = (text(name)?, text(value)?);
         // The statement is only being described, so its parameters have no values yet.

@@ -14,7 +14,7 @@ pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
     let is_boolean =
         |position: usize| rows.iter().any(|row| matches!(row[position], Value::Boolean(_)));
     let column_types = (0..columns.len())
-        .map(|it| if is_boolean(it) { Type::Boolean } else { Type::Text })
+        .map(|position| if is_boolean(position) { Type::Boolean } else { Type::Text })
         .collect();
     let columns = columns.iter().copied().map(String::from).collect();
     JobState::Done(Reply {
@@ -39,8 +39,10 @@ impl SessionContext<'_> {
     pub(crate) fn show_columns(&self, name: &Ident) -> SqlResult<JobState> {
         let table = self.resolve_table(name)?;
         let rows = table.columns.iter().enumerate().map(|(position, column)| {
-            let is_key =
-                table.indexes.iter().any(|it| it.primary && it.columns.contains(&position));
+            let is_key = table
+                .indexes
+                .iter()
+                .any(|index| index.primary && index.columns.contains(&position));
             Row::from([
                 Value::text(&column.name),
                 Value::text(&column.declared_type().sql_name()),

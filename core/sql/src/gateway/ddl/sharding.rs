@@ -137,7 +137,7 @@ impl SessionContext<'_> {
                 return reject("LIST requires a single-column shard key");
             }
             (ShardMethod::Range(bounds), _) => {
-                if bounds.iter().any(|it| it.len() > types.len()) {
+                if bounds.iter().any(|bound| bound.len() > types.len()) {
                     return reject("a bound has more values than the key has columns");
                 }
                 let bounds = self.eval_constant_lists(bounds, &types)?;
@@ -195,10 +195,11 @@ impl Gateway {
     /// The sharding of a table without SHARD BY. All settings but the first exist so that tests can
     /// run the same SQL under every kind of rule.
     fn default_sharding(&self, table: &Table) -> Sharding {
-        let primary = table.indexes.iter().find(|it| it.primary);
+        let primary = table.indexes.iter().find(|index| index.primary);
         // A table without a primary key is sharded by its first column.
-        let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
-        let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
+        let key_column = primary.and_then(|index| index.columns.first()).copied().unwrap_or(0);
+        let numbers =
+            |numbers: &[i64]| numbers.iter().map(|number| Value::Integer(*number)).collect();
         // The range bounds and list values are arbitrary; they spread small test data over shards.
         match self.settings.default_sharding {
             DefaultSharding::HashPrimaryKey => Sharding::by_column(key_column, ShardingRule::Hash),

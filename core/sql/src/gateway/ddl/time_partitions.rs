@@ -27,7 +27,7 @@ const MAX_POSITION: u64 = 1 << 62;
 /// Refuses an index that would have to span partitions, as PostgreSQL does. A unique index must
 /// include the partitioning columns, and a table with time partitions cannot have a global index.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
-    let mut keys = table.partitions.keys.values().flat_map(|it| &it.exprs);
+    let mut keys = table.partitions.keys.values().flat_map(|key| &key.exprs);
     let is_indexed = |key: &PhysicalExpr| match key {
         PhysicalExpr::Column(ColumnSlot::Local(column)) => index.columns.contains(column),
         _ => false,
@@ -74,7 +74,8 @@ impl SessionContext<'_> {
 
     fn eval_as(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
         let value = self.binder().eval_constant(expr)?;
-        cast(&value, data_type, self.gateway.settings.dialect).map_err(|it| it.with_span(expr.span))
+        cast(&value, data_type, self.gateway.settings.dialect)
+            .map_err(|error| error.with_span(expr.span))
     }
 
     fn eval_width(&self, expr: &Expr, is_integer: bool) -> SqlResult<i64> {
@@ -98,13 +99,15 @@ impl SessionContext<'_> {
     fn eval_position(&self, expr: &Expr, is_integer: bool) -> SqlResult<i64> {
         let value =
             self.eval_as(expr, if is_integer { Type::BigInt } else { Type::TimestampTz })?;
-        position(&value).filter(|it| it.unsigned_abs() <= MAX_POSITION).ok_or_else(|| {
-            SqlError::at(
-                SqlState::InvalidParameterValue,
-                expr.span,
-                "partition bound is null or out of range",
-            )
-        })
+        position(&value).filter(|position| position.unsigned_abs() <= MAX_POSITION).ok_or_else(
+            || {
+                SqlError::at(
+                    SqlState::InvalidParameterValue,
+                    expr.span,
+                    "partition bound is null or out of range",
+                )
+            },
+        )
     }
 
     /// Drops the partitions that end at or before `bound`, or moves them to the cold tier. If there

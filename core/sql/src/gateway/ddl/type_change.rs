@@ -55,7 +55,7 @@ impl SessionContext<'_> {
                 column
                     .refinement
                     .convert(value, column.data_type, CastContext::Assignment)
-                    .map_err(|it| it.with_context(&table.name))?;
+                    .map_err(|error| error.with_context(&table.name))?;
             }
         }
         self.continue_type_change(change)

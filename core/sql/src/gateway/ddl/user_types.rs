@@ -50,7 +50,9 @@ impl SessionContext<'_> {
                 ("DROP", None)
             }
         };
-        let tables = definition.map(|it| install_type(&mut catalog, it.into())).unwrap_or_default();
+        let tables = definition
+            .map(|user_type| install_type(&mut catalog, user_type.into()))
+            .unwrap_or_default();
         if verb == "ALTER"
             && let Some(view) = self.view_broken_by(&catalog)
         {
@@ -81,7 +83,7 @@ impl SessionContext<'_> {
         }
         let default = base.refinement.domain_default().cloned();
         let mut domain = Domain { base, not_null: false, default, checks: Vec::new() };
-        clauses.iter().try_for_each(|it| self.change_domain(&mut domain, &name, it))?;
+        clauses.iter().try_for_each(|clause| self.change_domain(&mut domain, &name, clause))?;
         Ok(UserType { id: self.gateway.next_type_id(), name, kind: UserTypeKind::Domain(domain) })
     }
 
@@ -164,8 +166,10 @@ impl SessionContext<'_> {
         cascade: bool,
     ) -> SqlResult<()> {
         if cascade {
-            remaining.types.retain(|_, it| {
-                it.domain().is_none_or(|it| !it.base.refinement.depends_on(dropped.id))
+            remaining.types.retain(|_, user_type| {
+                user_type
+                    .domain()
+                    .is_none_or(|domain| !domain.base.refinement.depends_on(dropped.id))
             });
         }
         match dependent_object(remaining, dropped.id).or_else(|| self.view_broken_by(remaining)) {
@@ -191,7 +195,7 @@ impl Gateway {
                 .with_span(name.span));
         }
         if self.catalog.types.contains_key(text)
-            || self.catalog.relation_names().any(|it| it == text)
+            || self.catalog.relation_names().any(|relation| relation == text)
         {
             return Err(SqlError::at(
                 SqlState::DuplicateObject,
@@ -203,12 +207,12 @@ impl Gateway {
     }
 
     fn next_type_id(&self) -> EnumId {
-        self.catalog.types.values().map(|it| it.id + 1).max().unwrap_or(0)
+        self.catalog.types.values().map(|user_type| user_type.id + 1).max().unwrap_or(0)
     }
 
     fn define_enum(&self, name: &Ident, labels: &[String]) -> SqlResult<UserType> {
         let (id, mut definition) = (self.next_type_id(), EnumType::default());
-        labels.iter().try_for_each(|it| definition.add(id, it, &LabelPosition::Last))?;
+        labels.iter().try_for_each(|label| definition.add(id, label, &LabelPosition::Last))?;
         Ok(UserType { id, name: self.new_type_name(name)?, kind: UserTypeKind::Enum(definition) })
     }
 }
@@ -262,17 +266,16 @@ fn new_check_name(domain: &Domain, domain_name: &str, name: Option<&Ident>) -> S
 }
 
 fn uses_type(table: &Table, id: EnumId) -> bool {
-    table.columns.iter().any(|it| it.refinement.depends_on(id))
+    table.columns.iter().any(|column| column.refinement.depends_on(id))
 }
 
 /// The name of a table or domain that uses the type.
 fn dependent_object(catalog: &Catalog, id: EnumId) -> Option<&String> {
-    let tables = catalog.tables.values().filter(|it| uses_type(it, id));
-    let domains = catalog
-        .types
-        .values()
-        .filter(|it| it.domain().is_some_and(|it| it.base.refinement.depends_on(id)));
-    tables.map(|it| &it.name).chain(domains.map(|it| &it.name)).next()
+    let tables = catalog.tables.values().filter(|table| uses_type(table, id));
+    let domains = catalog.types.values().filter(|user_type| {
+        user_type.domain().is_some_and(|domain| domain.base.refinement.depends_on(id))
+    });
+    tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
 }
 
 fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> SqlResult<UserType> {
@@ -292,12 +295,15 @@ fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> Sql
 /// the tables that changed.
 fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
     let mut tables = Vec::new();
-    for table in catalog.tables.values_mut().filter(|it| uses_type(it, user_type.id)) {
-        Rc::make_mut(table).columns.iter_mut().for_each(|it| it.refinement.update(&user_type));
+    for table in catalog.tables.values_mut().filter(|table| uses_type(table, user_type.id)) {
+        Rc::make_mut(table)
+            .columns
+            .iter_mut()
+            .for_each(|column| column.refinement.update(&user_type));
         tables.push(Rc::clone(table));
     }
     // A domain can be based only on an older type, which has a lower ID.
-    for later in catalog.types.values_mut().filter(|it| it.id > user_type.id) {
+    for later in catalog.types.values_mut().filter(|other| other.id > user_type.id) {
         UserType::update(later, &user_type);
     }
     catalog.types.insert(user_type.name.clone(), user_type);

@@ -62,7 +62,7 @@ impl Gateway {
     fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
         let Some(name) = table.target_partition.take() else { return Ok(()) };
         let tree = Rc::make_mut(&mut table.partitions);
-        if index.unique && tree.path(&name).any(|it| it.bound == Bound::Default) {
+        if index.unique && tree.path(&name).any(|ancestor| ancestor.bound == Bound::Default) {
             return Err(unsupported("a unique index on a default partition"));
         }
         index.predicate = Some(IndexPredicate::restrict(
@@ -71,7 +71,9 @@ impl Gateway {
             table.columns.len(),
             self.settings.dialect,
         ));
-        tree.partitions.entry(name).and_modify(|it| it.indexes.push(index.name.clone()));
+        tree.partitions
+            .entry(name)
+            .and_modify(|partition| partition.indexes.push(index.name.clone()));
         Ok(())
     }
 }
@@ -129,7 +131,7 @@ impl SessionContext<'_> {
         }
         IndexPredicate::new(&condition, column_ids, self.gateway.settings.dialect)
             .map(Some)
-            .map_err(|it| it.with_span(filter.span))
+            .map_err(|error| error.with_span(filter.span))
     }
 
     /// Column names must be distinct, and a replacement may only append columns.
@@ -160,7 +162,7 @@ impl SessionContext<'_> {
     /// Builds an index definition, as yet without a backing table. Its key is either a list of
     /// columns or a list of expressions, never both.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
-        let keys = create.keys.iter().map(|it| Ok(self.binder().bind_row_expr(table, it)?.expr));
+        let keys = create.keys.iter().map(|key| Ok(self.binder().bind_row_expr(table, key)?.expr));
         let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
         // The leading keys that are plain columns.
         let mut columns: Vec<usize> = key_exprs
@@ -172,7 +174,7 @@ impl SessionContext<'_> {
             .collect();
         let name = create.name.as_ref().map_or_else(
             || choose_name(&self.gateway.catalog, table, &columns, "idx"),
-            |it| it.text.clone(),
+            |name| name.text.clone(),
         );
         // Unless the index is unique, its leading columns are all that matters.
         let required_columns = if create.unique { key_exprs.len() } else { 1 };
@@ -215,7 +217,8 @@ impl SessionContext<'_> {
         self.gateway.restrict_to_partition(&mut new_table, &mut index)?;
         check_partitioned_index(&new_table, &index)?;
         if create.scope != IndexScope::Local {
-            let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
+            let global_indexes =
+                table.indexes.iter().filter(|index| index.scope != IndexScope::Local);
             if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
                 let message = format!(
                     "tables can have at most {} global indexes",
@@ -284,9 +287,9 @@ impl SessionContext<'_> {
         name: &str,
         rows: &[Row],
     ) -> SqlResult<JobState> {
-        let index = table.indexes.iter().find(|it| it.name == name);
+        let index = table.indexes.iter().find(|index| index.name == name);
         let mut ops = self.gateway.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
-        if let Some(index) = index.filter(|it| is_built_from_rows(it)) {
+        if let Some(index) = index.filter(|index| is_built_from_rows(index)) {
             // Fail now if an expression raises an error on an existing row.
             for row in rows {
                 self.session.memory.charge(table.index_entry_bytes(index, row)?)?;

@@ -98,7 +98,7 @@ pub(super) fn expand_values<'q>(
     }
     let mut rows = rows.clone();
     for row in &mut rows {
-        for (expr, position) in row.iter_mut().zip(positions).filter(|(it, _)| is_default(it)) {
+        for (expr, position) in row.iter_mut().zip(positions).filter(|(expr, _)| is_default(expr)) {
             match &table.columns[*position] {
                 column if is_discarded(column, overriding) => {
                     expr.kind = ExprKind::Literal(Value::Null);

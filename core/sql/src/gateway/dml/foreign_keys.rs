@@ -307,7 +307,7 @@ impl Link<'_> {
     }
 
     fn parent_key(&self, row: &Row) -> Vec<Value> {
-        self.key.referenced_columns.iter().map(|it| row[*it].clone()).collect()
+        self.key.referenced_columns.iter().map(|position| row[*position].clone()).collect()
     }
 
     /// The ON DELETE or ON UPDATE actions for the parent keys that `change` removes or alters.
@@ -349,7 +349,7 @@ impl Link<'_> {
                 vec![self.cascade_update(&rekeyed)]
             }
             ReferentialAction::Cascade => {
-                rekeyed.chunks(1).map(|it| self.cascade_update(it)).collect()
+                rekeyed.chunks(1).map(|parent| self.cascade_update(parent)).collect()
             }
         }
     }

@@ -31,7 +31,7 @@ pub(crate) struct WriteSet(BTreeMap<usize, Vec<TableWrite>>);
 impl WriteSet {
     pub(crate) fn push(&mut self, shard: usize, table: &Table, row_id: i64, write: RowWrite) {
         let writes = self.0.entry(shard).or_default();
-        match writes.iter_mut().find(|it| *it.table == table.name) {
+        match writes.iter_mut().find(|existing| *existing.table == table.name) {
             Some(existing) => existing.rows.push((row_id, write)),
             None => writes.push(TableWrite {
                 table: table.name.as_str().into(),
@@ -92,7 +92,7 @@ impl Gateway {
         changes: &RowChanges,
         writes: &mut WriteSet,
     ) {
-        for index in table.indexes.iter().filter(|it| it.scope == IndexScope::Global) {
+        for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
             let Some(index_table) = &index.backing_table else { continue };
             // The row ID need not be last: DELETE ... USING appends the joined columns after it.
             let entry = |row: &Row| {

@@ -104,17 +104,20 @@ impl PendingInsert {
 
     /// The positions of the omitted columns whose defaults differ in each row.
     fn volatile_columns(&self) -> impl Iterator<Item = usize> {
-        (0..self.table.columns.len())
-            .filter(|it| self.table.columns[*it].is_identity && !self.positions.contains(it))
+        (0..self.table.columns.len()).filter(|position| {
+            self.table.columns[*position].is_identity && !self.positions.contains(position)
+        })
     }
 
     /// The request for the first sequence of which the gateway has too few values for the defaults
     /// of `row_count` rows.
     fn missing_reservation(&self, gateway: &Gateway, row_count: i64) -> Option<SequenceRequest> {
-        let names: Vec<_> =
-            self.volatile_columns().flat_map(|it| self.table.columns[it].sequences()).collect();
+        let names: Vec<_> = self
+            .volatile_columns()
+            .flat_map(|position| self.table.columns[position].sequences())
+            .collect();
         names.iter().find_map(|name| {
-            let calls = names.iter().filter(|it| *it == name).count() as i64;
+            let calls = names.iter().filter(|other| *other == name).count() as i64;
             gateway.reserve_values(gateway.catalog.sequences.get(name)?, row_count * calls)
         })
     }

@@ -69,7 +69,7 @@ impl TentativeLocks {
 /// Adds the results of `base_row_probes` to the index entries in `found`.
 pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
     let by_row_id: BTreeMap<_, _> =
-        base_rows.iter().flatten().map(|it| (it.row.last(), it)).collect();
+        base_rows.iter().flatten().map(|base| (base.row.last(), base)).collect();
     for entry in found.iter_mut().flatten() {
         if let Some(base) = by_row_id.get(&entry.row.last()) {
             entry.has_writer |= base.has_writer;
@@ -85,7 +85,10 @@ impl WriteExecution {
         let may_move = gateway.settings.shards > 1 && !table.is_reference();
         let is_key = |column: &usize| {
             (may_move && table.sharding.columns.contains(column))
-                || table.indexes.iter().any(|it| it.unique && it.references_column(*column))
+                || table
+                    .indexes
+                    .iter()
+                    .any(|index| index.unique && index.references_column(*column))
         };
         match &self.options.on_conflict {
             _ if !self.modifies_conflicting_rows() => LockMode::Share,
@@ -157,8 +160,10 @@ impl WriteExecution {
     /// Releases the tentative locks, except on the keys of the rows that are still to be inserted.
     pub(super) fn release_unused_locks(&mut self, cx: &mut SessionContext<'_>) {
         if !self.locks.held.is_empty() || self.locks.queued.is_some() {
-            let used: BTreeSet<LockAddress> =
-                self.key_positions().filter_map(|it| self.key_lock(cx.gateway, it)).collect();
+            let used: BTreeSet<LockAddress> = self
+                .key_positions()
+                .filter_map(|position| self.key_lock(cx.gateway, position))
+                .collect();
             self.locks.release(cx, |address| !used.contains(address));
         }
     }
@@ -298,7 +303,7 @@ impl WriteExecution {
             };
             let earlier = self.key_positions().take_while(|position| *position < first_released);
             let kept: BTreeSet<LockAddress> =
-                earlier.filter_map(|it| self.key_lock(cx.gateway, it)).collect();
+                earlier.filter_map(|position| self.key_lock(cx.gateway, position)).collect();
             let keeps_rows = self.modifies_conflicting_rows();
             cx.roll_back_after(lock.request.seq);
             self.locks.release(cx, |address| match address.target {

@@ -21,7 +21,7 @@ impl SessionContext<'_> {
         for (name, columns) in &statement.targets {
             if self.gateway.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
                 let table = self.resolve_target(name)?;
-                columns.iter().try_for_each(|it| column_position(&table, it).map(drop))?;
+                columns.iter().try_for_each(|column| column_position(&table, column).map(drop))?;
             }
         }
         Ok(command_complete(statement.command_tag))
@@ -30,7 +30,7 @@ impl SessionContext<'_> {
     pub(crate) fn plan_truncate(&mut self, truncate: &Truncate) -> SqlResult<JobState> {
         let tables = self.truncated_tables(truncate)?;
         let mut script: Vec<String> =
-            tables.keys().map(|it| format!("DELETE FROM {}", quote_identifier(it))).collect();
+            tables.keys().map(|name| format!("DELETE FROM {}", quote_identifier(name))).collect();
         for (name, sequence) in &self.gateway.catalog.sequences {
             let owner = sequence.owner.as_ref().map(|owner| owner.table_created_at);
             // Truncating one partition does not restart the sequences of the whole table.
@@ -52,7 +52,7 @@ impl SessionContext<'_> {
         self.session.txn.has_foreign_key_actions |= script.len() > 1;
         let statements = parse(&script.join(";"), self.gateway.settings.dialect)?
             .into_iter()
-            .map(|(it, _)| ForeignKeyAction::run(it));
+            .map(|(statement, _)| ForeignKeyAction::run(statement));
         Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
     }
 

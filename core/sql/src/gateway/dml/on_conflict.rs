@@ -157,7 +157,7 @@ fn column_key(position: usize) -> PhysicalExpr {
 fn has_keys(index: &Index, keys: &[PhysicalExpr]) -> bool {
     let columns = index.columns.iter().copied().map(column_key);
     let own: Vec<_> = columns.chain(index.key_exprs.iter().cloned()).collect();
-    own.iter().all(|it| keys.contains(it)) && keys.iter().all(|it| own.contains(it))
+    own.iter().all(|key| keys.contains(key)) && keys.iter().all(|key| own.contains(key))
 }
 
 /// Infers the arbiter indexes from a key list or constraint name. A partial index qualifies if
@@ -168,8 +168,9 @@ fn arbiters(
     keys: &[PhysicalExpr],
     predicate: Option<&IndexPredicate>,
 ) -> SqlResult<Vec<usize>> {
-    let is_implied =
-        |partial: &IndexPredicate| predicate.is_some_and(|it| partial.is_implied_by(&it.condition));
+    let is_implied = |partial: &IndexPredicate| {
+        predicate.is_some_and(|given| partial.is_implied_by(&given.condition))
+    };
     let is_candidate =
         |index: &Index| index.unique && index.predicate.as_ref().is_none_or(is_implied);
     let is_arbiter = |index: &Index| match &on_conflict.target {

@@ -28,7 +28,7 @@ fn reserved_position(catalog: &Catalog, table: &Table, element: &CreateTable) ->
         return unsupported("ON SHARD cannot add defaults or constraints");
     };
     let position = column_position(table, &column.name)
-        .map_err(|it| it.hint("run ALTER TABLE ... RESERVE COLUMN first"))?;
+        .map_err(|error| error.hint("run ALTER TABLE ... RESERVE COLUMN first"))?;
     if table.columns[position].declared_type() != catalog.resolve_type(&column.data_type)? {
         return unsupported("a column must have the same type on all shards");
     }
@@ -60,7 +60,7 @@ impl SessionContext<'_> {
         self.target_shard = None;
         let leaves_shard = |stage: &Stage| match &stage.kind {
             StageKind::Remote { shards, any_shard: false, .. } => {
-                shards.iter().any(|it| *it != shard)
+                shards.iter().any(|other| *other != shard)
             }
             _ => false,
         };

@@ -188,7 +188,8 @@ impl SessionContext<'_> {
 
     /// Resolves a table that is not a partition.
     pub(crate) fn resolve_table(&self, name: &Ident) -> SqlResult<Rc<Table>> {
-        let table = Some(self.resolve_target(name)?).filter(|it| it.target_partition.is_none());
+        let table =
+            Some(self.resolve_target(name)?).filter(|table| table.target_partition.is_none());
         table.ok_or_else(|| {
             unsupported(format_args!("this operation on partition \"{}\"", name.text))
                 .with_span(name.span)
@@ -477,14 +478,14 @@ pub(crate) fn as_row_id(value: &Value) -> i64 {
 }
 
 pub(crate) fn column_positions(table: &Table, names: &[Ident]) -> SqlResult<Vec<usize>> {
-    names.iter().map(|it| column_position(table, it)).collect()
+    names.iter().map(|name| column_position(table, name)).collect()
 }
 
 pub(crate) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
     table.column_position(&name.text).ok_or_else(|| {
         let message =
             format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
-        let names = table.columns.iter().map(|it| it.name.as_str());
+        let names = table.columns.iter().map(|column| column.name.as_str());
         SqlError::at(SqlState::UndefinedColumn, name.span, message)
             .with_suggestion(nearest(&name.text, names))
     })

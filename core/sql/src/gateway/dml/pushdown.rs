@@ -109,13 +109,13 @@ impl SessionContext<'_> {
         let (table, options, assigned) = match next {
             Continuation::Update { table, positions, options }
                 if options.deferred_outputs.is_none()
-                    && !positions.iter().any(|it| is_constrained(table, *it)) =>
+                    && !positions.iter().any(|position| is_constrained(table, *position)) =>
             {
                 (table, options, Some(positions.clone()))
             }
             Continuation::Delete(table, options)
                 if self.gateway.catalog.referencing(&table.name).next().is_none()
-                    && table.indexes.iter().all(|it| it.scope != IndexScope::Global) =>
+                    && table.indexes.iter().all(|index| index.scope != IndexScope::Global) =>
             {
                 (table, options, None)
             }
@@ -140,7 +140,12 @@ impl SessionContext<'_> {
                 table.sharding.columns.len()
             },
             assigned,
-            returning: options.returning.as_ref().map(|it| it.compile()).transpose().ok()?,
+            returning: options
+                .returning
+                .as_ref()
+                .map(|returning| returning.compile())
+                .transpose()
+                .ok()?,
             returns_images: txn.is_certified,
             is_read_committed: txn.is_read_committed(),
             is_single_shard: shards.len() == 1,
@@ -190,14 +195,14 @@ impl Pushdown {
                 }
             }
         }
-        let count: usize = receipts.iter().map(|it| it.modified_rows).sum();
+        let count: usize = receipts.iter().map(|receipt| receipt.modified_rows).sum();
         if count > 0 {
             cx.session.txn.certify_writes(
                 &self.plan.modification.table.name,
-                receipts.iter().flat_map(|it| &it.images).map(Some),
+                receipts.iter().flat_map(|receipt| &receipt.images).map(Some),
             );
         }
-        let mut returned: Vec<_> = receipts.iter().flat_map(|it| &it.returned).collect();
+        let mut returned: Vec<_> = receipts.iter().flat_map(|receipt| &receipt.returned).collect();
         returned.sort_by_key(|(row_id, _)| *row_id);
         let command = if self.plan.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
         JobState::Done(Reply {

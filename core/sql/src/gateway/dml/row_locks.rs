@@ -98,7 +98,7 @@ pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row:
     let mut changed =
         assigned_columns.iter().zip(new).filter(|(position, new)| row[**position] != **new);
     changed.any(|(position, _)| {
-        table.indexes.iter().any(|it| it.unique && it.references_column(*position))
+        table.indexes.iter().any(|index| index.unique && index.references_column(*position))
     })
 }
 
@@ -127,11 +127,11 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
     let locker = RowLocker {
         recheck_query: read.clone(),
         targets,
-        wait_policy: select.map_or(LockWaitPolicy::Wait, |it| it.wait_policy),
+        wait_policy: select.map_or(LockWaitPolicy::Wait, |select| select.wait_policy),
         running: None,
         release_polls: 0,
-        limit: select.and_then(|it| Some(it.limit?.saturating_add(it.offset))),
-        sort_by_row_id: select.is_none_or(|it| it.sort_by_row_id),
+        limit: select.and_then(|select| Some(select.limit?.saturating_add(select.offset))),
+        sort_by_row_id: select.is_none_or(|select| select.sort_by_row_id),
         continuation,
         batch: LockBatch::default(),
         batch_end: 0,
@@ -152,7 +152,7 @@ impl RowLocker {
             Continuation::LockingSelect(select) => &select.partner_positions[..],
             _ => &[],
         };
-        let positions = self.targets.iter().map(|it| &it.row_id_position).chain(partners);
+        let positions = self.targets.iter().map(|target| &target.row_id_position).chain(partners);
         positions.map(|position| as_row_id(&row[*position])).collect()
     }
 

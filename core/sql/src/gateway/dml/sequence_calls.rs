@@ -81,9 +81,10 @@ impl SequenceRequest {
         if let SequenceUpdate::Reserve(count) = update
             && let Some(&MetadataResponse::SequencePosition(position)) = input.answer()
         {
-            let reserved_at = input.metadata.last().map_or(cx.gateway.now, |it| it.now);
+            let reserved_at = input.metadata.last().map_or(cx.gateway.now, |reply| reply.now);
             // Keep the rest of the old block if the new one directly follows it.
-            let adjacent = old.filter(|it| sequence.skip(it.position, it.remaining) == position);
+            let adjacent =
+                old.filter(|block| sequence.skip(block.position, block.remaining) == position);
             let mut block =
                 adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0, reserved_at });
             block.remaining = block.remaining.saturating_add(count);
@@ -131,7 +132,7 @@ impl SequenceCalls {
             // rows.
             let list = outputs.lists.get(self.finished_rows).or(outputs.lists.first());
             let Some(DeferredOutput { position, expr }) =
-                list.and_then(|it| it.get(self.finished_outputs))
+                list.and_then(|list| list.get(self.finished_outputs))
             else {
                 // The row is complete, so drop the columns that served only as inputs to the calls.
                 *row = row[..outputs.width].into();
@@ -219,8 +220,9 @@ impl SessionContext<'_> {
         }
         // Only `lastval` has no arguments.
         let Some(name) = args.first() else {
-            let exists =
-                |id: &&SequenceId| self.gateway.catalog.sequences.values().any(|it| it.id == **id);
+            let exists = |id: &&SequenceId| {
+                self.gateway.catalog.sequences.values().any(|sequence| sequence.id == **id)
+            };
             return self
                 .current_value(function, self.session.sequences.last_used.as_ref().filter(exists));
         };
@@ -245,7 +247,7 @@ impl SessionContext<'_> {
         id: Option<&SequenceId>,
     ) -> SqlResult<CallStep> {
         let value = id.and_then(|id| self.session.sequences.values.get(id));
-        value.map(|it| CallStep::Done(Value::Integer(*it))).ok_or_else(|| {
+        value.map(|value| CallStep::Done(Value::Integer(*value))).ok_or_else(|| {
             let message = format!("{} is not yet defined in this session", function.name());
             SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
         })
@@ -253,7 +255,7 @@ impl SessionContext<'_> {
 
     fn next_value(&mut self, sequence: &Rc<Sequence>, demand: i64) -> SqlResult<CallStep> {
         let Some(block) =
-            self.gateway.sequence_blocks.get_mut(&sequence.id).filter(|it| it.remaining > 0)
+            self.gateway.sequence_blocks.get_mut(&sequence.id).filter(|block| block.remaining > 0)
         else {
             return Ok(CallStep::Request(reservation(sequence, demand)));
         };
@@ -298,7 +300,7 @@ impl Gateway {
         sequence: &Rc<Sequence>,
         demand: i64,
     ) -> Option<SequenceRequest> {
-        let remaining = self.sequence_blocks.get(&sequence.id).map_or(0, |it| it.remaining);
+        let remaining = self.sequence_blocks.get(&sequence.id).map_or(0, |block| block.remaining);
         (remaining < demand).then(|| reservation(sequence, demand))
     }
 
@@ -307,18 +309,18 @@ impl Gateway {
         let block = self
             .sequence_blocks
             .get(&altered.id)
-            .filter(|it| it.sequence.restart_count == altered.restart_count);
-        block.map_or(Ok(()), |it| {
-            altered.check_bounds(it.position.value, SqlState::InvalidParameterValue)
+            .filter(|block| block.sequence.restart_count == altered.restart_count);
+        block.map_or(Ok(()), |block| {
+            altered.check_bounds(block.position.value, SqlState::InvalidParameterValue)
         })
     }
 
     /// Removes the reservations of the sequences that `catalog` alters. The returned requests give
     /// their values back, unless another gateway has reserved later ones.
     pub(crate) fn release_values(&mut self, catalog: &Catalog) -> Vec<MetadataRequest> {
-        let stale = self
-            .sequence_blocks
-            .extract_if(.., |_, block| catalog.sequences.values().all(|it| *it != block.sequence));
+        let stale = self.sequence_blocks.extract_if(.., |_, block| {
+            catalog.sequences.values().all(|sequence| *sequence != block.sequence)
+        });
         stale
             .map(|(_, SequenceBlock { sequence, position, remaining, .. })| {
                 let update = SequenceUpdate::Release {

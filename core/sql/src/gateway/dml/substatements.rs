@@ -89,15 +89,15 @@ impl Transaction {
     }
 
     pub(crate) fn is_in_substatement(&self) -> bool {
-        self.compound.as_ref().is_some_and(|it| !it.running.is_empty())
+        self.compound.as_ref().is_some_and(|compound| !compound.running.is_empty())
     }
 
     /// Whether an earlier part of the running statement has written the row.
     pub(super) fn statement_wrote(&self, table: &Table, row_id: i64) -> bool {
         self.compound
             .as_ref()
-            .and_then(|it| it.written.get(&table.name))
-            .is_some_and(|it| it.contains(&row_id))
+            .and_then(|compound| compound.written.get(&table.name))
+            .is_some_and(|row_ids| row_ids.contains(&row_id))
     }
 
     pub(super) fn record_statement_writes(&mut self, table: &Table, changes: &RowChanges) {
@@ -132,7 +132,8 @@ impl SessionContext<'_> {
             Statement::OnShard(..) => SubstatementMode::Reject,
             _ => SubstatementMode::Run,
         };
-        let results = txn.compound.as_ref().map(|it| it.results.clone()).unwrap_or_default();
+        let results =
+            txn.compound.as_ref().map(|compound| compound.results.clone()).unwrap_or_default();
         // The binder finds the known results in the working catalog, and leaves there its request
         // for one that is missing.
         self.gateway.catalog.substatements =

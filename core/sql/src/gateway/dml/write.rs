@@ -104,7 +104,7 @@ pub(crate) struct WriteOptions {
 
 impl WriteOptions {
     pub(super) fn returned_columns(&self) -> Vec<String> {
-        self.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone())
+        self.returning.as_ref().map_or_else(Vec::new, |returning| returning.output_names.clone())
     }
 }
 
@@ -223,7 +223,8 @@ impl WriteExecution {
             WritePhase::Begin => self.begin(cx),
             WritePhase::LockKeys(batch) => {
                 self.accept_key_locks(batch, responses);
-                let arbiters = self.options.on_conflict.as_ref().map(|it| it.arbiters.clone());
+                let arbiters =
+                    self.options.on_conflict.as_ref().map(|clause| clause.arbiters.clone());
                 let indexes = arbiters.unwrap_or_else(|| self.unique_indexes().collect());
                 Ok(self.send_probes(cx.gateway, &indexes))
             }
@@ -240,7 +241,7 @@ impl WriteExecution {
             WritePhase::EvalOnConflict(_) => Err(protocol_error()),
             WritePhase::EvalReturning => Ok(self.apply(cx)),
             WritePhase::Apply { start_seq, .. }
-                if responses.iter().any(|it| matches!(it, ShardResponse::Conflict)) =>
+                if responses.iter().any(|response| matches!(response, ShardResponse::Conflict)) =>
             {
                 // A shard refused the optimistic write. Undo it, and retry with locks and probes.
                 cx.roll_back_after(start_seq);
@@ -320,8 +321,10 @@ impl WriteExecution {
         }
         if self.tolerates_conflict() && found.iter().any(|rows| !rows.is_empty()) {
             // Skipping a new row amounts to reading the one that it conflicts with.
-            let reads =
-                found.iter().flatten().map(|it| PredicateLock::on_row(&self.table.name, &it.row));
+            let reads = found
+                .iter()
+                .flatten()
+                .map(|probed| PredicateLock::on_row(&self.table.name, &probed.row));
             cx.session.txn.certify_reads(reads.collect());
         }
         if self.options.on_conflict.is_none() {
@@ -345,7 +348,7 @@ impl WriteExecution {
         let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
         let projection = match self.command {
             WriteCommand::Delete => cx.plan_projection(&returning, deleted_rows)?,
-            _ if joined_values.iter().all(|it| it.is_empty()) => {
+            _ if joined_values.iter().all(|values| values.is_empty()) => {
                 cx.plan_projection(&returning, inserted)?
             }
             _ => {
@@ -387,12 +390,15 @@ impl WriteExecution {
     }
 
     fn has_only_local_keys(&self, gateway: &Gateway) -> bool {
-        self.table.indexes.iter().all(|it| !it.unique || self.is_shard_local_index(gateway, it))
+        self.table
+            .indexes
+            .iter()
+            .all(|index| !index.unique || self.is_shard_local_index(gateway, index))
     }
 
     pub(super) fn modifies_conflicting_rows(&self) -> bool {
         self.options.default_resolution == ConflictResolution::Replace
-            || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update())
+            || self.options.on_conflict.as_ref().is_some_and(|clause| clause.is_do_update())
     }
 
     /// Looks up the new rows' keys in the indexes at these positions, on every shard that may have
@@ -416,16 +422,16 @@ impl WriteExecution {
                 } else if self.is_shard_local_index(gateway, index) {
                     keys_by_shard[self.shard(gateway, row)].push(key);
                 } else {
-                    keys_by_shard.iter_mut().for_each(|it| it.push(Rc::clone(&key)));
+                    keys_by_shard.iter_mut().for_each(|keys| keys.push(Rc::clone(&key)));
                 }
             }
             for (shard, keys) in
-                keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
+                keys_by_shard.into_iter().enumerate().filter(|(_, keys)| !keys.is_empty())
             {
                 probes.push(Probe { shard, index_position });
                 // A global index is stored as a table, whose first index covers the indexed key.
                 let (table, index_position) =
-                    index_table.map_or((&self.table, index_position), |it| (it, 0));
+                    index_table.map_or((&self.table, index_position), |backing| (backing, 0));
                 requests.push((
                     shard,
                     ShardRequest::Probe { table: table.name.clone(), index: index_position, keys },

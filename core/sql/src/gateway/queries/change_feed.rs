@@ -159,8 +159,8 @@ impl Gateway {
         name: &Ident,
         after: Option<Timestamp>,
     ) -> SqlResult<JobState> {
-        let feed = self.catalog.feeds.get(&name.text).filter(|it| !it.is_for_index);
-        let Some(table) = feed.and_then(|it| self.catalog.tables.get(&it.table)) else {
+        let feed = self.catalog.feeds.get(&name.text).filter(|feed| !feed.is_for_index);
+        let Some(table) = feed.and_then(|feed| self.catalog.tables.get(&feed.table)) else {
             return Err(SqlError::at(
                 SqlState::UndefinedObject,
                 name.span,

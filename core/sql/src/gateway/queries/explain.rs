@@ -61,8 +61,8 @@ impl QueryExecution {
     /// node is not a stage or the query ran without ANALYZE.
     fn stats_for(&self, node: &ExplainNode) -> Option<Vec<StageStats>> {
         let (stage, mut sums) = (node.stage?, Vec::<StageStats>::new());
-        for stats in self.stage_stats.as_ref()?.iter().filter(|it| it.stage == stage) {
-            match sums.iter_mut().find(|it| it.shard == stats.shard) {
+        for stats in self.stage_stats.as_ref()?.iter().filter(|stats| stats.stage == stage) {
+            match sums.iter_mut().find(|sum| sum.shard == stats.shard) {
                 Some(sum) => {
                     (sum.rows, sum.bytes) = (sum.rows + stats.rows, sum.bytes + stats.bytes);
                 }
@@ -75,13 +75,15 @@ impl QueryExecution {
     /// Appends actual row counts to each stage's text.
     fn annotate(&self, node: &mut ExplainNode) {
         if let Some(shard_stats) = self.stats_for(node) {
-            node.text +=
-                &format!("; actual: {} rows", shard_stats.iter().map(|it| it.rows).sum::<u64>());
+            node.text += &format!(
+                "; actual: {} rows",
+                shard_stats.iter().map(|stats| stats.rows).sum::<u64>()
+            );
             for stats in shard_stats {
                 node.text += &format!(", {} from s{}", stats.rows, stats.shard);
             }
         }
-        node.children.iter_mut().for_each(|it| self.annotate(it));
+        node.children.iter_mut().for_each(|child| self.annotate(child));
     }
 
     fn nodes_to_json(&self, nodes: &[ExplainNode]) -> String {

@@ -85,12 +85,12 @@ impl<'q> PointLookup<'q> {
         let mut append = |tag: char, name: Option<&Ident>| {
             cache_key.push('\0');
             cache_key.push(tag);
-            cache_key += name.map_or("", |it| &it.text);
+            cache_key += name.map_or("", |name| &name.text);
         };
         let source = &self.select.from[0].first;
         append('t', Some(self.table));
         append('a', source.alias.as_ref());
-        source.column_aliases.iter().for_each(|it| append('r', Some(it)));
+        source.column_aliases.iter().for_each(|alias| append('r', Some(alias)));
         append('=', Some(self.column));
         for item in &self.select.items {
             match item {
@@ -136,7 +136,7 @@ fn equality(filter: &AstExpr) -> Option<Equality<'_>> {
 }
 
 fn are_columns(exprs: &[PhysicalExpr]) -> bool {
-    exprs.iter().all(|it| matches!(it, Expr::Column(_)))
+    exprs.iter().all(|expr| matches!(expr, Expr::Column(_)))
 }
 
 impl CachedPlan {
@@ -232,7 +232,8 @@ impl SessionContext<'_> {
         let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
         let cache_key = lookup.cache_key();
         let settings = self.settings();
-        let cached = self.gateway.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
+        let cached =
+            self.gateway.plan_cache.iter_mut().find(|cached| cached.cache_key == cache_key)?;
         let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
         let rows: u64 = self.gateway.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
@@ -270,7 +271,7 @@ impl SessionContext<'_> {
         if !table.is_temporary
             && cached.rebind(lookup.parameter, self.gateway.settings.shards).is_some()
         {
-            self.gateway.plan_cache.retain(|it| it.cache_key != cached.cache_key);
+            self.gateway.plan_cache.retain(|other| other.cache_key != cached.cache_key);
             self.gateway.plan_cache.truncate(CAPACITY - 1);
             self.gateway.plan_cache.insert(0, cached);
         }

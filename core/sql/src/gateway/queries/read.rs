@@ -220,7 +220,7 @@ impl QueryExecution {
         // On the first visit, the work table holds the rows of the non-recursive term.
         if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
             let recursion = RecursionState::new(
-                work_table_output.as_ref().map_or(&[], |it| it.rows()),
+                work_table_output.as_ref().map_or(&[], |output| output.rows()),
                 *union_all,
             );
             self.recursions.push((stage_index, recursion));
@@ -312,7 +312,7 @@ impl QueryExecution {
             for shard in shards {
                 let partitioned_inputs = exchanges.iter().zip(&partitions);
                 let is_empty = |partitions: &[Rc<StageOutput>]| {
-                    partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
+                    partitions.get(*shard).is_some_and(|output| output.rows().is_empty())
                 };
                 // Skip a shard that gets no input rows if the fragment would then return nothing.
                 if partitioned_inputs.clone().any(|(exchange, partitions)| {

@@ -138,10 +138,9 @@ impl Reshard {
                     cx.session.txn.set_snapshot(cx.gateway.now);
                 }
                 let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
-                let requests = self
-                    .relocations
-                    .iter()
-                    .flat_map(|it| change_requests(&it.source, it.shards_to_read(), after));
+                let requests = self.relocations.iter().flat_map(|relocation| {
+                    change_requests(&relocation.source, relocation.shards_to_read(), after)
+                });
                 JobState::send(requests.collect(), self.then(Step::AwaitChanges))
             }
             Step::AwaitChanges => {
@@ -238,12 +237,12 @@ impl Reshard {
         let mut ops = SchemaOps::new(shard_count);
         // An unchanged shard count means a new shard key, which replaces the old index tables.
         if shard_count == old_catalog.layout.shard_count() {
-            let rekeyed = self.relocations.iter().filter(|it| it.index.is_none());
-            for index_table in rekeyed.flat_map(|it| it.source.index_tables()) {
+            let rekeyed = self.relocations.iter().filter(|relocation| relocation.index.is_none());
+            for index_table in rekeyed.flat_map(|relocation| relocation.source.index_tables()) {
                 ops.push_to_all(&SchemaOp::Drop(index_table.name.clone()));
             }
         }
-        for table in self.relocations.iter().map(|it| &it.target) {
+        for table in self.relocations.iter().map(|relocation| &relocation.target) {
             ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
             for (shard, ops) in ops.by_shard.iter_mut().enumerate() {
                 ops.push(SchemaOp::Prune { table: table.name.clone(), shard, shard_count });

@@ -138,9 +138,11 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     catalog.layout.splits.push(split);
     let sources: Vec<Rc<Table>> = catalog.stored_tables().cloned().collect();
     for table in catalog.tables.values_mut().map(Rc::make_mut) {
-        let index_tables = table.indexes.iter_mut().filter_map(|it| it.backing_table.as_mut());
-        for sharding in
-            index_tables.map(|it| &mut Rc::make_mut(it).sharding).chain([&mut table.sharding])
+        let index_tables =
+            table.indexes.iter_mut().filter_map(|index| index.backing_table.as_mut());
+        for sharding in index_tables
+            .map(|backing| &mut Rc::make_mut(backing).sharding)
+            .chain([&mut table.sharding])
         {
             sharding.rule = catalog.layout.apply(&sharding.rule);
         }

@@ -139,7 +139,7 @@ impl SessionContext<'_> {
         self.session.txn.is_waiting = true;
         let report = MetadataRequest::WaitFor {
             txn: self.txn_id(),
-            blockers: blockers.iter().map(|it| it.id).collect(),
+            blockers: blockers.iter().map(|blocker| blocker.id).collect(),
         };
         let wait = JobState::LockWait(LockWait { shard }, Box::new(retry));
         JobState::ask(

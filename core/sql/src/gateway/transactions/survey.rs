@@ -3,7 +3,8 @@
 //! Gateways exchange state with the metadata service in periodic heartbeats, so each side's view of
 //! the other is normally a little stale. Two kinds of statement cannot accept that:
 //!
-//! - `setval` must not return while another gateway still hands out values that it reserved earlier.
+//! - `setval` must not return while another gateway still hands out values that it reserved
+//!   earlier.
 //! - NOWAIT and SKIP LOCKED must not mistake a lock for held if its transaction has ended and its
 //!   release is merely on the way.
 //!

@@ -177,7 +177,7 @@ impl Transaction {
     }
 
     fn has_written_only(&self, shard: usize) -> bool {
-        self.participants.written.iter().all(|it| *it == shard)
+        self.participants.written.iter().all(|written| *written == shard)
     }
 
     /// Whether the transaction can skip the prepare phase, because it wrote only to its primary
@@ -194,7 +194,7 @@ impl Transaction {
             && !self.is_certified
             && !self.has_foreign_key_actions
             && self.compound.is_none()
-            && self.participants.all.iter().all(|it| *it == shard)
+            && self.participants.all.iter().all(|participant| *participant == shard)
     }
 
     /// Records a round of requests, of which each shard gets at most one command. Shards that get
@@ -282,7 +282,7 @@ impl SessionContext<'_> {
             seq: txn.last_seq,
             rolled_back: txn.rolled_back.clone(),
             recheck_rows: txn.recheck_rows.clone(),
-            read_seq: txn.compound.as_ref().map(|it| it.start_seq),
+            read_seq: txn.compound.as_ref().map(|compound| compound.start_seq),
             named_columns: txn.named_columns.clone(),
             settings: self.settings(),
             // `Job::send` fills in the actual number of requests.

@@ -11,7 +11,10 @@ fn run_on_large_stack(sql: &str) -> String {
     let sql: String = sql.into();
     let run = move || query_rows(&mut cluster(2, Dialect::Postgres), &sql).concat();
     let thread = std::thread::Builder::new().stack_size(16 << 20).spawn(run);
-    thread.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| "the query thread panicked".into())
+    thread
+        .ok()
+        .and_then(|handle| handle.join().ok())
+        .unwrap_or_else(|| "the query thread panicked".into())
 }
 
 #[test]

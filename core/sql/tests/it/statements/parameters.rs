@@ -30,7 +30,8 @@ fn describing_infers_types_without_effects() {
         ("select set_config('a.b', 'c', false)", "", "text"),
     ] {
         let prepared = cluster.describe(0, sql, &[]).unwrap();
-        let types: Vec<_> = prepared.parameter_types.iter().map(|it| it.unwrap().name()).collect();
+        let types: Vec<_> =
+            prepared.parameter_types.iter().map(|data_type| data_type.unwrap().name()).collect();
         assert_eq!(types.join(" "), parameters, "{sql}");
         let types: Vec<_> = prepared.columns.iter().map(|column| column.data_type.name()).collect();
         assert_eq!(types.join(" "), columns, "{sql}");

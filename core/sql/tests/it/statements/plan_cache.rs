@@ -11,7 +11,8 @@ fn cached_plan_matches_fresh_plan() {
         let uncached = Settings { keep_explain_trees: true, ..settings };
         let mut clusters = [Cluster::new(settings), Cluster::new(uncached)];
         let mut run = |sql: &str| {
-            let [cached_result, uncached_result] = clusters.each_mut().map(|it| it.run(sql));
+            let [cached_result, uncached_result] =
+                clusters.each_mut().map(|cluster| cluster.run(sql));
             assert_eq!(
                 format!("{cached_result:?}"),
                 format!("{uncached_result:?}"),
@@ -80,7 +81,7 @@ fn prepared_query_matches_unprepared() {
             "select w, id from t where a = $1",
             "select a + $1 from t where id = 2",
         ];
-        let prepared = queries.map(|it| cluster.prepare(it).unwrap());
+        let prepared = queries.map(|query| cluster.prepare(query).unwrap());
         let changes =
             ["select 1", "begin; delete from t where a = 3", "commit", "alter table t add b int"];
         let mut non_empty_results = 0;
@@ -88,8 +89,8 @@ fn prepared_query_matches_unprepared() {
             cluster.run(change).unwrap();
             for (sql, prepared) in queries.iter().zip(&prepared) {
                 // Probes the small values of `a`, then every tenth ID: the ID formula above,
-                // with `i = 10 * it`.
-                for parameter in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
+                // with `i = 10 * step`.
+                for parameter in (-1..9).chain((0..60).map(|step| step * step * 2 + step * 10)) {
                     let mut rows = cluster.execute(prepared, parameter).unwrap();
                     let mut expected = cluster
                         .run(&sql.replace("$1", &format!("{parameter}")))

@@ -41,7 +41,7 @@ fn invalid_unsupported_and_oversized_queries_are_rejected() {
         format!("with c0 as ({first}){rest} select * from c18 where a = 0")
     };
     let nested_row_comparison =
-        (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
+        (0..30).fold(String::from("id = 1"), |inner, _| format!("({inner}, 1) < (true, 2)"));
     for (sql, expected) in [
         ("select 1 from t where id in (select w from t)".into(), "cannot compare"),
         ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot compare"),
@@ -116,7 +116,10 @@ fn schema_import_keeps_trailing_statements() {
     let imported = import_schema(sql);
     assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["18"]);
     assert!(
-        imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: unrecognized statement")
+        imported
+            .warnings
+            .iter()
+            .any(|warning| warning.render() == "line 2: SELCT: unrecognized statement")
     );
     // `needs_import` detects foreign syntax, such as pg_dump's `ONLY`. A mere typo does not count.
     assert!(!needs_import("create table a (x int); alter table a add y int; selct 1"));

@@ -125,7 +125,7 @@ fn foreign_key_checks_read_only_the_referenced_rows() {
     }
     let error = cluster.run("INSERT INTO c SELECT i, 1 FROM generate_series(1, 2001) i");
     assert_eq!(
-        error.map_err(|it| it.state),
+        error.map_err(|error| error.state),
         Err(shardlab_sql_value::SqlState::ForeignKeyViolation)
     );
 }
@@ -157,9 +157,13 @@ fn analyze_estimates_skewed_columns() {
     ] {
         let sql = format!("SELECT * FROM t WHERE {condition}");
         let plan = query_rows(&mut cluster, &format!("EXPLAIN {sql}")).join("\n");
-        let estimate = plan.split(['=', ')']).nth(1).and_then(|it| it.parse::<usize>().ok());
+        let estimate =
+            plan.split(['=', ')']).nth(1).and_then(|number| number.parse::<usize>().ok());
         let actual = run(&mut cluster, &sql).rows.len();
-        assert!(estimate.is_some_and(|it| it.abs_diff(actual) < actual / 8), "{actual}\n{plan}");
+        assert!(
+            estimate.is_some_and(|estimate| estimate.abs_diff(actual) < actual / 8),
+            "{actual}\n{plan}"
+        );
     }
 }
 

@@ -17,7 +17,8 @@ fn format_result(reply: &Result<Reply, shardlab_sql_value::SqlError>) -> String 
         Ok(reply) if reply.columns.is_empty() => String::from("ok"),
         Ok(reply) => {
             let row = |row: &shardlab_sql_value::Row| {
-                let row: Vec<String> = row.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+                let row: Vec<String> =
+                    row.iter().map(|value| value.to_text(Dialect::Postgres)).collect();
                 row.join(" ")
             };
             let rows: Vec<String> = reply.rows.iter().map(row).collect();
@@ -32,7 +33,7 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
         let (session, text) = line.split_once(' ').unwrap_or_default();
         let session = session.parse().unwrap_or_default();
         let statements =
-            parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
+            parse(text, Dialect::Postgres).unwrap_or_else(|error| panic!("{}", error.render(text)));
         let (statement, _) = &statements[0];
         match cluster.start(session, statement) {
             Progress::Done(reply) => output.push(format_result(&reply)),

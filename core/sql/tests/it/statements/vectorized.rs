@@ -189,7 +189,7 @@ fn vectorized_matches_row_execution() {
         clusters[1].disable_vectorization();
         // Runs SQL on both clusters, compares the outcomes, and returns whether it failed.
         let mut run_and_compare = |text: &str| {
-            let [vectorized, row_mode] = clusters.each_mut().map(|it| it.run(text));
+            let [vectorized, row_mode] = clusters.each_mut().map(|cluster| cluster.run(text));
             // Compare debug output, which distinguishes 1.0 from 1.00.
             assert_eq!(format!("{vectorized:?}"), format!("{row_mode:?}"), "{text}");
             assert_eq!(clusters[0].rows_processed, clusters[1].rows_processed, "{text}");
@@ -249,10 +249,11 @@ fn group_keys_match_across_chunk_encodings() {
         INSERT INTO t SELECT i, (i % 9) * 1.00, DATE '2024-01-01' + i % 2 FROM generate_series(40001, 80000) i;
         INSERT INTO t SELECT i, NULL, NULL FROM generate_series(80001, 120000) i;
         INSERT INTO t SELECT i, (i % 9) * 1.0, NULL FROM generate_series(120001, 160000) i";
-    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
+    clusters.iter_mut().for_each(|cluster| drop(cluster.run(text).expect("setup should succeed")));
     for (keys, expected_groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
         let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
-        let [vectorized, row_mode] = clusters.each_mut().map(|it| super::query_rows(it, &query));
+        let [vectorized, row_mode] =
+            clusters.each_mut().map(|cluster| super::query_rows(cluster, &query));
         assert_eq!((vectorized.len(), &vectorized), (expected_groups, &row_mode), "{keys}");
     }
 }
@@ -265,7 +266,7 @@ fn vectorized_top_n_matches_row_execution() {
     let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, low_cardinality INTEGER, high_cardinality BIGINT, extreme BIGINT);
         INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
             CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
-    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
+    clusters.iter_mut().for_each(|cluster| drop(cluster.run(text).expect("setup should succeed")));
     for order in [
         "low_cardinality",
         "low_cardinality DESC, high_cardinality",
@@ -280,7 +281,7 @@ fn vectorized_top_n_matches_row_execution() {
             let query =
                 format!("SELECT id FROM t WHERE id % {modulus} = 0 ORDER BY {order} LIMIT {limit}");
             let [vectorized, row_mode] =
-                clusters.each_mut().map(|it| super::query_rows(it, &query));
+                clusters.each_mut().map(|cluster| super::query_rows(cluster, &query));
             assert_eq!((vectorized.len(), &vectorized), (limit, &row_mode), "{query}");
         }
     }

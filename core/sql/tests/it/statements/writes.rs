@@ -63,7 +63,7 @@ fn constraint_violations_have_no_effect_on_any_shard() {
         let do_nothing =
             "INSERT INTO stock VALUES (9, 'a', 1), (10, 'new', 1) ON CONFLICT DO NOTHING";
         assert_eq!(
-            cluster.run(do_nothing).map(|it| it[0].command_tag.clone()),
+            cluster.run(do_nothing).map(|replies| replies[0].command_tag.clone()),
             Ok("INSERT 1".into())
         );
     }

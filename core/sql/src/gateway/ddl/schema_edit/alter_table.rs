@@ -184,8 +184,13 @@ impl SchemaEdit<'_, '_> {
         }
         let owner =
             Some(SequenceOwner { table_created_at: table.created_at, column: old.text.clone() });
-        for sequence in
-            self.cx.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner)
+        for sequence in self
+            .cx
+            .gateway
+            .catalog
+            .sequences
+            .values_mut()
+            .filter(|sequence| sequence.owner == owner)
         {
             Rc::make_mut(sequence).owner = Some(SequenceOwner {
                 table_created_at: table.created_at,
@@ -226,7 +231,7 @@ impl SchemaEdit<'_, '_> {
 
     fn rename_table(&mut self, old: &Ident, new: &str) -> SqlResult<()> {
         let mut table = Table::clone(&*self.cx.resolve_target(old)?);
-        if self.cx.gateway.catalog.feeds.values().any(|it| it.table == old.text) {
+        if self.cx.gateway.catalog.feeds.values().any(|feed| feed.table == old.text) {
             return Err(unsupported("renaming a table with a change feed"));
         }
         if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
@@ -238,11 +243,11 @@ impl SchemaEdit<'_, '_> {
         }
         self.store(table);
         for child in
-            self.cx.gateway.catalog.tables.values_mut().filter(|it| it.references(&old.text))
+            self.cx.gateway.catalog.tables.values_mut().filter(|child| child.references(&old.text))
         {
             let keys = Rc::make_mut(child).foreign_keys.iter_mut();
-            keys.filter(|it| it.referenced_table == old.text)
-                .for_each(|it| it.referenced_table = new.into());
+            keys.filter(|key| key.referenced_table == old.text)
+                .for_each(|key| key.referenced_table = new.into());
         }
         Ok(())
     }

@@ -90,7 +90,8 @@ impl SchemaEdit<'_, '_> {
             return Err(SqlError::new(SqlState::TooManyColumns, message));
         }
         for spec in specs {
-            check_new_column(table, &spec.name.text).map_err(|it| it.with_span(spec.name.span))?;
+            check_new_column(table, &spec.name.text)
+                .map_err(|error| error.with_span(spec.name.span))?;
             let declared = self.cx.gateway.catalog.resolve_type(&spec.data_type)?;
             table
                 .columns
@@ -176,7 +177,10 @@ impl SchemaEdit<'_, '_> {
             }
             ColumnAction::AlterIdentity(identity, options) => {
                 column.identity = identity.or(column.identity);
-                column.sequences().iter().try_for_each(|it| self.alter_sequence(it, options))?;
+                column
+                    .sequences()
+                    .iter()
+                    .try_for_each(|sequence| self.alter_sequence(sequence, options))?;
             }
             ColumnAction::DropIdentity { .. } => {
                 if column.identity.take().is_some() {

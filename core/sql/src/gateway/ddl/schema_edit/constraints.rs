@@ -31,7 +31,7 @@ pub(crate) fn choose_name(
     suffix: &str,
 ) -> String {
     // The name of a primary key does not list its columns.
-    let columns = if suffix == "pkey" { &[] } else { columns };
+    let columns: &[usize] = if suffix == "pkey" { &[] } else { columns };
     let column_names: Vec<&str> =
         columns.iter().map(|position| table.columns[*position].name.as_str()).collect();
     let mut table_part = table.relation_name().clone();
@@ -51,16 +51,16 @@ pub(crate) fn choose_name(
     });
     let is_taken = |name: &str| {
         has_constraint(table, name)
-            || table.indexes.iter().any(|it| it.name == name)
+            || table.indexes.iter().any(|index| index.name == name)
             || catalog.relation_kind(name).is_some()
     };
-    candidates.find(|it| !is_taken(it)).unwrap_or_default()
+    candidates.find(|name| !is_taken(name)).unwrap_or_default()
 }
 
 fn has_constraint(table: &Table, name: &str) -> bool {
-    table.checks.iter().any(|it| it.name == name)
-        || table.foreign_keys.iter().any(|it| it.name == name)
-        || table.indexes.iter().any(|it| it.is_constraint && it.name == name)
+    table.checks.iter().any(|check| check.name == name)
+        || table.foreign_keys.iter().any(|key| key.name == name)
+        || table.indexes.iter().any(|index| index.is_constraint && index.name == name)
 }
 
 /// Fails unless the existence of the named constraint equals `must_exist`.
@@ -82,10 +82,10 @@ fn require_constraint(table: &Table, name: &Ident, must_exist: bool) -> SqlResul
 
 /// Whether a unique key consists of exactly these columns, in any order.
 fn has_unique_key(indexes: &[Index], columns: &[usize]) -> bool {
-    indexes.iter().any(|it| {
-        it.is_unique_key()
-            && it.columns.len() == columns.len()
-            && it.columns.iter().all(|it| columns.contains(it))
+    indexes.iter().any(|index| {
+        index.is_unique_key()
+            && index.columns.len() == columns.len()
+            && index.columns.iter().all(|column| columns.contains(column))
     })
 }
 
@@ -97,9 +97,9 @@ pub(super) fn drop_constraint(
     if !options.if_exists {
         require_constraint(table, name, /* must_exist */ true)?;
     }
-    table.checks.retain(|it| it.name != name.text);
-    table.foreign_keys.retain(|it| it.name != name.text);
-    table.indexes.retain(|it| !it.is_constraint || it.name != name.text);
+    table.checks.retain(|check| check.name != name.text);
+    table.foreign_keys.retain(|key| key.name != name.text);
+    table.indexes.retain(|index| !index.is_constraint || index.name != name.text);
     Ok(())
 }
 
@@ -118,7 +118,10 @@ impl SchemaEdit<'_, '_> {
             let message = format!("tables can have at most {MAX_CONSTRAINTS} constraints");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
-        create.unique_constraints.iter().try_for_each(|it| self.add_unique(table, create, it))?;
+        create
+            .unique_constraints
+            .iter()
+            .try_for_each(|spec| self.add_unique(table, create, spec))?;
         for (name, expr) in &create.checks {
             let check = self.bind_check(table, name.as_ref(), expr)?;
             if !create.skips_validation {
@@ -161,7 +164,7 @@ impl SchemaEdit<'_, '_> {
         spec: &UniqueConstraint,
     ) -> SqlResult<()> {
         let (columns, primary) = (column_positions(table, &spec.columns)?, spec.primary);
-        if primary && table.indexes.iter().any(|it| it.primary) {
+        if primary && table.indexes.iter().any(|index| index.primary) {
             return Err(SqlError::at(
                 SqlState::InvalidTableDefinition,
                 spec.columns[0].span,
@@ -192,9 +195,12 @@ impl SchemaEdit<'_, '_> {
             }
         } else if primary && let [position] = index.columns[..] {
             // SQLite lets a primary key be NULL, and makes an INTEGER one an alias of the row ID.
-            let column =
-                create.columns.get(position).filter(|it| it.name.text == spec.columns[0].text);
-            table.rowid_alias = column.is_some_and(|it| it.can_alias_rowid).then_some(position);
+            let column = create
+                .columns
+                .get(position)
+                .filter(|column| column.name.text == spec.columns[0].text);
+            table.rowid_alias =
+                column.is_some_and(|column| column.can_alias_rowid).then_some(position);
         }
         index.name =
             self.constraint_name(table, spec.name.as_ref(), &index.columns, index.name_suffix())?;
@@ -208,8 +214,9 @@ impl SchemaEdit<'_, '_> {
         let DmlTarget { plan, scope } =
             binder.bind_dml_target(&Rc::new(table.clone()), /* alias */ None, &[])?;
         let BoundCheck { text, condition } = binder.bind_check(expr, &scope, plan.columns)?;
-        let columns: Vec<_> =
-            (0..table.columns.len()).filter(|it| references(&condition.expr, *it)).collect();
+        let columns: Vec<_> = (0..table.columns.len())
+            .filter(|position| references(&condition.expr, *position))
+            .collect();
         // As in PostgreSQL, a generated name mentions a column only if the check uses no other.
         let named_columns: &[usize] = if columns.len() == 1 { &columns } else { &[] };
         let name = self.constraint_name(table, name, named_columns, "check")?;
@@ -231,14 +238,15 @@ impl SchemaEdit<'_, '_> {
     ) -> SqlResult<ForeignKeyConstraint> {
         let ForeignKey { on_delete, on_update, deferral, .. } = *spec;
         let span = spec.referenced_table.span;
-        let parent =
-            self.parent(table, &spec.referenced_table.text).map_err(|it| it.with_span(span))?;
+        let parent = self
+            .parent(table, &spec.referenced_table.text)
+            .map_err(|error| error.with_span(span))?;
         if parent.is_temporary != table.is_temporary {
             let message = "a foreign key cannot link a temporary table with a permanent one";
             return Err(SqlError::at(SqlState::InvalidTableDefinition, span, message));
         }
         let columns = column_positions(table, &spec.columns)?;
-        let referenced_columns = match parent.indexes.iter().find(|it| it.primary) {
+        let referenced_columns = match parent.indexes.iter().find(|index| index.primary) {
             Some(primary) if spec.referenced_columns.is_empty() => primary.columns.clone(),
             _ => column_positions(&parent, &spec.referenced_columns)?,
         };
@@ -263,7 +271,7 @@ impl SchemaEdit<'_, '_> {
             deferral,
             created_at: self.cx.txn_id(),
         };
-        self.check_key_types(table, &key, &parent).map_err(|it| it.with_span(span))?;
+        self.check_key_types(table, &key, &parent).map_err(|error| error.with_span(span))?;
         Ok(key)
     }
 
@@ -319,7 +327,8 @@ impl SchemaEdit<'_, '_> {
         }
         let present = distinct_keys(self.stored_rows(&parent).iter(), &key.referenced_columns).set;
         // An unread table looks empty, so a missing parent counts only once all tables are read.
-        let is_violated = self.unread.is_none() && used.iter().any(|it| present.find(it).is_none());
+        let is_violated =
+            self.unread.is_none() && used.iter().any(|used_key| present.find(used_key).is_none());
         if is_violated { Err(missing_parent_error(child, key)) } else { Ok(()) }
     }
 
@@ -357,7 +366,7 @@ impl SchemaEdit<'_, '_> {
         // This result is checked later, so that a clash with a relation is reported first.
         let is_free = require_constraint(table, new, /* must_exist */ false);
         if let Some(index) =
-            table.indexes.iter_mut().find(|it| it.is_constraint && it.name == old.text)
+            table.indexes.iter_mut().find(|index| index.is_constraint && index.name == old.text)
         {
             // The constraint's index is a relation, so its name must be free in the schema too.
             self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
@@ -378,7 +387,7 @@ impl SchemaEdit<'_, '_> {
         let is_intact = |key: &ForeignKeyConstraint| {
             tables
                 .get(&key.referenced_table)
-                .is_some_and(|it| has_unique_key(&it.indexes, &key.referenced_columns))
+                .is_some_and(|parent| has_unique_key(&parent.indexes, &key.referenced_columns))
         };
         let children = self.cx.gateway.catalog.tables.values_mut();
         for table in children.filter(|child| !child.foreign_keys.iter().all(is_intact)) {

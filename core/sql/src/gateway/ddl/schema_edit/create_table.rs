@@ -191,7 +191,9 @@ impl SchemaEdit<'_, '_> {
 
     /// Copies the indexes that are not specific to a partition, under new names.
     pub(super) fn copy_indexes(&self, table: &mut Table, source: &Table) {
-        for index in source.indexes.iter().filter(|it| !source.partitions.owns_index(&it.name)) {
+        for index in
+            source.indexes.iter().filter(|index| !source.partitions.owns_index(&index.name))
+        {
             let name =
                 choose_name(&self.cx.gateway.catalog, table, &index.columns, index.name_suffix());
             table.indexes.push(Index {

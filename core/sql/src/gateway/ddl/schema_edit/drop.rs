@@ -63,15 +63,15 @@ impl SchemaEdit<'_, '_> {
         if let Some(partition) = catalog.table(name) {
             return self.drop_partition(&partition, cascade);
         }
-        let Some(mut table) = catalog.table_of_index(name).map(|it| Table::clone(it)) else {
+        let Some(mut table) = catalog.table_of_index(name).map(|table| Table::clone(table)) else {
             return Ok(());
         };
-        if table.indexes.iter().any(|it| it.name == *name && it.is_constraint) {
+        if table.indexes.iter().any(|index| index.name == *name && index.is_constraint) {
             let message = "cannot drop the index of a primary key or unique constraint";
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
                 .hint("use ALTER TABLE ... DROP CONSTRAINT"));
         }
-        table.indexes.retain(|it| it.name != *name);
+        table.indexes.retain(|index| index.name != *name);
         for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
             partition.indexes.retain(|index| index != name);
         }
@@ -84,9 +84,9 @@ impl SchemaEdit<'_, '_> {
         let catalog = &mut self.cx.gateway.catalog;
         catalog.sequences.retain(|_, sequence| {
             sequence.owner.as_ref().is_none_or(|owner| {
-                catalog.tables.values().any(|it| {
-                    it.created_at == owner.table_created_at
-                        && it.column_position(&owner.column).is_some()
+                catalog.tables.values().any(|table| {
+                    table.created_at == owner.table_created_at
+                        && table.column_position(&owner.column).is_some()
                 })
             })
         });
@@ -113,9 +113,12 @@ impl SchemaEdit<'_, '_> {
     ) -> SqlResult<()> {
         let mut tables = self.cx.gateway.catalog.tables.clone();
         let is_dangling = |column: &Column| {
-            column.sequences().iter().any(|it| !self.cx.gateway.catalog.sequences.contains_key(it))
+            column
+                .sequences()
+                .iter()
+                .any(|name| !self.cx.gateway.catalog.sequences.contains_key(name))
         };
-        for table in tables.values_mut().filter(|it| it.columns.iter().any(is_dangling)) {
+        for table in tables.values_mut().filter(|table| table.columns.iter().any(is_dangling)) {
             for column in &mut Rc::make_mut(table).columns {
                 if is_dangling(column) {
                     update(self, column)?;

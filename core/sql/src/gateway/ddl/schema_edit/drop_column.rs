@@ -104,18 +104,18 @@ pub(crate) fn drop_column(
     // Remove the column with the indexes and constraints that use it, and renumber the rest.
     table.columns.remove(position);
     table.rowid_alias.take_if(|alias| !dropped.shift_one(alias));
-    table.indexes.retain(|it| !it.references_column(position));
+    table.indexes.retain(|index| !index.references_column(position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
         dropped.shift(&mut index.included);
-        index.key_exprs.retain_mut(|it| dropped.shift_expr(it));
+        index.key_exprs.retain_mut(|expr| dropped.shift_expr(expr));
         if let Some(partial) = &mut index.predicate {
             dropped.shift(&mut partial.columns);
             partial.condition = partial.condition.rewrite(&mut dropped)?;
         }
     }
-    table.foreign_keys.retain_mut(|it| dropped.shift(&mut it.columns));
-    table.checks.retain_mut(|it| dropped.shift_expr(&mut it.condition.expr));
+    table.foreign_keys.retain_mut(|key| dropped.shift(&mut key.columns));
+    table.checks.retain_mut(|check| dropped.shift_expr(&mut check.condition.expr));
     // Foreign keys that refer to the table, including its own, hold positions in it too.
     let children = catalog
         .tables

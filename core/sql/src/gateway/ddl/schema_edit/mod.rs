@@ -227,10 +227,10 @@ impl SchemaEdit<'_, '_> {
         let (new, old) = (&mut self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         let kept: BTreeSet<_> = new
             .stored_tables()
-            .filter(|it| !self.rewritten.contains(&it.created_at))
-            .map(|it| &it.name)
+            .filter(|table| !self.rewritten.contains(&table.created_at))
+            .map(|table| &table.name)
             .collect();
-        for table in old.stored_tables().filter(|it| !kept.contains(&it.name)) {
+        for table in old.stored_tables().filter(|table| !kept.contains(&table.name)) {
             ops.push_to_all(&SchemaOp::Drop(table.name.clone()));
         }
         for table in new.tables.values_mut() {
@@ -246,7 +246,7 @@ impl SchemaEdit<'_, '_> {
                 // layout.
                 new.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
             } else if !adds_column
-                && old.tables.get(&table.name).is_none_or(|it| !Rc::ptr_eq(it, table))
+                && old.tables.get(&table.name).is_none_or(|previous| !Rc::ptr_eq(previous, table))
             {
                 ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
             }

@@ -72,7 +72,7 @@ impl SchemaEdit<'_, '_> {
             exprs.push(bound.expr);
             types.push(bound.data_type);
         }
-        if exprs.iter().any(|it| it.literal().is_some()) {
+        if exprs.iter().any(|expr| expr.literal().is_some()) {
             return Err(invalid("cannot use constant expression as partition key"));
         }
         let is_unhashable =
@@ -129,7 +129,7 @@ impl SchemaEdit<'_, '_> {
         }
         let bound = self.bind_bound(key, spec)?;
         let siblings = || parent.partitions.children(parent.tree_node());
-        if let Some((other, _)) = siblings().find(|(_, it)| it.conflicts_with(&bound)) {
+        if let Some((other, _)) = siblings().find(|(_, sibling)| sibling.conflicts_with(&bound)) {
             return Err(invalid(&format!(
                 "partition \"{name}\" conflicts with partition \"{other}\""
             )));
@@ -169,7 +169,7 @@ impl SchemaEdit<'_, '_> {
             (List, BoundSpec::List(exprs)) => {
                 let mut values = exprs
                     .iter()
-                    .map(|it| self.eval_bound(it, key.types[0]))
+                    .map(|expr| self.eval_bound(expr, key.types[0]))
                     .collect::<SqlResult<Vec<_>>>()?;
                 values.sort();
                 Ok(Bound::List(values))
@@ -315,7 +315,10 @@ impl SchemaEdit<'_, '_> {
         }
         let is_implied = |index: &Index| {
             !index.unique
-                || root.indexes.iter().any(|it| it.is_unique_key() && it.columns == index.columns)
+                || root
+                    .indexes
+                    .iter()
+                    .any(|key| key.is_unique_key() && key.columns == index.columns)
         };
         let is_inherited = |key: &ForeignKeyConstraint| {
             let mut inherited = root.foreign_keys.iter().cloned();
@@ -349,7 +352,7 @@ impl SchemaEdit<'_, '_> {
         let SplitRows { inside, outside } = self.split_rows(partition)?;
         let mut root = partition.clone();
         let subtree = Rc::make_mut(&mut root.partitions).split_off(partition.tree_node());
-        root.indexes.retain(|it| !subtree.owns_index(&it.name));
+        root.indexes.retain(|index| !subtree.owns_index(&index.name));
         if !inside.is_empty() {
             *self.rewrite(&root) = outside;
         }
@@ -370,7 +373,7 @@ impl SchemaEdit<'_, '_> {
     /// Turns a partition into a standalone table, with its rows and copies of the root's indexes.
     pub(super) fn detach_partition(&mut self, parent: &Ident, name: &Ident) -> SqlResult<()> {
         let (parent, partition) = (self.cx.resolve_target(parent)?, self.cx.resolve_target(name)?);
-        if parent.partitions.children(parent.tree_node()).all(|(it, _)| *it != name.text) {
+        if parent.partitions.children(parent.tree_node()).all(|(child, _)| *child != name.text) {
             let message = format!(
                 "relation \"{}\" is not a partition of \"{}\"",
                 name.text,
@@ -379,7 +382,7 @@ impl SchemaEdit<'_, '_> {
             return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
         }
         let RemovedPartition { mut subtree, rows } = self.remove_partition(&partition)?;
-        if partition.indexes.iter().any(|it| it.unique && subtree.owns_index(&it.name)) {
+        if partition.indexes.iter().any(|index| index.unique && subtree.owns_index(&index.name)) {
             return Err(unsupported("detaching a partition with its own unique index"));
         }
         subtree.partitions.remove(&name.text);
@@ -395,7 +398,7 @@ impl SchemaEdit<'_, '_> {
         };
         self.cx.claim_if(table.is_temporary);
         self.copy_indexes(&mut table, &partition);
-        for column in table.columns.iter_mut().filter(|it| it.identity.is_some()) {
+        for column in table.columns.iter_mut().filter(|column| column.identity.is_some()) {
             column.identity = None;
             self.set_default_expr(column, None)?;
         }
@@ -414,10 +417,9 @@ impl SchemaEdit<'_, '_> {
             return false;
         };
         column_positions(&table, &key.columns).is_ok_and(|columns| {
-            table
-                .indexes
-                .iter()
-                .any(|it| it.is_constraint && it.primary == key.primary && it.columns == columns)
+            table.indexes.iter().any(|index| {
+                index.is_constraint && index.primary == key.primary && index.columns == columns
+            })
         })
     }
 }

@@ -83,7 +83,7 @@ impl SchemaEdit<'_, '_> {
         // NONE.
         match &options.owner {
             None => {}
-            Some(_) if identities.any(|it| it.sequences() == [name]) => {
+            Some(_) if identities.any(|column| column.sequences() == [name]) => {
                 return Err(unsupported("changing the owner of an identity sequence"));
             }
             Some(None) => sequence.owner = None,
@@ -179,7 +179,7 @@ impl SchemaEdit<'_, '_> {
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
         let sequence = self.cx.gateway.catalog.sequences.remove(old);
-        self.cx.gateway.catalog.sequences.extend(sequence.map(|it| (new.into(), it)));
+        self.cx.gateway.catalog.sequences.extend(sequence.map(|sequence| (new.into(), sequence)));
         self.update_dangling_defaults(|edit, column| {
             require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
         })
