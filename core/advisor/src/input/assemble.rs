@@ -6,10 +6,11 @@
 //! merged last. A file that names no table of the schema is refused, since it probably describes
 //! another database.
 
-use super::formats::Contents;
+use super::formats::{Contents, ReportedStats};
 use super::rows::{TableRows, infer_table, match_header};
 use super::scanner::scan;
 use super::schema::Catalog;
+use super::statement::{created_name, table_name};
 use super::{Result, count, in_file, merge, residue};
 use crate::model::{Input, Schema, Table};
 use alloc::collections::BTreeMap;
@@ -31,17 +32,35 @@ const OTHER_DATABASE: &str =
 struct Assembler {
     catalog: Catalog,
     schema: Schema,
+    /// The position of each table in `schema`, by name.
     positions: BTreeMap<String, usize>,
+    /// The rows found so far, by the position of their table.
     rows: BTreeMap<usize, TableRows>,
+}
+
+/// The table to which a name in a file refers.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TableMatch {
+    /// Index into `Schema::tables`.
+    position: usize,
+    /// Whether the name refers to a partition of the table instead of the whole.
+    is_partition: bool,
+}
+
+/// A sum of reported sizes. A field is `None` if no report gave it.
+#[derive(Default)]
+struct TotalSize {
+    rows: Option<u64>,
+    bytes: Option<u64>,
 }
 
 pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
     let catalog = read_definitions(&mut files);
     let templates: Vec<_> =
-        files.iter().flat_map(|it| &it.recorder.recording.templates).cloned().collect();
-    // One of several rotated logs may well be idle.
+        files.iter().flat_map(|file| &file.recorder.recording.templates).cloned().collect();
+    // One of several rotated logs may well be idle, so this fails only if no file has a query.
     if templates.is_empty()
-        && let Some(log) = files.iter().find(|it| it.recorder.recording.is_traced)
+        && let Some(log) = files.iter().find(|file| file.recorder.recording.is_traced)
     {
         return in_file(&log.source.name, Err(IDLE_LOG.into()));
     }
@@ -49,26 +68,26 @@ pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
     if schema.tables.is_empty() {
         schema.tables = tables_from_rows(&files)?;
     }
-    let positions = schema.tables.iter().map(|it| it.name.clone()).zip(0..).collect();
+
+    let positions = schema.tables.iter().map(|table| table.name.clone()).zip(0..).collect();
     let mut assembler = Assembler { catalog, schema, positions, rows: BTreeMap::new() };
-    for_each(&mut files, |it| check_workload(&assembler.schema, it))?;
-    for_each(&mut files, |it| assembler.add_sizes(it))?;
-    for_each(&mut files, |it| assembler.add_rows(it))?;
-    for (table, rows) in take(&mut assembler.rows) {
-        rows.store(&mut assembler.schema.tables[table]);
+    for_each_file(&mut files, |file| check_workload(&assembler.schema, file))?;
+    for_each_file(&mut files, |file| assembler.add_sizes(file))?;
+    for_each_file(&mut files, |file| assembler.add_rows(file))?;
+    for (position, rows) in take(&mut assembler.rows) {
+        rows.store(&mut assembler.schema.tables[position]);
     }
-    for_each(&mut files, |it| assembler.add_stats(it))?;
+    // Reported statistics come last, and so replace those that were computed from the rows.
+    for_each_file(&mut files, |file| assembler.add_stats(file))?;
+
     let mut workload = merge::merge(&mut files);
     residue::remove(&assembler.schema, &mut workload);
-    Ok(Input {
-        schema: assembler.schema,
-        workload,
-        sources: files.into_iter().map(|it| it.source).collect(),
-    })
+    let sources = files.into_iter().map(|file| file.source).collect();
+    Ok(Input { schema: assembler.schema, workload, sources })
 }
 
 /// Applies `step` to every file, and names the file in any error.
-fn for_each(
+fn for_each_file(
     files: &mut [Contents],
     mut step: impl FnMut(&mut Contents) -> Result<()>,
 ) -> Result<()> {
@@ -81,19 +100,16 @@ fn for_each(
 /// Reads the DDL of all files. DDL found in logs is used only if there is no other.
 fn read_definitions(files: &mut [Contents]) -> Catalog {
     let mut catalog = Catalog::default();
-    let mut scripts: Vec<_> = files.iter_mut().filter(|it| !it.ddl.is_empty()).collect();
-    // Migrations keep their order, but indexes and constraints cannot come before all tables.
-    let first = scripts.iter().position(|it| {
-        scan(&it.ddl)
-            .zip(scan(&it.ddl).skip(1))
-            .any(|(a, b)| a.is("create") && b.is_any(&["table", "type", "domain"]))
-    });
-    scripts.rotate_left(first.unwrap_or(0));
+    let mut scripts: Vec<_> = files.iter_mut().filter(|file| !file.ddl.is_empty()).collect();
+    // Migrations must keep their order, but a file that only adds indexes or constraints cannot be
+    // read before the tables exist. Any such files at the start therefore move to the end.
+    let first_with_tables = scripts.iter().position(|file| creates_table_or_type(&file.ddl));
+    scripts.rotate_left(first_with_tables.unwrap_or(0));
     for file in scripts {
         catalog.read(&take(&mut file.ddl), file);
     }
     if catalog.is_empty() {
-        for file in files.iter_mut().filter(|it| !it.recorder.logged_ddl.is_empty()) {
+        for file in files.iter_mut().filter(|file| !file.recorder.logged_ddl.is_empty()) {
             catalog.read(&take(&mut file.recorder.logged_ddl), file);
             file.warn("No schema was given, so only the tables that this log creates are known.");
         }
@@ -101,30 +117,40 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
     catalog
 }
 
+fn creates_table_or_type(ddl: &str) -> bool {
+    let mut adjacent_tokens = scan(ddl).zip(scan(ddl).skip(1));
+    adjacent_tokens
+        .any(|(verb, object)| verb.is("create") && object.is_any(&["table", "type", "domain"]))
+}
+
 /// Infers tables from CSV rows, for an input that has no schema.
 fn tables_from_rows(files: &[Contents]) -> Result<Vec<Table>> {
     let mut tables = BTreeMap::new();
     for file in files {
-        for (source, rows) in file.rows.0.iter().filter(|it| it.0.table.is_none()) {
+        let csv_rows = file.rows.by_source.iter().filter(|(source, _)| source.table.is_none());
+        for (source, rows) in csv_rows {
             let table = infer_table(&file.source.name, &source.columns, rows);
             tables.entry(table.name.clone()).or_insert(table);
         }
     }
     if tables.is_empty() {
-        let describe = |it: &Contents| {
-            format!(
-                "{} ({})",
-                it.source.name,
-                format!("{}, {}", it.source.format, it.source.summary).trim_end_matches(", ")
-            )
-        };
-        let files: Vec<_> = files.iter().map(describe).collect();
-        let place = if files.is_empty() { "the input".into() } else { files.join(", ") };
-        return Err(format!(
-            "no CREATE TABLE in {place}; add the schema from `pg_dump --schema-only` or `mysqldump --no-data`"
-        ));
+        return Err(missing_schema_error(files));
     }
     Ok(tables.into_values().collect())
+}
+
+/// Lists what each file was taken for, in case the user meant one of them to be the schema.
+fn missing_schema_error(files: &[Contents]) -> String {
+    let describe = |file: &Contents| {
+        let details = format!("{}, {}", file.source.format, file.source.summary);
+        format!("{} ({})", file.source.name, details.trim_end_matches(", "))
+    };
+    let files: Vec<_> = files.iter().map(describe).collect();
+    let place = if files.is_empty() { "the input".into() } else { files.join(", ") };
+    format!(
+        "no CREATE TABLE in {place}; add the schema from `pg_dump --schema-only` or \
+        `mysqldump --no-data`"
+    )
 }
 
 /// Fails if a file has statements, but none of them mentions a table or a view of the schema.
@@ -133,124 +159,142 @@ fn check_workload(schema: &Schema, file: &Contents) -> Result<()> {
     if templates.is_empty() {
         return Ok(());
     }
-    let views = schema.views.iter().filter_map(|it| scan(it).nth(2)?.name());
-    let known: BTreeSet<_> = schema
-        .tables
-        .iter()
-        .map(|it| it.name.clone())
-        .chain(views)
-        .map(|it| it.to_lowercase())
-        .collect();
-    let mut names = templates.iter().flat_map(|it| scan(&it.sql)).filter_map(|it| it.name());
-    if names.any(|it| known.contains(&it.to_lowercase())) {
+    let tables = schema.tables.iter().map(|table| table.name.clone());
+    let views = schema.views.iter().filter_map(|sql| created_name(sql));
+    let known: BTreeSet<_> = tables.chain(views).map(|name| name.to_lowercase()).collect();
+    let tokens = templates.iter().flat_map(|template| scan(&template.sql));
+    let mut mentioned = tokens.filter_map(|token| token.name());
+    if mentioned.any(|name| known.contains(&name.to_lowercase())) {
         Ok(())
     } else {
         Err(OTHER_DATABASE.into())
     }
 }
 
-/// Summarizes the items that belong to a known table, and fails if none does.
+/// Notes in a file's summary that `matched` of its `total` items belong to known tables, and warns
+/// of the others. Fails if none matched and the file has contributed nothing else.
 fn report_matches(file: &mut Contents, matched: u64, total: u64, noun: &str) -> Result<()> {
-    match matched {
-        _ if total == 0 => {}
-        0 if file.source.summary.is_empty() => return Err(OTHER_DATABASE.into()),
-        _ => file.summarize(&count(matched, noun)),
+    if total == 0 {
+        return Ok(());
     }
+    if matched == 0 && file.source.summary.is_empty() {
+        return Err(OTHER_DATABASE.into());
+    }
+    file.summarize(&count(matched, noun));
     if matched < total {
-        file.warn(&format!(
-            "Ignored {} that the schema does not describe.",
-            count(total - matched, noun)
-        ));
+        let ignored = count(total - matched, noun);
+        file.warn(&format!("Ignored {ignored} that the schema does not describe."));
     }
     Ok(())
 }
 
-fn add(total: &mut Option<u64>, part: Option<u64>) {
-    *total = total.iter().copied().chain(part).reduce(u64::saturating_add);
+fn add_if_known(total: &mut Option<u64>, part: Option<u64>) {
+    if let Some(part) = part {
+        *total = Some(total.unwrap_or(0).saturating_add(part));
+    }
 }
 
 impl Assembler {
-    /// The position of a table, and whether `path` names only a partition of it.
-    fn find(&self, path: &QualifiedName) -> Option<(usize, bool)> {
-        let find = |path: &QualifiedName| {
-            let (name, is_partition) = self.catalog.resolve(path);
-            Some((*self.positions.get(name)?, is_partition))
+    fn find_table(&self, path: &QualifiedName) -> Option<TableMatch> {
+        let look_up = |path: &QualifiedName| {
+            let root = self.catalog.root_table(path);
+            let position = *self.positions.get(root.name)?;
+            Some(TableMatch { position, is_partition: root.is_via_partition })
         };
-        // A report may spell the name as SQL does.
-        find(path).or_else(|| find(&super::statement::table_name(&mut scan(&path.name))?))
+        // A report may spell the name as SQL does, for example as `public."Orders"`.
+        look_up(path).or_else(|| look_up(&table_name(&mut scan(&path.name))?))
     }
 
     fn add_sizes(&mut self, file: &mut Contents) -> Result<()> {
-        let (mut totals, mut matched) = (BTreeMap::new(), 0);
+        let mut totals: BTreeMap<TableMatch, TotalSize> = BTreeMap::new();
+        let mut matched = 0;
         for size in &file.sizes {
-            let Some(key) = self.find(&size.table) else { continue };
-            let (rows, bytes) = totals.entry(key).or_insert((None, None));
-            add(rows, size.rows);
-            add(bytes, size.bytes);
+            let Some(found) = self.find_table(&size.table) else { continue };
+            let total = totals.entry(found).or_default();
+            add_if_known(&mut total.rows, size.rows);
+            add_if_known(&mut total.bytes, size.bytes);
             matched += 1;
         }
-        // The size of a parent may or may not include its partitions.
-        for ((position, _), (rows, bytes)) in totals {
-            let table = &mut self.schema.tables[position];
-            (table.rows, table.bytes) = (table.rows.max(rows), table.bytes.max(bytes));
+        // A partitioned table has two totals: its own, and the sum of its partitions. Its own may
+        // or may not include the partitions, so the larger one is taken.
+        for (found, total) in totals {
+            let table = &mut self.schema.tables[found.position];
+            table.rows = table.rows.max(total.rows);
+            table.bytes = table.bytes.max(total.bytes);
         }
         report_matches(file, matched, file.sizes.len() as u64, "table")
     }
 
     fn add_rows(&mut self, file: &mut Contents) -> Result<()> {
         let (mut matched, mut total) = (0, 0);
-        for (source, rows) in take(&mut file.rows.0) {
+        for (source, rows) in take(&mut file.rows.by_source) {
             total += rows.count;
             let position = match source.table {
                 Some(name) => {
-                    self.find(&QualifiedName { schema: source.schema, name }).map(|it| it.0)
+                    let path = QualifiedName { schema: source.schema, name };
+                    self.find_table(&path).map(|found| found.position)
                 }
                 None => Some(self.match_csv(file, &source.columns)?),
             };
             let Some(position) = position else { continue };
             matched += rows.count;
-            self.rows.entry(position).or_default().append(
-                &self.schema.tables[position],
-                &source.columns,
-                rows,
-            );
+            let table = &self.schema.tables[position];
+            self.rows.entry(position).or_default().append(table, &source.columns, rows);
         }
         report_matches(file, matched, total, "row")
     }
 
+    /// The position of the table to which the rows of a CSV file belong.
     fn match_csv(&self, file: &mut Contents, header: &[String]) -> Result<usize> {
         let position = match_header(&self.schema.tables, &file.source.name, header)?;
         let table = &self.schema.tables[position];
         file.summarize(&format!("table {}", table.name));
         if table.rows.is_none() {
-            file.warn("The rows are taken to be the whole table. If they are a sample, add the table sizes.");
+            file.warn(
+                "The rows are taken to be the whole table. If they are a sample, add the table \
+                sizes.",
+            );
         }
         Ok(position)
     }
 
     fn add_stats(&mut self, file: &mut Contents) -> Result<()> {
-        let (all, mut matched) = (take(&mut file.stats), 0);
-        for group in all.chunk_by(|a, b| a.0 == b.0) {
-            let Some((position, is_partition)) = self.find(&group[0].0) else { continue };
-            let table = &mut self.schema.tables[position];
-            for (_, name, stats) in group {
-                let Some(column) = table.position(name) else { continue };
+        let reported = take(&mut file.stats);
+        let mut matched = 0;
+        for columns in reported.chunk_by(|left, right| left.table == right.table) {
+            let Some(found) = self.find_table(&columns[0].table) else { continue };
+            let table = &mut self.schema.tables[found.position];
+            for ReportedStats { column, stats, .. } in columns {
+                let Some(position) = table.position(column) else { continue };
                 matched += 1;
-                if is_partition {
-                    file.warn("Statistics of single partitions are not used. ANALYZE the parent table to get its own.");
+                if found.is_partition {
+                    file.warn(
+                        "Statistics of single partitions are not used. ANALYZE the parent table to \
+                        get its own.",
+                    );
                     continue;
                 }
-                let stats = table.columns[column].stats.insert(stats.clone());
-                // In `pg_stats`, a negative count is a share of the rows: -1 means all distinct.
-                if stats.distinct < 0.0 {
-                    let rows = table.rows.filter(|it| *it > 0).unwrap_or_else(|| {
-                        file.warn(&format!("Distinct counts assume {ASSUMED_ROWS} rows in tables of unknown size. Add the table sizes."));
-                        ASSUMED_ROWS
-                    });
-                    stats.distinct = libm::round(-stats.distinct * rows as f64).max(1.0);
-                }
+                let mut stats = stats.clone();
+                stats.distinct = absolute_distinct(stats.distinct, table.rows, file);
+                table.columns[position].stats = Some(stats);
             }
         }
-        report_matches(file, matched, all.len() as u64, "column")
+        report_matches(file, matched, reported.len() as u64, "column")
     }
+}
+
+/// Converts `n_distinct` to a count. In `pg_stats`, a negative value is a share of the rows: -1
+/// means that all values are distinct, and -0.5 that each occurs twice on average.
+fn absolute_distinct(n_distinct: f64, table_rows: Option<u64>, file: &mut Contents) -> f64 {
+    if n_distinct >= 0.0 {
+        return n_distinct;
+    }
+    let rows = table_rows.filter(|rows| *rows > 0).unwrap_or_else(|| {
+        file.warn(&format!(
+            "Distinct counts assume {ASSUMED_ROWS} rows in tables of unknown size. Add the table \
+            sizes."
+        ));
+        ASSUMED_ROWS
+    });
+    libm::round(-n_distinct * rows as f64).max(1.0)
 }

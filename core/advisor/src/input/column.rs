@@ -42,33 +42,54 @@ const APPROXIMATED_TYPES: [&str; 22] = [
     "xml",
 ];
 
-/// The kind and labels of each enum and domain.
+/// The classification of a built-in or user-defined type.
+#[derive(Clone)]
+struct ResolvedType {
+    kind: Kind,
+    /// Empty unless the type is an enum.
+    enum_labels: Vec<String>,
+}
+
+impl ResolvedType {
+    fn without_labels(kind: Kind) -> Self {
+        Self { kind, enum_labels: Vec::new() }
+    }
+}
+
+/// The enums, domains and other types that the schema defines.
 #[derive(Default)]
-pub(super) struct UserTypes(BTreeMap<String, (Kind, Vec<String>)>);
+pub(super) struct UserTypes {
+    by_name: BTreeMap<String, ResolvedType>,
+}
 
 impl UserTypes {
-    /// Reads CREATE TYPE, CREATE DOMAIN or ALTER TYPE … ADD VALUE.
+    /// Reads CREATE TYPE, CREATE DOMAIN or ALTER TYPE … ADD VALUE, and ignores anything else.
+    /// Returns `None` if the statement is malformed or alters an unknown type.
     pub(super) fn define(&mut self, sql: &str) -> Option<()> {
         let mut tokens = scan(sql);
-        let (is_domain, name) = (tokens.nth(1)?.is("domain"), tokens.next()?.name()?);
-        let mut labels =
-            scan(sql).filter(|it| it.class == Class::Text).map(|it| it.value(Syntax::Postgres));
+        let is_domain = tokens.nth(1)?.is("domain");
+        let name = tokens.next()?.name()?;
+        let strings = scan(sql).filter(|token| token.class == Class::Text);
+        let mut labels = strings.map(|token| token.value(Syntax::Postgres));
         if tokens.eat("as") {
-            let definition = match tokens.eat("enum") {
-                true => (Kind::Enum, labels.collect()),
-                false if is_domain => self.resolve(tokens.rest()),
-                false => (Kind::Other, Vec::new()),
+            let definition = if tokens.eat("enum") {
+                ResolvedType { kind: Kind::Enum, enum_labels: labels.collect() }
+            } else if is_domain {
+                self.resolve(tokens.rest())
+            } else {
+                ResolvedType::without_labels(Kind::Other)
             };
-            self.0.insert(name, definition);
+            self.by_name.insert(name, definition);
         } else if tokens.eat("add") && tokens.eat("value") {
-            self.0.get_mut(&name)?.1.extend(labels.next());
+            self.by_name.get_mut(&name)?.enum_labels.extend(labels.next());
         }
         Some(())
     }
 
-    /// The kind of a built-in or user-defined type, with its labels if it is an enum.
-    fn resolve(&self, sql_type: &str) -> (Kind, Vec<String>) {
-        let name = scan(sql_type).next().and_then(|it| it.name()).unwrap_or_default();
+    /// Classifies a type by its first word. The importer has already replaced aliases such as
+    /// `int`.
+    fn resolve(&self, sql_type: &str) -> ResolvedType {
+        let name = scan(sql_type).next().and_then(|token| token.name()).unwrap_or_default();
         let kind = match name.as_str() {
             _ if sql_type.ends_with("[]") => Kind::Array,
             "smallint" | "integer" | "bigint" => Kind::Integer,
@@ -81,9 +102,12 @@ impl UserTypes {
             "date" => Kind::Date,
             "timestamp" | "timestamptz" => Kind::Timestamp,
             "json" | "jsonb" => Kind::Json,
-            _ => return self.0.get(&name).cloned().unwrap_or((Kind::Other, Vec::new())),
+            _ => match self.by_name.get(&name) {
+                Some(user_type) => return user_type.clone(),
+                None => Kind::Other,
+            },
         };
-        (kind, Vec::new())
+        ResolvedType::without_labels(kind)
     }
 }
 
@@ -106,16 +130,14 @@ fn serial_base(sql_type: &str) -> Option<&'static str> {
 fn sql_type(draft: &ColumnDraft) -> String {
     let name = &draft.data_type.name;
     if keeps_source_type(draft) {
-        return format!(
-            "{}{}",
-            draft.data_type.source,
-            if name.ends_with("[]") { "[]" } else { "" }
-        );
+        let array_suffix = if name.ends_with("[]") { "[]" } else { "" };
+        return format!("{}{array_suffix}", draft.data_type.source);
     }
     serial_base(name).unwrap_or(name).into()
 }
 
-/// Replaces MySQL's defaults that PostgreSQL refuses.
+/// Replaces MySQL's defaults that PostgreSQL refuses. Returns `None` for one that amounts to no
+/// default, such as NULL or the zero date.
 fn portable_default(sql: String, kind: Kind) -> Option<String> {
     Some(match (kind, sql.as_str()) {
         (_, "null" | "" | "()") => return None,
@@ -137,10 +159,13 @@ fn binary_default(draft: &ColumnDraft) -> Option<String> {
     let mut tokens = draft.default.iter().flatten().filter(|token| {
         token.kind != TokenKind::Symbol || !matches!(token.text.as_str(), "(" | ")")
     });
-    let (value, prefix) = (tokens.next_back()?, tokens.next_back());
-    let prefix = prefix.map_or("_", |token| token.text.as_str());
+    // The default must be a literal with at most one prefix, as in `x'ff'` or `_binary 'ab'`.
+    let value = tokens.next_back()?;
+    let prefix = tokens.next_back().map_or("_binary", |token| token.text.as_str());
+    if tokens.next().is_some() {
+        return None;
+    }
     let digits = match value.kind {
-        _ if tokens.next().is_some() => return None,
         TokenKind::StringLiteral if prefix == "x" => value.text.clone(),
         // A prefix such as `_binary` names a character set.
         TokenKind::StringLiteral | TokenKind::QuotedIdent if prefix.starts_with('_') => {
@@ -152,26 +177,38 @@ fn binary_default(draft: &ColumnDraft) -> Option<String> {
     digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| format!("'\\x{digits}'"))
 }
 
-pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
-    let sql_type = sql_type(draft);
-    let (kind, enum_labels) = match &draft.data_type.enum_values[..] {
-        [] => types.resolve(&sql_type),
-        labels => (Kind::Enum, labels.into()),
-    };
-    let default = draft.default.as_ref().map(|tokens| match &tokens[..] {
+/// The column's default as a PostgreSQL expression.
+fn default_expression(
+    draft: &ColumnDraft,
+    kind: Kind,
+    definitions: &Definitions,
+) -> Option<String> {
+    let translated = draft.default.as_ref().map(|tokens| match &tokens[..] {
         // MySQL allows double quotes around strings.
         [text] if text.kind == TokenKind::QuotedIdent => quote_literal(&text.text),
         _ => definitions.translate_default(tokens),
     });
-    let default = binary_default(draft).or(default).and_then(|it| portable_default(it, kind));
+    portable_default(binary_default(draft).or(translated)?, kind)
+}
+
+pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
+    let sql_type = sql_type(draft);
+    // MySQL lists the labels of an enum in the column's own type.
+    let ResolvedType { kind, enum_labels } = match &draft.data_type.enum_values[..] {
+        [] => types.resolve(&sql_type),
+        labels => ResolvedType { kind: Kind::Enum, enum_labels: labels.into() },
+    };
+    let default = default_expression(draft, kind, definitions);
+    // A GENERATED clause either has a stored expression or makes an identity column.
     let generated = draft
         .generated_sql
         .as_ref()
-        .and_then(|it| it.strip_prefix("generated always as (")?.strip_suffix(") stored"));
+        .and_then(|clause| clause.strip_prefix("generated always as (")?.strip_suffix(") stored"));
     let is_identity = draft.generated_sql.is_some() && generated.is_none();
+    // `unique_rowid` is CockroachDB's default for a serial column.
     let calls_sequence = default
         .as_ref()
-        .is_some_and(|it| it.starts_with("(nextval(") || it.starts_with("(unique_rowid("));
+        .is_some_and(|sql| sql.starts_with("(nextval(") || sql.starts_with("(unique_rowid("));
     let is_serial = kind == Kind::Integer
         && (draft.auto_increments
             || is_identity

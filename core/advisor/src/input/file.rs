@@ -15,31 +15,38 @@ use shardlab_base::hash::xxh3;
 /// A batch ends at the first line break after this many bytes, so batches do not depend on how the
 /// caller divides the file into chunks.
 const BATCH_BYTES: usize = 1 << 18;
+/// The number of leading bytes that are searched for the control characters of a binary file.
+const BINARY_PROBE_BYTES: usize = 512;
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// A file that is being read, and that may be compressed.
 #[derive(Default)]
 pub(super) struct OpenFile {
+    /// Bytes that cannot be processed yet: a part of the magic number, or of a gzip header or
+    /// trailer.
     pending: Vec<u8>,
     /// Whether enough bytes have arrived to tell if the file is gzipped.
     is_started: bool,
+    /// `None` for a file that is not compressed.
     gzip: Option<Gzip>,
     text: TextFile,
 }
 
 impl OpenFile {
     pub(super) fn push(&mut self, chunk: &[u8]) -> Result<()> {
-        chunk.chunks(BATCH_BYTES).try_for_each(|it| self.decompress(it))
+        chunk.chunks(BATCH_BYTES).try_for_each(|part| self.decompress(part))
     }
 
     fn decompress(&mut self, chunk: &[u8]) -> Result<()> {
         self.pending.extend_from_slice(chunk);
         if !self.is_started {
             let Some(magic) = self.pending.first_chunk() else { return Ok(()) };
-            (self.is_started, self.gzip) = (true, (gzip::MAGIC == *magic).then(Gzip::default));
+            self.gzip = (gzip::MAGIC == *magic).then(Gzip::default);
+            self.is_started = true;
         }
         let mut rest = &self.pending[..];
         match &mut self.gzip {
-            Some(gzip) => gzip.push(&mut rest, &mut |it| self.text.push(it))?,
+            Some(gzip) => gzip.push(&mut rest, &mut |bytes| self.text.push(bytes))?,
             None => self.text.push(take(&mut rest))?,
         }
         self.pending = rest.into();
@@ -58,16 +65,20 @@ impl OpenFile {
 /// The decompressed text of a file, on its way to the parser of its format.
 #[derive(Default)]
 struct TextFile {
+    /// The text of the next batch, as far as it has arrived.
     pending: Vec<u8>,
+    /// The parser; `None` until the first batch is complete.
     format: Option<Box<dyn Format>>,
     contents: Contents,
 }
 
 impl TextFile {
     fn push(&mut self, bytes: &[u8]) -> Result<()> {
+        // A line break cannot end the batch before `BATCH_BYTES`, and the bytes that were pending
+        // have been searched already.
         let mut start = self.pending.len().max(BATCH_BYTES);
         self.pending.extend_from_slice(bytes);
-        while let Some(offset) = self.pending.iter().skip(start).position(|it| *it == b'\n') {
+        while let Some(offset) = self.pending.iter().skip(start).position(|byte| *byte == b'\n') {
             self.read_batch(start + offset + 1)?;
             start = BATCH_BYTES;
         }
@@ -77,18 +88,19 @@ impl TextFile {
         Ok(())
     }
 
+    /// Parses and removes the first `length` pending bytes.
     fn read_batch(&mut self, length: usize) -> Result<()> {
         let bytes = &self.pending[..length];
         self.contents.digest = xxh3(bytes, self.contents.digest);
         let text = formats::decode(bytes);
-        let text = text.trim_start_matches('\u{feff}');
+        let text = text.trim_start_matches(BYTE_ORDER_MARK);
         let format = match &mut self.format {
             Some(format) => format,
             None => {
                 refuse_binary(bytes)?;
-                let (name, format) = formats::detect(text)?;
-                self.contents.source.format = name.into();
-                self.format.insert(format)
+                let detected = formats::detect(text)?;
+                self.contents.source.format = detected.name.into();
+                self.format.insert(detected.parser)
             }
         };
         format.push(text, &mut self.contents)?;
@@ -97,7 +109,7 @@ impl TextFile {
     }
 
     fn finish(mut self) -> Result<Contents> {
-        if self.pending.last().is_some_and(|it| *it != b'\n') {
+        if self.pending.last().is_some_and(|byte| *byte != b'\n') {
             self.contents.ends_mid_line = true;
             self.pending.push(b'\n');
         }
@@ -109,13 +121,15 @@ impl TextFile {
     }
 }
 
+/// Fails with advice if `head`, the start of a file, is not UTF-8 text.
 fn refuse_binary(head: &[u8]) -> Result<()> {
     let reason = match head {
         _ if head.starts_with(b"PGDMP") => {
             "this is a pg_dump archive; convert it with `pg_restore --schema-only -f schema.sql`"
         }
+        // The byte order marks of UTF-16.
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "the file is in UTF-16; save it as UTF-8",
-        _ if head.iter().take(512).any(|it| *it < b'\t') => {
+        _ if head.iter().take(BINARY_PROBE_BYTES).any(|byte| *byte < b'\t') => {
             "this is a binary file; only text and gzipped text can be read"
         }
         _ => return Ok(()),

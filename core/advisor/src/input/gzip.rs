@@ -13,8 +13,20 @@ use miniz_oxide::inflate::stream::{InflateState, inflate};
 use miniz_oxide::{DataFormat, MZError, MZFlush, MZStatus};
 
 pub(super) const MAGIC: [u8; 2] = [0x1f, 0x8b];
+/// The size of the buffer for inflated data.
 const OUTPUT_BYTES: usize = 1 << 16;
+/// The part of a header that precedes its optional fields.
+const FIXED_HEADER_BYTES: usize = 10;
+/// A header that is still incomplete at this size is taken to be damaged.
 const MAX_HEADER_BYTES: usize = 1 << 17;
+const TRAILER_BYTES: usize = 8;
+
+/// The position in a header of the byte whose bits announce the optional fields.
+const FLAGS_OFFSET: usize = 3;
+const FLAG_CHECKSUM: u8 = 2;
+const FLAG_EXTRA: u8 = 4;
+const FLAG_NAME: u8 = 8;
+const FLAG_COMMENT: u8 = 16;
 const DAMAGED: &str = "the gzip data is damaged";
 static CRC: Crc<u32, Table<16>> = Crc::<u32, Table<16>>::new(&CRC_32_ISO_HDLC);
 
@@ -27,7 +39,7 @@ pub(super) enum Gzip {
     #[default]
     Header,
     Body(Member),
-    /// The expected checksum and length.
+    /// The checksum and the length that the trailer must hold, in little-endian order.
     Trailer([[u8; 4]; 2]),
 }
 
@@ -35,21 +47,26 @@ pub(super) enum Gzip {
 pub(super) struct Member {
     state: Box<InflateState>,
     checksum: Digest<'static, u32, Table<16>>,
+    /// Modulo 2^32, as in the trailer.
     length: u32,
 }
 
 /// Returns the bytes after the header, or `None` if it is incomplete.
 fn skip_header(input: &[u8]) -> Option<&[u8]> {
-    let mut rest = input.get(10..)?;
-    let [has_checksum, has_extra, has_name, has_comment] =
-        [2, 4, 8, 16].map(|flag| input[3] & flag != 0);
-    if has_extra {
-        rest = rest.get(2 + usize::from(u16::from_le_bytes(*rest.first_chunk()?))..)?;
+    let mut rest = input.get(FIXED_HEADER_BYTES..)?;
+    let has_flag = |flag: u8| input[FLAGS_OFFSET] & flag != 0;
+    if has_flag(FLAG_EXTRA) {
+        let (length, field) = rest.split_first_chunk::<2>()?;
+        rest = field.get(usize::from(u16::from_le_bytes(*length))..)?;
     }
-    for _ in 0..u8::from(has_name) + u8::from(has_comment) {
-        rest = &rest[rest.iter().position(|it| *it == 0)? + 1..];
+    // The file name and the comment each end with a zero byte.
+    for flag in [FLAG_NAME, FLAG_COMMENT] {
+        if has_flag(flag) {
+            let terminator = rest.iter().position(|byte| *byte == 0)?;
+            rest = &rest[terminator + 1..];
+        }
     }
-    rest.get(2 * usize::from(has_checksum)..)
+    if has_flag(FLAG_CHECKSUM) { rest.get(size_of::<u16>()..) } else { Some(rest) }
 }
 
 impl Member {
@@ -57,7 +74,7 @@ impl Member {
         Self { state: InflateState::new_boxed(DataFormat::Raw), checksum: CRC.digest(), length: 0 }
     }
 
-    /// Returns whether the member has ended.
+    /// Inflates as much of `input` as possible into `sink`. Returns whether the member has ended.
     fn inflate(&mut self, input: &mut &[u8], sink: Sink<'_>) -> Result<bool> {
         let mut buffer = vec![0; OUTPUT_BYTES];
         loop {
@@ -69,6 +86,7 @@ impl Member {
             sink(output)?;
             match step.status {
                 Ok(MZStatus::StreamEnd) => return Ok(true),
+                // `MZError::Buf` only means that more input is needed.
                 Err(error) if error != MZError::Buf => return Err(DAMAGED.into()),
                 _ if step.bytes_consumed == 0 && output.is_empty() => return Ok(false),
                 _ => {}
@@ -98,7 +116,7 @@ impl Gzip {
                         [member.checksum.clone().finalize(), member.length].map(u32::to_le_bytes),
                     )
                 }
-                Self::Trailer(expected) => match input.split_off(..8) {
+                Self::Trailer(expected) => match input.split_off(..TRAILER_BYTES) {
                     None => return Ok(()),
                     Some(trailer) if trailer == expected.as_flattened() => Self::Header,
                     Some(_) => return Err(format!("{DAMAGED}: its checksum does not match")),

@@ -8,8 +8,9 @@
 //! For example, if Monday's log has 100 calls of a query and Tuesday's has 150, the query has 250
 //! calls. If `pg_stat_statements` also reports 9,000, it has 9,000, with the values from the logs.
 
-use super::formats::Contents;
+use super::formats::{Contents, DATE_BYTES};
 use super::recorder::{Recording, add_counters};
+use super::statistics::parse_as;
 use super::template::fingerprint;
 use crate::model::{Template, Workload};
 use alloc::collections::BTreeMap;
@@ -18,32 +19,62 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::mem::take;
-use shardlab_sql::value::{Type, cast};
-use shardlab_sql::{Dialect, Value};
+use shardlab_sql::Value;
 
-/// Start and end in seconds.
-type Period = (f64, f64);
+/// The time from the first to the last call of a log, in seconds.
+#[derive(Clone, Copy)]
+struct Period {
+    start: f64,
+    end: f64,
+}
 
+impl Period {
+    /// Returns `None` if the recording has no readable timestamps.
+    fn of(recording: &Recording) -> Option<Self> {
+        Some(Self {
+            start: parse_seconds(&recording.first_time)?,
+            end: parse_seconds(&recording.last_time)?,
+        })
+    }
+
+    fn duration(self) -> f64 {
+        self.end - self.start
+    }
+
+    /// Whether two periods share at least half of the shorter one. A smaller overlap does not
+    /// count, because rotated logs may overlap slightly.
+    fn mostly_overlaps(self, other: Self) -> bool {
+        let shared = self.end.min(other.end) - self.start.max(other.start);
+        shared >= self.duration().min(other.duration()) / 2.0
+    }
+}
+
+/// The combination of the recordings that have been merged so far.
 #[derive(Default)]
 struct Merger {
     merged: Recording,
+    /// The distinct periods that the added logs cover.
     periods: Vec<Period>,
     /// The calls of the added recordings that have timestamps.
     calls_in_periods: u64,
 }
 
+/// Takes the recordings out of `files` and combines them.
 pub(super) fn merge(files: &mut [Contents]) -> Workload {
-    let mut recordings: Vec<_> =
-        files.iter_mut().map(|it| (take(&mut it.recorder.recording), &mut it.source)).collect();
-    recordings.retain(|(it, _)| it.calls() > 0);
-    // The file with the best values defines the templates.
-    recordings.sort_by_cached_key(|(it, _)| {
+    let mut recordings: Vec<_> = files
+        .iter_mut()
+        .map(|file| (take(&mut file.recorder.recording), &mut file.source))
+        .collect();
+    recordings.retain(|(recording, _)| recording.calls() > 0);
+    // The first file that has a statement supplies its spelling and its values. Logs therefore come
+    // before counters, dated logs come first and in order of time, and larger files break ties.
+    recordings.sort_by_cached_key(|(recording, _)| {
         (
-            !it.is_traced,
-            it.first_time.is_empty(),
-            it.first_time.clone(),
-            Reverse(it.sample.items().count()),
-            Reverse(it.calls()),
+            !recording.is_traced,
+            recording.first_time.is_empty(),
+            recording.first_time.clone(),
+            Reverse(recording.sample.items().count()),
+            Reverse(recording.calls()),
         )
     });
     let mut merger = Merger::default();
@@ -57,80 +88,74 @@ pub(super) fn merge(files: &mut [Contents]) -> Workload {
     merger.finish()
 }
 
-fn seconds(time: &str) -> Option<f64> {
-    let is_clock = |it: char| it.is_ascii_digit() || it == ':' || it == '.';
-    let text = format!("{} {}", time.get(..10)?, time.get(11..)?.split(|it| !is_clock(it)).next()?);
-    match cast(
-        &Value::text(&text),
-        Type::from_name("timestamp", Dialect::Postgres)?,
-        Dialect::Postgres,
-    ) {
-        Ok(Value::Timestamp(micros)) => Some(micros as f64 / 1e6),
+/// Converts the ISO 8601 timestamp at the start of `time` to seconds, ignoring its time zone.
+fn parse_seconds(time: &str) -> Option<f64> {
+    let date = time.get(..DATE_BYTES)?;
+    let after_separator = time.get(DATE_BYTES + 1..)?;
+    let ends_clock = |symbol: char| !symbol.is_ascii_digit() && symbol != ':' && symbol != '.';
+    let clock = after_separator.split(ends_clock).next()?;
+    match parse_as(&format!("{date} {clock}"), "timestamp")? {
+        Value::Timestamp(micros) => Some(micros as f64 / 1e6),
         _ => None,
     }
 }
 
-fn period(recording: &Recording) -> Option<Period> {
-    seconds(&recording.first_time).zip(seconds(&recording.last_time))
-}
-
+/// Sums the counters of the templates that have the same fingerprint. The sums have no SQL.
 fn totals_by_fingerprint(templates: &[Template]) -> BTreeMap<String, Template> {
     let mut totals = BTreeMap::new();
-    for it in templates {
-        add_counters(
-            totals.entry(fingerprint(&it.sql)).or_default(),
-            it.calls,
-            it.total_ms,
-            it.total_rows,
-        );
+    for template in templates {
+        let total = totals.entry(fingerprint(&template.sql)).or_default();
+        add_counters(total, template.calls, template.total_ms, template.total_rows);
     }
     totals
 }
 
 /// Gives `template` its part of the larger of two totals. `own` sums the merged templates that have
 /// its fingerprint, and `other` sums those of the overlaid file.
+///
+/// For example, two templates with 1 and 3 calls get 10 and 30 if the overlaid file reports 40.
 fn rescale(template: &mut Template, own: &Template, other: &Template) {
     let share = template.calls as f64 / own.calls as f64;
     let calls = libm::round(share * own.calls.max(other.calls) as f64);
+    // Time and rows keep their mean per call, which comes from the overlaid file if it has one.
     let scale = |total: fn(&Template) -> Option<f64>| {
-        [other, &*template].into_iter().find_map(|it| Some(total(it)? * calls / it.calls as f64))
+        let scaled = |source: &Template| Some(total(source)? * calls / source.calls as f64);
+        scaled(other).or_else(|| scaled(&*template))
     };
-    let (ms, rows) = (scale(|it| it.total_ms), scale(|it| Some(it.total_rows? as f64)));
-    (template.calls, template.total_ms, template.total_rows) =
-        (calls as u64, ms, rows.map(|it| it as u64));
+    let total_ms = scale(|source| source.total_ms);
+    let total_rows = scale(|source| Some(source.total_rows? as f64));
+    template.calls = calls as u64;
+    template.total_ms = total_ms;
+    template.total_rows = total_rows.map(|rows| rows as u64);
 }
 
 impl Merger {
+    /// Whether `other` shows calls that have not been counted yet, and so must be added.
     fn is_other_traffic(&self, other: &Recording) -> bool {
         if self.merged.templates.is_empty() {
             return true;
         }
-        let is_other_period = period(other).is_some_and(|it| !self.overlaps(it));
-        other.is_traced && (is_other_period || self.shared_calls(other) < other.calls() / 2)
+        let is_other_period = Period::of(other).is_some_and(|period| !self.covers(period));
+        let has_mostly_new_statements = || self.shared_calls(other) < other.calls() / 2;
+        other.is_traced && (is_other_period || has_mostly_new_statements())
     }
 
-    /// Whether a period shares at least half of the shorter duration with a known one. A smaller
-    /// overlap does not count, because rotated logs may overlap slightly.
-    fn overlaps(&self, (start, end): Period) -> bool {
-        self.periods
-            .iter()
-            .any(|it| end.min(it.1) - start.max(it.0) >= (end - start).min(it.1 - it.0) / 2.0)
+    fn covers(&self, period: Period) -> bool {
+        self.periods.iter().any(|known| period.mostly_overlaps(*known))
     }
 
+    /// The number of calls in `other` whose statements are already known.
     fn shared_calls(&self, other: &Recording) -> u64 {
         let known = totals_by_fingerprint(&self.merged.templates);
-        other
-            .templates
-            .iter()
-            .filter(|it| known.contains_key(&fingerprint(&it.sql)))
-            .map(|it| it.calls)
-            .sum()
+        let is_known = |template: &&Template| known.contains_key(&fingerprint(&template.sql));
+        other.templates.iter().filter(is_known).map(|template| template.calls).sum()
     }
 
+    /// Merges further traffic, whose counts add to the present ones.
     fn add(&mut self, other: Recording) {
-        if let Some(period) = period(&other) {
+        if let Some(period) = Period::of(&other) {
             self.calls_in_periods += other.calls();
-            if !self.overlaps(period) {
+            if !self.covers(period) {
                 self.periods.push(period);
             }
         }
@@ -140,10 +165,8 @@ impl Merger {
 
     /// Merges another view of the same traffic. Returns whether any statement was already known.
     fn overlay(&mut self, mut other: Recording) -> bool {
-        let (own, others) = (
-            totals_by_fingerprint(&self.merged.templates),
-            totals_by_fingerprint(&other.templates),
-        );
+        let own = totals_by_fingerprint(&self.merged.templates);
+        let others = totals_by_fingerprint(&other.templates);
         for template in &mut self.merged.templates {
             let key = fingerprint(&template.sql);
             if let Some(total) = others.get(&key) {
@@ -154,43 +177,60 @@ impl Merger {
             // Further values would bias the log's sample.
             other.sample = Recording::default().sample;
         }
-        self.append(other, |it| !own.contains_key(&fingerprint(&it.sql)));
-        others.keys().any(|it| own.contains_key(it))
+        self.append(other, |template| !own.contains_key(&fingerprint(&template.sql)));
+        others.keys().any(|key| own.contains_key(key))
     }
 
     /// Adds the wanted templates of `other`, and renumbers its sampled calls to match.
     fn append(&mut self, other: Recording, is_wanted: impl Fn(&Template) -> bool) {
-        let offset = self.merged.calls();
+        let earlier_calls = self.merged.calls();
         let templates = &mut self.merged.templates;
         let known: BTreeMap<String, usize> =
-            templates.iter().map(|it| it.sql.clone()).zip(0..).collect();
-        let mut insert = |it: Template| match known.get(&it.sql) {
+            templates.iter().map(|template| template.sql.clone()).zip(0..).collect();
+        let mut insert = |template: Template| match known.get(&template.sql) {
             Some(&number) => {
-                add_counters(&mut templates[number], it.calls, it.total_ms, it.total_rows);
+                add_counters(
+                    &mut templates[number],
+                    template.calls,
+                    template.total_ms,
+                    template.total_rows,
+                );
                 number
             }
             None => {
-                templates.push(it);
+                templates.push(template);
                 templates.len() - 1
             }
         };
-        let numbers: Vec<_> =
-            other.templates.into_iter().map(|it| is_wanted(&it).then(|| insert(it))).collect();
-        self.merged.sample.append(other.sample, |(position, mut calls)| {
-            calls.retain_mut(|call| numbers[call.template].map(|it| call.template = it).is_some());
-            (position.saturating_add(offset), calls)
+        // The new number of each template of `other`, or `None` if it is not wanted.
+        let new_numbers: Vec<Option<usize>> = other
+            .templates
+            .into_iter()
+            .map(|template| is_wanted(&template).then(|| insert(template)))
+            .collect();
+        self.merged.sample.append(other.sample, |mut transaction| {
+            transaction.calls.retain_mut(|call| {
+                let Some(number) = new_numbers[call.template] else { return false };
+                call.template = number;
+                true
+            });
+            transaction.position = transaction.position.saturating_add(earlier_calls);
+            transaction
         });
     }
 
     fn finish(self) -> Workload {
-        // Calls that only counters show are assumed to arrive at the rate of the logs.
-        let logged: f64 = self.periods.iter().map(|(start, end)| end - start).sum();
-        let seconds = (logged >= 1.0)
-            .then(|| logged * self.merged.calls() as f64 / self.calls_in_periods as f64);
-        let mut sample = self.merged.sample.into_items();
-        sample.sort_by_key(|it| it.0);
+        // Calls that only counters show are assumed to arrive at the rate of the logs. Less than a
+        // second of logs gives no usable rate.
+        let logged_seconds: f64 = self.periods.iter().map(|period| period.duration()).sum();
+        let seconds = (logged_seconds >= 1.0)
+            .then(|| logged_seconds * self.merged.calls() as f64 / self.calls_in_periods as f64);
+        // Transactions entered the sample as they ended, but are reported in the order they began.
+        let mut transactions = self.merged.sample.into_items();
+        transactions.sort_by_key(|transaction| transaction.position);
+        transactions.retain(|transaction| !transaction.calls.is_empty());
         let sample: Vec<_> =
-            sample.into_iter().map(|it| it.1).filter(|it| !it.is_empty()).collect();
+            transactions.into_iter().map(|transaction| transaction.calls).collect();
         Workload {
             templates: self.merged.templates,
             is_traced: self.merged.is_traced && !sample.is_empty(),

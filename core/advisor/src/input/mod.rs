@@ -11,6 +11,16 @@
 //!
 //! Two further steps work on a finished input. `validate` refuses an inconsistent one, and `redact`
 //! prepares one for a share link, replacing its values with the help of `pseudonym`.
+//!
+//! The crate's documentation defines *template*, *call* and *traced*. These terms are local:
+//!
+//! - A *report* is a CSV export that describes the database, such as `pg_stats` or a list of table
+//!   sizes. *Counters* are a report of statements with their numbers of calls.
+//! - A *recording* is the workload of one file: its templates and a sample of its transactions.
+//! - A *placeholder* is a driver's marker for a value, such as `?` or `:name`. A call's *bindings*
+//!   are the values of its placeholders.
+//! - A *draft* is a table, column or index as `shardlab_sql_import` has parsed it from DDL.
+//! - A *share link* is a URL that contains a whole input, so that someone else can open it.
 
 mod assemble;
 mod column;
@@ -28,6 +38,8 @@ mod schema;
 mod statement;
 mod statistics;
 mod template;
+#[cfg(test)]
+mod tests;
 mod validate;
 
 use crate::model::Input;
@@ -42,32 +54,38 @@ use shardlab_sql::parse::scanner;
 pub use template::instantiate;
 pub(crate) use validate::validate;
 
+/// Errors are messages for the user.
 type Result<T> = core::result::Result<T, String>;
 
 /// Reads files in any order, each in chunks. Errors name the file.
 #[derive(Default)]
 pub struct Reader {
+    /// The name of the open file.
     name: String,
     open: OpenFile,
+    /// The files that have been read to their end.
     files: Vec<Contents>,
 }
 
 impl Reader {
     /// Starts a file. Pass its bytes to `push`, and then call `end_file`.
     pub fn begin_file(&mut self, name: &str) {
-        (self.name, self.open) = (name.into(), OpenFile::default());
+        self.name = name.into();
+        self.open = OpenFile::default();
     }
 
+    /// Reads the next bytes of the open file. A chunk may end anywhere, even within a character.
     pub fn push(&mut self, chunk: &[u8]) -> Result<()> {
         in_file(&self.name, self.open.push(chunk))
     }
 
-    /// Completes the open file. A copy of an earlier file is ignored, unless it holds rows.
+    /// Completes the open file. A copy of an earlier file is ignored, so that its calls do not
+    /// count twice. Files of rows are exempt, since equal CSV files may belong to different tables.
     pub fn end_file(&mut self) -> Result<()> {
         let mut contents = in_file(&self.name, take(&mut self.open).finish())?;
-        if let Some(original) =
-            self.files.iter().find(|it| it.digest == contents.digest && it.rows.is_empty())
-        {
+        let is_same_file =
+            |earlier: &&Contents| earlier.digest == contents.digest && earlier.rows.is_empty();
+        if let Some(original) = self.files.iter().find(is_same_file) {
             contents = Contents::default();
             contents.source.format.clone_from(&original.source.format);
             contents.summarize(&format!("ignored: a copy of {}", original.source.name));
@@ -83,7 +101,7 @@ impl Reader {
     }
 }
 
-/// Reads pairs of name and contents.
+/// Reads files that are already in memory, given as pairs of name and contents.
 pub fn read_all(files: &[(&str, &[u8])]) -> Result<Input> {
     let mut reader = Reader::default();
     for (name, bytes) in files {
@@ -94,6 +112,7 @@ pub fn read_all(files: &[(&str, &[u8])]) -> Result<Input> {
     reader.finish()
 }
 
+/// Prefixes an error with the name of the file that caused it.
 fn in_file<T>(name: &str, result: Result<T>) -> Result<T> {
     result.map_err(|error| format!("{name}: {error}"))
 }

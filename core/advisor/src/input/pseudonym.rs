@@ -1,25 +1,30 @@
-//! Replaces each value with one made from its rank among the values of the same form. Equality,
-//! order and type survive. Unlike a hash, a rank cannot be reversed by trying candidates.
+//! Chooses the pseudonyms that replace the user's values in a share link.
+//!
+//! The advisor must still see which values are equal, how they are ordered and what type they have.
+//! Each value is therefore replaced with one made from its rank among the values of the same form.
+//! Unlike a hash, a rank cannot be reversed by trying candidates.
 //!
 //! For example, the integers 17, 4711 and 90210 become 1, 2 and 3 wherever they occur, so two
 //! statements that named the same customer still do. A rank depends on all other values, so the
 //! caller makes two passes: `observe` each value, `assign` the ranks, and then look them up with
-//! `of`.
+//! `replace`.
 //!
 //! A minus sign stays, and only the magnitude is replaced. SQL text has the sign as a token of its
 //! own, so this gives -17 the same pseudonym in a statement as in the statistics.
 
 use super::formats::starts_with_date;
-use super::statistics::{array_elements, numeric_order};
+use super::statistics::{UUID_BYTES, array_elements, numeric_order};
 use super::template::TIME_UNITS;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Strings that have a meaning in SQL.
+/// Strings that have a meaning in SQL. They reveal nothing, and are not replaced.
 const KEYWORDS: [&str; 10] = ["", "0", "t", "f", "true", "false", "null", "utc", "now", "infinity"];
+/// Longer arrays are cut, to keep the link short.
 const MAX_ARRAY_ELEMENTS: usize = 16;
+/// Strings of at least this length share one form.
 const MAX_TEXT_WIDTH: usize = 4;
 const MIN_FRACTION_DIGITS: usize = 4;
 
@@ -33,6 +38,7 @@ enum Form {
     Interval,
     Uuid,
     Bytes,
+    /// An IPv4 address or network.
     Address,
     Email,
     Json,
@@ -42,22 +48,22 @@ enum Form {
 
 impl Form {
     fn of(text: &str) -> Self {
-        let is_made_of =
-            |symbols: &str| text.chars().all(|it| it.is_ascii_hexdigit() || symbols.contains(it));
-        let has_unit = |(number, unit): (&str, &str)| {
-            number.parse::<f64>().is_ok() && TIME_UNITS.iter().any(|it| unit.starts_with(&it[..3]))
+        let is_hex_or = |symbols: &str| {
+            text.chars().all(|symbol| symbol.is_ascii_hexdigit() || symbols.contains(symbol))
         };
         match text.parse::<i128>() {
             Ok(_) => Self::Integer,
             _ if text.parse().is_ok_and(f64::is_finite) => Self::Decimal,
             _ if starts_with_date(text) => Self::Date,
-            _ if text.len() == 36 && is_made_of("-") => Self::Uuid,
-            _ if text.find(':') == Some(2) && is_made_of(":.+") => Self::Time,
-            _ if text.matches('.').count() == 3 && is_made_of("./") => Self::Address,
-            _ if text.split_once(' ').is_some_and(has_unit) => Self::Interval,
+            _ if text.len() == UUID_BYTES && is_hex_or("-") => Self::Uuid,
+            _ if text.find(':') == Some("HH".len()) && is_hex_or(":.+") => Self::Time,
+            _ if text.matches('.').count() == 3 && is_hex_or("./") => Self::Address,
+            _ if is_interval(text) => Self::Interval,
             _ if text.starts_with("\\x") => Self::Bytes,
             _ if text.starts_with(['{', '[', '"']) => Self::Json,
-            _ if text.find('@') > Some(0) && text.contains('.') => Self::Email,
+            _ if text.find('@').is_some_and(|offset| offset > 0) && text.contains('.') => {
+                Self::Email
+            }
             _ => Self::Text(text.chars().count().min(MAX_TEXT_WIDTH)),
         }
     }
@@ -66,7 +72,7 @@ impl Form {
         matches!(self, Self::Integer | Self::Decimal | Self::Interval)
     }
 
-    /// `rank` runs from 1 to `count`.
+    /// The pseudonym of the value that has `rank`, from 1, among `count` values of this form.
     fn render(self, rank: usize, count: usize) -> String {
         match self {
             Self::Integer => format!("{rank}"),
@@ -76,7 +82,9 @@ impl Form {
                 format!("0.{rank:0digits$}")
             }
             Self::Date => {
-                format!("{}-{:02}-{:02}", 2000 + rank / 28 / 12, rank / 28 % 12 + 1, rank % 28 + 1)
+                // Only the first 28 days are used, since every month has them.
+                let (months, day) = (rank / 28, rank % 28 + 1);
+                format!("{}-{:02}-{day:02}", 2000 + months / 12, months % 12 + 1)
             }
             Self::Time => format!("{:02}:{:02}:{:02}", rank / 3600 % 24, rank / 60 % 60, rank % 60),
             Self::Interval => format!("{rank} seconds"),
@@ -90,9 +98,15 @@ impl Form {
     }
 }
 
+/// Recognizes text such as `3 days`. Three letters identify a unit, so `mins` and `mons` count too.
+fn is_interval(text: &str) -> bool {
+    let Some((number, unit)) = text.split_once(' ') else { return false };
+    number.parse::<f64>().is_ok() && TIME_UNITS.iter().any(|known| unit.starts_with(&known[..3]))
+}
+
 /// Writes a number with letters as its digits, padded to at least `width`.
 fn letters(mut number: usize, width: usize) -> String {
-    // Without `f` and `t`, no keyword can result.
+    // Without `f`, `n` and `t`, none of the `KEYWORDS` can result.
     const ALPHABET: &[u8] = b"abcdeghijklmopqrsuvwxyz";
     let mut text = String::new();
     while number > 0 || text.len() < width {
@@ -108,7 +122,8 @@ fn map_scalars(value: &str, mut map: impl FnMut(&str) -> String) -> String {
         let magnitude = text.strip_prefix('-').filter(|rest| Form::of(rest).is_signed());
         let sign = if magnitude.is_some() { "-" } else { "" };
         let text = magnitude.unwrap_or(text);
-        let is_keyword = KEYWORDS.iter().chain(&TIME_UNITS).any(|it| it.eq_ignore_ascii_case(text));
+        let is_keyword =
+            KEYWORDS.iter().chain(&TIME_UNITS).any(|keyword| keyword.eq_ignore_ascii_case(text));
         if is_keyword { format!("{sign}{text}") } else { format!("{sign}{}", map(text)) }
     };
     let Some(elements) = value.starts_with('{').then(|| array_elements(value)).flatten() else {
@@ -117,36 +132,43 @@ fn map_scalars(value: &str, mut map: impl FnMut(&str) -> String) -> String {
     let elements = elements
         .iter()
         .take(MAX_ARRAY_ELEMENTS)
-        .map(|it| format!("\"{}\"", scalar(it).replace('\\', "\\\\")));
+        .map(|element| format!("\"{}\"", scalar(element).replace('\\', "\\\\")));
     format!("{{{}}}", elements.collect::<Vec<_>>().join(","))
 }
 
 /// The pseudonym of each observed value. The pseudonyms are empty until `assign` has run.
 #[derive(Default)]
-pub(super) struct Pseudonyms(BTreeMap<String, String>);
+pub(super) struct Pseudonyms {
+    by_value: BTreeMap<String, String>,
+}
 
 impl Pseudonyms {
     pub(super) fn observe(&mut self, value: &str) {
-        map_scalars(value, |it| self.0.insert(it.into(), String::new()).unwrap_or_default());
+        // `map_scalars` only serves to visit the scalars here, so its result is dropped.
+        map_scalars(value, |scalar| {
+            self.by_value.insert(scalar.into(), String::new());
+            String::new()
+        });
     }
 
     /// Ranks the observed values.
     pub(super) fn assign(&mut self) {
-        let mut entries: Vec<_> = self
-            .0
-            .iter_mut()
-            .map(|(value, name)| (Form::of(value), numeric_order(value), name))
-            .collect();
-        entries.sort_by_key(|it| (it.0, it.1));
-        for group in entries.chunk_by_mut(|a, b| a.0 == b.0) {
-            let count = group.len();
-            for ((form, _, name), rank) in group.iter_mut().zip(1..) {
-                **name = form.render(rank, count);
+        let mut by_form: BTreeMap<Form, Vec<_>> = BTreeMap::new();
+        for (value, pseudonym) in &mut self.by_value {
+            by_form.entry(Form::of(value)).or_default().push((value, pseudonym));
+        }
+        for (form, mut entries) in by_form {
+            // The sort is stable, so values other than numbers stay in alphabetical order.
+            entries.sort_by_cached_key(|(value, _)| numeric_order(value));
+            let count = entries.len();
+            for ((_, pseudonym), rank) in entries.into_iter().zip(1..) {
+                *pseudonym = form.render(rank, count);
             }
         }
     }
 
-    pub(super) fn of(&self, value: &str) -> String {
-        map_scalars(value, |it| self.0.get(it).cloned().unwrap_or_default())
+    /// The pseudonym of an observed value.
+    pub(super) fn replace(&self, value: &str) -> String {
+        map_scalars(value, |scalar| self.by_value.get(scalar).cloned().unwrap_or_default())
     }
 }

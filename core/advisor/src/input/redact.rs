@@ -8,23 +8,29 @@
 use super::pseudonym::Pseudonyms;
 use super::sampler::Sampler;
 use super::scanner::{Class, Syntax, scan};
+use super::statement::created_name;
 use super::statistics::quantiles;
 use super::template::{expects_sequence, rewrite};
-use crate::model::{ColumnStats, Input, Table, Workload};
+use crate::model::{ColumnStats, Input, Schema, Table, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::mem::take;
 use shardlab_sql::parse::LiteralContext;
 use shardlab_sql::quote_literal;
 
 const MAX_TRANSACTIONS: usize = 500;
-/// Counts calls and their arguments.
+/// The limit on the number of sampled calls plus the number of their arguments.
 const MAX_SAMPLE_SIZE: usize = 12_000;
 const MAX_COMMON_VALUES: usize = 8;
 const HISTOGRAM_BOUNDS: usize = 3;
+/// Shares are rounded to a multiple of one over this number, which shortens their JSON.
+const SHARE_STEPS: f64 = 1e4;
+/// Names that may be quoted although no schema defines them.
 const BUILTIN_NAMES: [&str; 2] = ["public", "excluded"];
 
+/// Maps a value to its replacement.
 type Replace<'a> = &'a mut dyn FnMut(&str) -> String;
 
 /// Drops rows and replaces every literal, for share links. Names, counts and shares stay.
@@ -48,13 +54,14 @@ pub fn redact(input: &Input) -> Input {
                 .into(),
         );
     }
+    // The first pass changes nothing. It collects the values, which must all be known to rank them.
     let mut pseudonyms = Pseudonyms::default();
     replace_values(&mut input, &mut |value| {
         pseudonyms.observe(value);
         value.into()
     });
     pseudonyms.assign();
-    replace_values(&mut input, &mut |value| pseudonyms.of(value));
+    replace_values(&mut input, &mut |value| pseudonyms.replace(value));
     input
 }
 
@@ -62,37 +69,39 @@ fn strip_table(table: &mut Table) {
     table.sample.clear();
     // Pseudonyms would violate the CHECK constraints.
     table.checks.clear();
-    table.columns.iter_mut().flat_map(|it| &mut it.stats).for_each(thin_stats);
+    table.columns.iter_mut().flat_map(|column| &mut column.stats).for_each(thin_stats);
 }
 
 fn thin_stats(stats: &mut ColumnStats) {
     stats.common_values.truncate(MAX_COMMON_VALUES);
     stats.histogram = quantiles(&stats.histogram, HISTOGRAM_BOUNDS);
-    let shares = stats.common_values.iter_mut().map(|it| &mut it.1);
+    let shares = stats.common_values.iter_mut().map(|(_, share)| share);
     for share in shares.chain(&mut stats.correlation).chain([&mut stats.null_share]) {
-        *share = libm::round(*share * 1e4) / 1e4;
+        *share = libm::round(*share * SHARE_STEPS) / SHARE_STEPS;
     }
-    stats.common_values.retain(|it| it.1 > 0.0);
+    stats.common_values.retain(|(_, share)| *share > 0.0);
 }
 
 /// Cuts the options of a sequence and the checks of a domain. Returns whether anything is left.
 fn strip_prerequisite(sql: &mut String) -> bool {
-    let cut = match sql.starts_with("create sequence") {
-        true => scan(sql).nth(3),
-        false => scan(sql).find(|it| it.is_any(&["constraint", "check"])),
+    let first_removed = if sql.starts_with("create sequence") {
+        // Only `create sequence NAME` stays.
+        scan(sql).nth(3)
+    } else {
+        scan(sql).find(|token| token.is_any(&["constraint", "check"]))
     };
-    sql.truncate(cut.map_or(sql.len(), |it| it.start));
+    sql.truncate(first_removed.map_or(sql.len(), |token| token.start));
     !sql.starts_with("alter domain")
 }
 
 fn thin_sample(workload: &mut Workload) {
-    let mut sampler = Sampler::new(
-        if workload.is_traced { MAX_TRANSACTIONS } else { usize::MAX },
-        MAX_SAMPLE_SIZE,
-    );
+    // Without a log, the sample holds one example per template, and none should be lost needlessly.
+    let max_transactions = if workload.is_traced { MAX_TRANSACTIONS } else { usize::MAX };
+    let mut sampler = Sampler::new(max_transactions, MAX_SAMPLE_SIZE);
     for calls in take(&mut workload.sample) {
         if let Some(priority) = sampler.draw() {
-            sampler.insert(priority, calls.iter().map(|it| 1 + it.arguments.len()).sum(), calls);
+            let size = calls.iter().map(|call| 1 + call.arguments.len()).sum();
+            sampler.insert(priority, size, calls);
         }
     }
     workload.sample = sampler.into_items();
@@ -100,49 +109,53 @@ fn thin_sample(workload: &mut Workload) {
 
 /// An argument of EXECUTE is the logged text, which may have comments.
 fn remove_comments(sql: &mut String) {
-    let (mut stripped, mut end) = (String::new(), None);
+    let mut stripped = String::new();
+    let mut previous_end = None;
     for token in scan(sql) {
-        if end.replace(token.end()).is_some_and(|end| end < token.start) {
+        if previous_end.is_some_and(|end| end < token.start) {
             stripped.push(' ');
         }
         stripped += token.text;
+        previous_end = Some(token.end());
     }
     *sql = stripped;
 }
 
-/// MySQL's strings may be in double quotes, so quoted names that the schema lacks are renamed.
+/// The names of the schema's tables, columns, types, sequences and views, in lower case.
+fn known_names(schema: &Schema) -> BTreeSet<String> {
+    let definitions = schema.prerequisites.iter().chain(&schema.views);
+    let mut names: Vec<String> = definitions.filter_map(|sql| created_name(sql)).collect();
+    names.extend(BUILTIN_NAMES.map(String::from));
+    for table in &schema.tables {
+        names.push(table.name.clone());
+        names.extend(table.columns.iter().map(|column| column.name.clone()));
+    }
+    names.iter().map(|name| name.to_lowercase()).collect()
+}
+
+/// MySQL's strings may be in double quotes, so quoted names that the schema lacks are renamed to
+/// `"name1"`, `"name2"` and so on.
 fn hide_quoted_strings(Input { schema, workload, .. }: &mut Input) {
-    let objects =
-        schema.prerequisites.iter().chain(&schema.views).filter_map(|it| scan(it).nth(2)?.name());
-    let names = schema
-        .tables
-        .iter()
-        .flat_map(|table| table.columns.iter().map(|it| &it.name).chain([&table.name]));
-    let known: BTreeSet<_> = names
-        .cloned()
-        .chain(objects)
-        .chain(BUILTIN_NAMES.map(String::from))
-        .map(|it| it.to_lowercase())
-        .collect();
-    let columns = schema.tables.iter_mut().flat_map(|it| &mut it.columns);
-    let expressions = columns.flat_map(|it| it.default.iter_mut().chain(&mut it.generated));
-    let arguments = workload.sample.iter_mut().flatten().flat_map(|it| &mut it.arguments);
-    let templates = workload.templates.iter_mut().map(|it| &mut it.sql);
-    let mut aliases = BTreeMap::new();
-    for sql in templates
-        .chain(arguments)
-        .chain(expressions)
-        .chain(&mut schema.views)
-        .filter(|it| it.contains('"'))
-    {
-        let words: BTreeSet<_> =
-            scan(sql).filter(|it| it.class == Class::Word).filter_map(|it| it.name()).collect();
+    let known = known_names(schema);
+    let templates = workload.templates.iter_mut().map(|template| &mut template.sql);
+    let arguments = workload.sample.iter_mut().flatten().flat_map(|call| &mut call.arguments);
+    let columns = schema.tables.iter_mut().flat_map(|table| &mut table.columns);
+    let expressions =
+        columns.flat_map(|column| column.default.iter_mut().chain(&mut column.generated));
+    let all_sql = templates.chain(arguments).chain(expressions).chain(&mut schema.views);
+
+    let mut numbers = BTreeMap::new();
+    for sql in all_sql.filter(|sql| sql.contains('"')) {
+        // A word that also occurs without quotes is a name, such as an alias.
+        let words = scan(sql).filter(|token| token.class == Class::Word);
+        let unquoted: BTreeSet<_> = words.filter_map(|token| token.name()).collect();
         *sql = rewrite(sql, |token| {
-            let name = token
-                .name()
-                .filter(|it| !words.contains(it) && !known.contains(&it.to_lowercase()))?;
-            let next = aliases.len() + 1;
-            Some(format!("\"name{}\"", aliases.entry(name).or_insert(next)))
+            let name = token.name()?;
+            if unquoted.contains(&name) || known.contains(&name.to_lowercase()) {
+                return None;
+            }
+            let next = numbers.len() + 1;
+            Some(format!("\"name{}\"", numbers.entry(name).or_insert(next)))
         });
     }
 }
@@ -150,30 +163,33 @@ fn hide_quoted_strings(Input { schema, workload, .. }: &mut Input) {
 /// Applies `replace` to each value in the sampled calls, the definitions and the statistics.
 fn replace_values(input: &mut Input, replace: Replace<'_>) {
     let Input { schema, workload, .. } = input;
-    let arguments = workload.sample.iter_mut().flatten().flat_map(|it| &mut it.arguments);
+    let arguments = workload.sample.iter_mut().flatten().flat_map(|call| &mut call.arguments);
     for sql in arguments.chain(&mut schema.prerequisites).chain(&mut schema.views) {
         replace_literals(sql, replace);
     }
-    for index in schema.tables.iter_mut().flat_map(|it| &mut it.indexes) {
-        index
-            .expression
-            .iter_mut()
-            .chain(&mut index.predicate)
-            .for_each(|it| replace_literals(it, replace));
+    for index in schema.tables.iter_mut().flat_map(|table| &mut table.indexes) {
+        for sql in index.expression.iter_mut().chain(&mut index.predicate) {
+            replace_literals(sql, replace);
+        }
     }
-    for column in schema.tables.iter_mut().flat_map(|it| &mut it.columns) {
-        column
-            .default
-            .iter_mut()
-            .chain(&mut column.generated)
-            .for_each(|it| replace_literals(it, replace));
-        let values = column.stats.iter_mut().flat_map(|it| {
-            it.common_values.iter_mut().map(|it| &mut it.0).chain(&mut it.histogram)
-        });
-        values.chain(&mut column.enum_labels).for_each(|it| *it = replace(it));
+    for column in schema.tables.iter_mut().flat_map(|table| &mut table.columns) {
+        for sql in column.default.iter_mut().chain(&mut column.generated) {
+            replace_literals(sql, replace);
+        }
+        if let Some(stats) = &mut column.stats {
+            let common_values = stats.common_values.iter_mut().map(|(value, _)| value);
+            for value in common_values.chain(&mut stats.histogram) {
+                *value = replace(value);
+            }
+        }
+        for label in &mut column.enum_labels {
+            *label = replace(label);
+        }
     }
 }
 
+/// Replaces the strings and numbers in `sql`, except for those that are not data: the names of
+/// sequences, the positions in ORDER BY and GROUP BY, and the modifiers of types.
 fn replace_literals(sql: &mut String, replace: Replace<'_>) {
     let mut context = LiteralContext::default();
     *sql = rewrite(sql, |token| {
@@ -183,8 +199,11 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
                 Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number if context.keeps_number() => None,
-            Class::Number => Some(replace(token.text))
-                .map(|it| if it.parse::<f64>().is_ok() { it } else { quote_literal(&it) }),
+            Class::Number => {
+                // A number such as `0xff` is replaced with letters, which need quotes.
+                let value = replace(token.text);
+                Some(if value.parse::<f64>().is_ok() { value } else { quote_literal(&value) })
+            }
             _ => None,
         };
         context.advance(token.text);

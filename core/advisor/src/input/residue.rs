@@ -22,6 +22,7 @@ use shardlab_sql::Dialect;
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS};
 use shardlab_sql::value::Type;
 
+/// The word that replaces one that may be data.
 const HIDDEN: &str = "hidden";
 /// Aliases such as `o` and `t1` make a statement readable, and are too short to be secrets.
 const MAX_ALIAS_BYTES: usize = 2;
@@ -36,6 +37,13 @@ const OTHER_KEYWORDS: &str = "against boolean call collate conflict current dela
     merge mod mode next nothing nowait nulls of only partition public quick recursive regexp rows \
     separator share similar skip straight_join system tablesample ties true upsert use window xor";
 
+/// A template whose leftover values have become further parameters.
+struct Extracted {
+    sql: String,
+    /// The values of the new parameters, in order.
+    literals: Vec<String>,
+}
+
 /// Cleans every template. A value that becomes a parameter is appended to the arguments of the
 /// template's sampled calls.
 pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
@@ -43,7 +51,8 @@ pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
     let parses = access::syntax_check(schema);
     let mut added_arguments = Vec::new();
     for template in &mut workload.templates {
-        let (sql, literals) = extract_literals(&hide_quoted_strings(&template.sql, &names));
+        let without_strings = hide_quoted_strings(&template.sql, &names);
+        let Extracted { sql, literals } = extract_literals(&without_strings);
         // `#` starts a comment in MySQL, and is an operator in PostgreSQL.
         let is_readable =
             sql == OVERFLOW_TEMPLATE || parses(&sql) && !has_comment_text(&sql, &names);
@@ -68,6 +77,7 @@ fn schema_names(schema: &Schema) -> BTreeSet<String> {
     names.iter().map(|name| name.to_lowercase()).collect()
 }
 
+/// Replaces each quoted word that may be a MySQL string with `"hidden1"`, `"hidden2"` and so on.
 fn hide_quoted_strings(sql: &str, schema_names: &BTreeSet<String>) -> String {
     let own_names = certain_names(sql);
     let mut numbers = BTreeMap::new();
@@ -84,13 +94,16 @@ fn hide_quoted_strings(sql: &str, schema_names: &BTreeSet<String>) -> String {
 /// The names that a statement uses at least once where a string could not stand.
 fn certain_names(sql: &str) -> BTreeSet<String> {
     let tokens: Vec<_> = scan(sql).collect();
-    let (mut names, mut is_in_insert_target, mut depth) = (BTreeSet::new(), false, 0);
+    let mut names = BTreeSet::new();
+    // Whether the token is in the table or the column list of `INSERT INTO t (a, b)`.
+    let mut is_in_insert_target = false;
+    let mut depth = 0;
     for (position, token) in tokens.iter().enumerate().skip(1) {
         let (previous, next) = (tokens[position - 1], tokens.get(position + 1));
         depth += previous.nesting();
         is_in_insert_target = (is_in_insert_target || previous.is("into"))
             && !previous.is_any(&[")", "values", "value", "select", "set"]);
-        // Within parentheses, FROM may belong to a function, as in `trim("x" FROM "y")`.
+        // FROM also precedes values, as in `trim("x" FROM "y")` and `a IS DISTINCT FROM "b"`.
         let is_table =
             previous.is("from") && depth == 0 && !tokens[position.saturating_sub(2)].is("distinct");
         let is_name = token.class == Class::Word
@@ -103,8 +116,7 @@ fn certain_names(sql: &str) -> BTreeSet<String> {
     names
 }
 
-/// Replaces the remaining values with further parameters, and returns them in their order.
-fn extract_literals(sql: &str) -> (String, Vec<String>) {
+fn extract_literals(sql: &str) -> Extracted {
     let tokens: Vec<_> = scan(sql).collect();
     let parameters =
         tokens.iter().filter_map(|token| token.text.strip_prefix('$')?.parse::<usize>().ok());
@@ -123,7 +135,7 @@ fn extract_literals(sql: &str) -> (String, Vec<String>) {
             format!("${}", last_parameter.saturating_add(literals.len()))
         })
     });
-    (sql, literals)
+    Extracted { sql, literals }
 }
 
 /// Whether a number that `parameterize` has kept really is a position or a type modifier.
@@ -133,11 +145,12 @@ fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
         Class::Symbol => !next.is_any(&[",", ")"]),
         _ => next.is_any(&["in", "between", "is", "not", "like", "and", "or"]),
     });
+    // The tokens before the list of numbers, nearest first.
     let mut earlier = tokens[..position]
         .iter()
         .rev()
         .skip_while(|token| token.class == Class::Number || token.is(","));
-    // MySQL has functions with the names of these types.
+    // MySQL has functions with the names of these types, so `char(74)` is a type only in a cast.
     let is_argument = earlier.next().is_some_and(|token| token.is("("))
         && earlier.next().is_some_and(|token| token.is_any(&["char", "time", "timestamp"]))
         && !earlier.next().is_some_and(|token| token.is_any(&["::", "as"]));
@@ -147,6 +160,7 @@ fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
         && !is_argument
 }
 
+/// Whether a word is safe to show: a short alias, a name in the schema, or a part of SQL itself.
 fn is_known_word(word: &str, schema_names: &BTreeSet<String>) -> bool {
     let word = word.to_lowercase();
     let mut keywords =
@@ -182,9 +196,12 @@ fn hide_words(sql: &str, schema_names: &BTreeSet<String>, parses: impl Fn(&str) 
     {
         own_names.insert(procedure.text);
     }
+    // In `ord.total`, the known column shows that `ord` is an alias.
     for window in tokens.windows(3) {
-        let is_column = window[2].name().is_some_and(|name| schema_names.contains(&name));
-        own_names.extend((window[1].is(".") && is_column).then_some(window[0].text));
+        let [qualifier, dot, column] = window else { continue };
+        if dot.is(".") && column.name().is_some_and(|name| schema_names.contains(&name)) {
+            own_names.insert(qualifier.text);
+        }
     }
     let replace_with = |substitute: &str| {
         rewrite(sql, |token| {

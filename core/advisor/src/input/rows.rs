@@ -6,7 +6,7 @@
 
 use super::Result;
 use super::sampler::Sampler;
-use super::statistics::{column_stats, infer_type};
+use super::statistics::{InferredType, column_stats, infer_type};
 use crate::model::{Cell, Column, Kind, Table};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
@@ -16,9 +16,15 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
+/// The limit on the sampled rows of one table.
 const MAX_SAMPLED_ROWS: usize = 10_000;
+/// The memory budget for the sample of one table.
 const MAX_TABLE_BYTES: usize = 4 << 20;
+/// The memory budget for all samples of one file.
 const MAX_FILE_BYTES: usize = 128 << 20;
+/// The estimated memory of a cell besides its text. It is fixed instead of measured, so that all
+/// platforms draw the same sample.
+const CELL_OVERHEAD_BYTES: usize = 24;
 
 /// The table and columns that a file names for its rows, not yet resolved against the schema.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,23 +50,27 @@ impl Default for RowSet {
 
 /// All rows of one file, by source. The samples share one memory budget.
 #[derive(Default)]
-pub(super) struct RowSets(pub(super) BTreeMap<RowSource, RowSet>);
+pub(super) struct RowSets {
+    pub(super) by_source: BTreeMap<RowSource, RowSet>,
+}
 
 impl RowSets {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_source.is_empty()
     }
 
     /// Counts a row. `row` is called only if the row is sampled.
     pub(super) fn add(&mut self, source: &RowSource, row: impl FnOnce() -> Vec<Cell>) {
-        let Some(set) = self.0.get_mut(source) else {
+        let Some(set) = self.by_source.get_mut(source) else {
             self.open(source);
             return self.add(source, row);
         };
         set.count += 1;
         if let Some(priority) = set.sample.draw() {
             let row = row();
-            let bytes = row.iter().map(|it| 24 + it.as_ref().map_or(0, String::len)).sum();
+            let cell_bytes =
+                |cell: &Cell| CELL_OVERHEAD_BYTES + cell.as_ref().map_or(0, String::len);
+            let bytes = row.iter().map(cell_bytes).sum();
             set.sample.insert(priority, bytes, row);
         }
     }
@@ -68,48 +78,68 @@ impl RowSets {
     /// Adds a source. Once the file's memory budget is used up, each source's part of it halves
     /// whenever the number of sources doubles.
     fn open(&mut self, source: &RowSource) {
-        let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / (self.0.len() + 1).next_power_of_two());
-        if self.0.len().is_power_of_two() {
-            self.0.values_mut().for_each(|it| it.sample.shrink_to(budget));
+        let sources = self.by_source.len();
+        let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / (sources + 1).next_power_of_two());
+        if sources.is_power_of_two() {
+            for set in self.by_source.values_mut() {
+                set.sample.shrink_to(budget);
+            }
         }
-        self.0.entry(source.clone()).or_default().sample.shrink_to(budget);
+        self.by_source.entry(source.clone()).or_default().sample.shrink_to(budget);
     }
 }
 
 /// Folds a file name or header as an unquoted identifier.
 fn identifier(text: &str) -> String {
-    text.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "_")
+    text.to_lowercase().replace(|symbol: char| !symbol.is_alphanumeric(), "_")
 }
 
-fn position(table: &Table, name: &str) -> Option<usize> {
+/// Finds a column by its exact name, or else by a header's spelling, such as `Shop ID`.
+fn column_position(table: &Table, name: &str) -> Option<usize> {
     table.position(name).or_else(|| {
         let name = identifier(name);
-        table.columns.iter().position(|it| it.name.eq_ignore_ascii_case(&name))
+        table.columns.iter().position(|column| column.name.eq_ignore_ascii_case(&name))
     })
 }
 
-/// The table that has all columns of a CSV header. The file's name decides among several.
+/// How well a CSV file fits a table that has all of its columns. Greater is better.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Fit {
+    /// The length of the table's name, if the file's name contains it. Thus `order_lines.csv` fits
+    /// `order_lines` better than `lines`.
+    name_length: Option<usize>,
+    has_every_column: bool,
+}
+
+/// The position of the table that has all columns of a CSV header. The file's name decides among
+/// several.
 pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> Result<usize> {
+    // The underscores make a table's name match only whole words of the file's name.
     let file = format!("_{}_", identifier(file));
-    let score = |table: &Table| {
+    let fit = |table: &Table| {
         let is_named = file.contains(&format!("_{}_", identifier(&table.name)));
-        (is_named.then_some(table.name.len()), table.columns.len() == header.len())
+        Fit {
+            name_length: is_named.then_some(table.name.len()),
+            has_every_column: table.columns.len() == header.len(),
+        }
     };
-    let mut matches: Vec<usize> = (0..tables.len())
-        .filter(|it| header.iter().all(|name| position(&tables[*it], name).is_some()))
-        .collect();
-    matches.sort_by_cached_key(|it| Reverse(score(&tables[*it])));
+    let has_header =
+        |table: &Table| header.iter().all(|name| column_position(table, name).is_some());
+    let mut matches: Vec<usize> =
+        (0..tables.len()).filter(|position| has_header(&tables[*position])).collect();
+    matches.sort_by_cached_key(|position| Reverse(fit(&tables[*position])));
     match matches[..] {
         [] => {
             // The error does not quote the fields: in a file without a header, they are data.
-            let is_unknown = |name| tables.iter().all(|table| position(table, name).is_none());
+            let is_unknown =
+                |name| tables.iter().all(|table| column_position(table, name).is_none());
             let subject = match header.iter().position(|name| is_unknown(name.as_str())) {
                 Some(field) => format!("a column named as field {}", field + 1),
                 None => "all the columns".into(),
             };
             Err(format!("read as CSV rows, but no table has {subject} of the first line"))
         }
-        [first, second, ..] if score(&tables[first]) == score(&tables[second]) => Err(format!(
+        [first, second, ..] if fit(&tables[first]) == fit(&tables[second]) => Err(format!(
             "the rows fit both {} and {}; name the file after its table",
             tables[first].name, tables[second].name
         )),
@@ -121,8 +151,8 @@ pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> R
 pub(super) fn infer_table(file: &str, header: &[String], rows: &RowSet) -> Table {
     let column = |(position, name): (usize, &String)| {
         let values: Vec<&str> =
-            rows.sample.items().filter_map(|it| it[position].as_deref()).collect();
-        let (sql_type, kind) = infer_type(&values);
+            rows.sample.items().filter_map(|row| row[position].as_deref()).collect();
+        let InferredType { sql_type, kind } = infer_type(&values);
         let not_null = values.len() == rows.sample.items().count();
         Column {
             name: identifier(name),
@@ -132,7 +162,7 @@ pub(super) fn infer_table(file: &str, header: &[String], rows: &RowSet) -> Table
             ..Column::default()
         }
     };
-    let stem = file.split('.').find(|it| it.contains(char::is_alphabetic)).unwrap_or("data");
+    let stem = file.split('.').find(|part| part.contains(char::is_alphabetic)).unwrap_or("data");
     Table {
         name: identifier(stem),
         columns: header.iter().enumerate().map(column).collect(),
@@ -144,14 +174,16 @@ pub(super) fn infer_table(file: &str, header: &[String], rows: &RowSet) -> Table
 #[derive(Default)]
 pub(super) struct TableRows {
     rows: RowSet,
+    /// The positions of the columns for which some file has values. The others get no statistics.
     given_columns: BTreeSet<usize>,
 }
 
 impl TableRows {
+    /// Adds rows whose cells belong to the columns `names`, or to all columns if `names` is empty.
     pub(super) fn append(&mut self, table: &Table, names: &[String], rows: RowSet) {
         let positions: Vec<Option<usize>> = match names {
             [] => (0..table.columns.len()).map(Some).collect(),
-            _ => names.iter().map(|it| position(table, it)).collect(),
+            _ => names.iter().map(|name| column_position(table, name)).collect(),
         };
         self.given_columns.extend(positions.iter().flatten());
         self.rows.count += rows.count;
@@ -160,9 +192,10 @@ impl TableRows {
             for (cell, position) in cells.into_iter().zip(&positions) {
                 let Some(position) = *position else { continue };
                 let column = &table.columns[position];
-                // An empty CSV field is either NULL or an empty string.
-                row[position] = cell
-                    .or_else(|| (column.not_null && column.kind == Kind::Text).then(String::new));
+                // An empty CSV field is either NULL or an empty string. In a text column that is
+                // NOT NULL, it must be the string.
+                let is_required_text = column.not_null && column.kind == Kind::Text;
+                row[position] = cell.or_else(|| is_required_text.then(String::new));
             }
             row
         });
@@ -173,17 +206,20 @@ impl TableRows {
         let rows = table.rows.unwrap_or(0).max(self.rows.count);
         let sample = self.rows.sample.into_items();
         for position in self.given_columns {
-            let values: Vec<_> = sample.iter().map(|it| it[position].as_deref()).collect();
+            let values: Vec<_> = sample.iter().map(|row| row[position].as_deref()).collect();
             let column = &mut table.columns[position];
+            // NULL in a NOT NULL column shows that the values could not be read, as with
+            // expressions.
             if !column.not_null || !values.contains(&None) {
                 column.stats = column_stats(&values, column.kind, rows);
             }
         }
         // Rows that lack a required value cannot be loaded, and contribute only statistics.
         let is_complete = |row: &Vec<Cell>| {
+            let is_required = |column: &Column| column.not_null && column.generated.is_none();
             row.iter()
                 .zip(&table.columns)
-                .all(|(cell, it)| cell.is_some() || !it.not_null || it.generated.is_some())
+                .all(|(cell, column)| cell.is_some() || !is_required(column))
         };
         if sample.iter().all(is_complete) {
             table.sample = sample;

@@ -15,8 +15,11 @@ use shardlab_base::hash::mix;
 /// The sampled items of a stream, in the order of their insertion.
 pub(super) struct Sampler<T> {
     entries: Vec<Entry<T>>,
+    /// Only items with a lower priority are in the sample. The threshold never rises.
     threshold: u64,
+    /// The number of priorities drawn so far.
     draws: u64,
+    /// The total size of the entries.
     bytes: usize,
     max_items: usize,
     max_bytes: usize,
@@ -37,9 +40,12 @@ impl<T> Sampler<T> {
     /// not sampled, which saves the caller from building it.
     pub(super) fn draw(&mut self) -> Option<u64> {
         self.draws += 1;
-        Some(mix(mix(self.draws))).filter(|it| *it < self.threshold)
+        let priority = mix(mix(self.draws));
+        (priority < self.threshold).then_some(priority)
     }
 
+    /// Adds an item of the size `bytes`, unless the threshold has since fallen below its priority
+    /// or the item alone exceeds the byte limit.
     pub(super) fn insert(&mut self, priority: u64, bytes: usize, item: T) {
         if priority < self.threshold && bytes <= self.max_bytes {
             self.entries.push(Entry { priority, bytes, item });
@@ -58,8 +64,8 @@ impl<T> Sampler<T> {
 
     fn lower_threshold(&mut self, threshold: u64) {
         self.threshold = self.threshold.min(threshold);
-        self.entries.retain(|it| it.priority < threshold);
-        self.bytes = self.entries.iter().map(|it| it.bytes).sum();
+        self.entries.retain(|entry| entry.priority < threshold);
+        self.bytes = self.entries.iter().map(|entry| entry.bytes).sum();
     }
 
     /// Merges `other` into this sample, converting its items. The result samples both streams at
@@ -72,10 +78,10 @@ impl<T> Sampler<T> {
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = &T> {
-        self.entries.iter().map(|it| &it.item)
+        self.entries.iter().map(|entry| &entry.item)
     }
 
     pub(super) fn into_items(self) -> Vec<T> {
-        self.entries.into_iter().map(|it| it.item).collect()
+        self.entries.into_iter().map(|entry| entry.item).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Converts the definitions that `schema_import` reads to the advisor's schema.
+//! Converts the definitions that `shardlab_sql_import` reads to the advisor's schema.
 //!
 //! The importer parses DDL into drafts without running it. This module resolves the names in those
 //! drafts, leaves out partitions in favor of their parents, and warns about what is lost.
@@ -8,7 +8,7 @@ use super::count;
 use super::formats::Contents;
 use super::scanner::{Class, Syntax, scan};
 use super::statement::{split, table_name};
-use super::template::expects_sequence;
+use super::template::{expects_sequence, rewrite};
 use crate::model::{Index, Relation, Schema, Table, Template};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
@@ -21,8 +21,11 @@ use shardlab_sql_import::draft::{
 use shardlab_sql_import::reader::QualifiedName;
 use shardlab_sql_import::{Definitions, ImportWarning};
 
+/// The limit on the names in one warning.
 const MAX_LISTED: usize = 10;
+/// The limit on the importer's warnings for one file.
 const MAX_WARNINGS: usize = 20;
+/// Ends the search for a partition's root, even if a damaged schema has a cycle of parents.
 const MAX_PARTITION_DEPTH: usize = 8;
 /// The beginnings of the importer's warnings that do not affect a design.
 const IRRELEVANT_WARNINGS: [&str; 6] =
@@ -36,21 +39,38 @@ pub(super) struct Catalog {
     parents: BTreeMap<String, QualifiedName>,
 }
 
+/// The table of the schema that holds the rows of some named table or partition.
+pub(super) struct RootTable<'a> {
+    pub(super) name: &'a str,
+    /// Whether the table was reached through one of its partitions.
+    pub(super) is_via_partition: bool,
+}
+
+/// A statement's declaration that the table `name` is a partition of `parent`.
+struct Partition {
+    name: String,
+    parent: QualifiedName,
+}
+
 impl Catalog {
     /// Adds the definitions in `ddl`, and records the summary and warnings in `file`.
     pub(super) fn read(&mut self, ddl: &str, file: &mut Contents) {
-        let known = self.definitions.tables().len();
+        let known_tables = self.definitions.tables().len();
         let warnings = self.definitions.read(ddl);
-        let relevant = warnings
-            .iter()
-            .filter(|it| !IRRELEVANT_WARNINGS.iter().any(|start| it.reason.starts_with(start)));
+        let relevant = warnings.iter().filter(|warning| is_relevant(warning));
         file.source.warnings.extend(relevant.take(MAX_WARNINGS).map(ImportWarning::render));
-        let added = self.definitions.tables().iter().skip(known).filter(|it| !it.is_partition);
-        file.summarize(&count(added.clone().count() as u64, "table"));
-        warn_of_losses(&added.collect::<Vec<_>>(), file);
-        if self.definitions.tables().iter().any(|it| it.is_partition) {
-            self.parents
-                .extend(split(ddl, Syntax::Postgres).into_iter().filter_map(partition_and_parent));
+
+        let tables = self.definitions.tables();
+        let added: Vec<_> =
+            tables.iter().skip(known_tables).filter(|table| !table.is_partition).collect();
+        file.summarize(&count(added.len() as u64, "table"));
+        warn_of_losses(&added, file);
+
+        // A draft says that it is a partition, but not of which table.
+        if tables.iter().any(|table| table.is_partition) {
+            for partition in split(ddl, Syntax::Postgres).into_iter().filter_map(parse_partition) {
+                self.parents.insert(partition.name, partition.parent);
+            }
         }
     }
 
@@ -58,105 +78,103 @@ impl Catalog {
         self.definitions.tables().is_empty()
     }
 
-    /// The imported name of a table or of a partition's root, and whether `path` is a partition.
-    pub(super) fn resolve<'a>(&'a self, path: &'a QualifiedName) -> (&'a str, bool) {
-        let ancestors = core::iter::successors(Some(path), |it| self.parents.get(&it.name));
+    /// Follows a partition up to its topmost parent. Any other table is its own root.
+    pub(super) fn root_table<'a>(&'a self, path: &'a QualifiedName) -> RootTable<'a> {
+        let ancestors = core::iter::successors(Some(path), |child| self.parents.get(&child.name));
         let root = ancestors.take(MAX_PARTITION_DEPTH).last().unwrap_or(path);
-        (self.definitions.table(root).map_or(&root.name, |it| &it.name), root != path)
+        let name = self.definitions.table(root).map_or(&root.name, |draft| &draft.name);
+        RootTable { name, is_via_partition: root != path }
     }
 
     /// Builds the schema. The `templates` are needed to find the sequences that queries use.
     pub(super) fn schema(&self, templates: &[Template]) -> Schema {
         let prerequisites: Vec<String> = split(self.definitions.types(), Syntax::Postgres)
             .into_iter()
-            .map(|it| it.trim().into())
+            .map(|sql| sql.trim().into())
             .collect();
         let mut types = UserTypes::default();
         for sql in &prerequisites {
             types.define(sql);
         }
+        // If a table is defined twice, the first definition counts.
         let mut seen = BTreeSet::new();
-        let drafts = self
-            .definitions
-            .tables()
-            .iter()
-            .filter(|it| !it.is_partition && !it.columns.is_empty() && seen.insert(&it.name));
+        let drafts = self.definitions.tables().iter().filter(|draft| {
+            !draft.is_partition && !draft.columns.is_empty() && seen.insert(&draft.name)
+        });
         let mut schema = Schema {
             prerequisites,
-            tables: drafts.map(|it| self.table(it, &types)).collect(),
+            tables: drafts.map(|draft| self.table(draft, &types)).collect(),
             views: self.definitions.views(),
             omitted: Vec::new(),
         };
         make_index_names_unique(&mut schema.tables);
+        // Sequences come first, since a domain's default may use one.
         schema.prerequisites.splice(..0, self.used_sequences(&schema, templates));
         schema
     }
 
     /// Serial columns bring their own sequences, so only those used elsewhere are needed.
     fn used_sequences(&self, schema: &Schema, templates: &[Template]) -> Vec<String> {
-        let defaults = schema.tables.iter().flat_map(|it| &it.columns).flat_map(|it| &it.default);
+        let columns = schema.tables.iter().flat_map(|table| &table.columns);
+        let defaults = columns.flat_map(|column| &column.default);
+        let queries = templates.iter().map(|template| &template.sql);
         let mut used = BTreeSet::new();
-        for sql in defaults
-            .chain(&schema.prerequisites)
-            .chain(templates.iter().map(|it| &it.sql))
-            .filter(|it| it.contains('\''))
-        {
-            let names = scan(sql)
-                .filter(|it| it.class == Class::Text && expects_sequence(&sql[..it.start]));
-            used.extend(
-                names
-                    .filter_map(|it| table_name(&mut scan(&it.value(Syntax::Postgres))))
-                    .map(|it| it.name),
-            );
+        let all_sql = defaults.chain(&schema.prerequisites).chain(queries);
+        // Most statements have no string, and need not be scanned.
+        for sql in all_sql.filter(|sql| sql.contains('\'')) {
+            used.extend(sequences_named_in(sql));
         }
-        self.definitions
-            .sequences()
-            .iter()
-            .filter(|sequence| used.remove(&sequence.name))
-            .map(|sequence| sequence.sql.clone())
-            .collect()
+        // Removing the name keeps a sequence that is defined twice from being listed twice.
+        let sequences = self.definitions.sequences().iter();
+        let needed = sequences.filter(|sequence| used.remove(&sequence.name));
+        needed.map(|sequence| sequence.sql.clone()).collect()
     }
 
     fn table(&self, draft: &TableDraft, types: &UserTypes) -> Table {
         let mut seen = BTreeSet::new();
-        let columns = draft.columns.iter().filter(|it| seen.insert(&it.name));
-        let keys = draft.unique_keys.iter().filter_map(|it| unique_key(draft, it));
+        let columns = draft.columns.iter().filter(|column| seen.insert(&column.name));
+        let keys = draft.unique_keys.iter().filter_map(|key| unique_key(draft, key));
+        let indexes = draft.indexes.iter().filter_map(|index| convert_index(draft, index));
+        let foreign_keys = draft.foreign_keys.iter().filter_map(|key| self.foreign_key(draft, key));
+        let checks = draft.checks.iter().map(|check| self.definitions.translate(&check.condition));
         let mut table = Table {
             name: draft.name.clone(),
-            columns: columns.map(|it| column::convert(it, &self.definitions, types)).collect(),
-            indexes: distinct(keys.chain(draft.indexes.iter().filter_map(|it| index(draft, it)))),
-            foreign_keys: distinct(
-                draft.foreign_keys.iter().filter_map(|it| self.foreign_key(draft, it)),
-            ),
-            checks: draft
-                .checks
-                .iter()
-                .map(|it| self.definitions.translate(&it.condition))
+            columns: columns
+                .map(|column| column::convert(column, &self.definitions, types))
                 .collect(),
+            indexes: distinct(keys.chain(indexes)),
+            foreign_keys: distinct(foreign_keys),
+            checks: checks.collect(),
             ..Table::default()
         };
         let primary_key = table.primary_key().to_vec();
-        table.columns.iter_mut().for_each(|it| it.not_null |= primary_key.contains(&it.name));
+        for column in &mut table.columns {
+            column.not_null |= primary_key.contains(&column.name);
+        }
         table
     }
 
     /// Returns `None` if the key refers to a table or column that is missing.
     fn foreign_key(&self, draft: &TableDraft, key: &ForeignKeyDraft) -> Option<Relation> {
-        let parent = self.definitions.table(&key.referenced_table).filter(|it| !it.is_partition)?;
+        let parent =
+            self.definitions.table(&key.referenced_table).filter(|table| !table.is_partition)?;
+        // A foreign key without a list of columns refers to the primary key.
         let targets = match &key.referenced_columns[..] {
-            [] => &parent.unique_keys.iter().find(|it| it.primary)?.columns,
+            [] => &parent.unique_keys.iter().find(|unique| unique.primary)?.columns,
             targets => targets,
         };
-        let actions = super::template::rewrite(key.options.concat().trim(), |it| {
-            (it.class == Class::Word).then(|| it.text.to_ascii_uppercase())
+        let columns = resolve_columns(draft, &key.columns)?;
+        if columns.len() != targets.len() {
+            return None;
+        }
+        let actions = rewrite(key.options.concat().trim(), |token| {
+            (token.class == Class::Word).then(|| token.text.to_ascii_uppercase())
         });
+        let default_name = || format!("{}_{}_fkey", draft.name, key.columns.join("_"));
         Some(Relation {
-            name: key
-                .name
-                .clone()
-                .unwrap_or_else(|| format!("{}_{}_fkey", draft.name, key.columns.join("_"))),
+            name: key.name.clone().unwrap_or_else(default_name),
             table: draft.name.clone(),
-            columns: resolve_columns(draft, &key.columns).filter(|it| it.len() == targets.len())?,
+            columns,
             parent: parent.name.clone(),
             parent_columns: resolve_columns(parent, targets)?,
             actions,
@@ -165,32 +183,52 @@ impl Catalog {
     }
 }
 
+fn is_relevant(warning: &ImportWarning) -> bool {
+    !IRRELEVANT_WARNINGS.iter().any(|start| warning.reason.starts_with(start))
+}
+
+/// The sequences that `sql` names in calls such as `nextval('public.ids')`, without their schemas.
+fn sequences_named_in(sql: &str) -> impl Iterator<Item = String> {
+    let arguments = scan(sql)
+        .filter(move |token| token.class == Class::Text && expects_sequence(&sql[..token.start]));
+    arguments.filter_map(|token| {
+        let text = token.value(Syntax::Postgres);
+        let path = table_name(&mut scan(&text))?;
+        Some(path.name)
+    })
+}
+
+/// Warns about the parts of the tables' definitions that an export will not reproduce.
 fn warn_of_losses(tables: &[&TableDraft], file: &mut Contents) {
     let mut warn = |subject: &str, items: BTreeSet<String>| {
         if !items.is_empty() {
-            let more = if items.len() > MAX_LISTED { ", …" } else { "." };
-            file.warn(&format!(
-                "{subject}: {}{more}",
-                Vec::from_iter(items.into_iter().take(MAX_LISTED)).join(", ")
-            ));
+            let ending = if items.len() > MAX_LISTED { ", …" } else { "." };
+            let listed: Vec<_> = items.into_iter().take(MAX_LISTED).collect();
+            file.warn(&format!("{subject}: {}{ending}", listed.join(", ")));
         }
     };
-    let columns =
-        tables.iter().flat_map(|it| &it.columns).filter(|it| !column::keeps_source_type(it));
-    let changed = columns.map(|it| &it.data_type).filter(|it| !it.source.is_empty());
-    warn("Approximated types", changed.map(|it| format!("{} as {}", it.source, it.name)).collect());
-    let special = tables
-        .iter()
-        .flat_map(|it| &it.indexes)
-        .filter(|it| it.definition_sql.starts_with("using "));
+
+    // The importer records a type's source only if it has replaced that type.
+    let columns = tables.iter().flat_map(|table| &table.columns);
+    let approximated = columns
+        .filter(|column| !column::keeps_source_type(column) && !column.data_type.source.is_empty())
+        .map(|column| format!("{} as {}", column.data_type.source, column.data_type.name));
+    warn("Approximated types", approximated.collect());
+
+    let indexes = tables.iter().flat_map(|table| &table.indexes);
+    let special = indexes.filter(|index| index.definition_sql.starts_with("using "));
+    let special_names = special.map(|index| index.name.clone()).collect();
+    warn("Indexes other than B-tree and hash are not exported", special_names);
+
+    let distributed =
+        tables.iter().filter(|table| table.distribution != TableDistribution::Unspecified);
     warn(
-        "Indexes other than B-tree and hash are not exported",
-        special.map(|it| it.name.clone()).collect(),
+        "Existing partitioning is not kept",
+        distributed.map(|table| table.name.clone()).collect(),
     );
-    let distributed = tables.iter().filter(|it| it.distribution != TableDistribution::Unspecified);
-    warn("Existing partitioning is not kept", distributed.map(|it| it.name.clone()).collect());
 }
 
+/// Drops repeated items and keeps the order.
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut result = Vec::new();
     for item in items {
@@ -201,28 +239,36 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     result
 }
 
-fn partition_and_parent(sql: &str) -> Option<(String, QualifiedName)> {
+/// Reads `CREATE TABLE child PARTITION OF parent` or `ALTER TABLE parent ATTACH PARTITION child`.
+fn parse_partition(sql: &str) -> Option<Partition> {
     let mut tokens = scan(sql);
-    tokens.find(|it| it.is("table"))?;
+    tokens.find(|token| token.is("table"))?;
     let table = table_name(&mut tokens)?;
     if tokens.eat("attach") && tokens.eat("partition") {
-        return Some((table_name(&mut tokens)?.name, table));
+        Some(Partition { name: table_name(&mut tokens)?.name, parent: table })
+    } else if tokens.eat("partition") && tokens.eat("of") {
+        Some(Partition { name: table.name, parent: table_name(&mut tokens)? })
+    } else {
+        None
     }
-    (tokens.eat("partition") && tokens.eat("of")).then_some((table.name, table_name(&mut tokens)?))
 }
 
 /// Spells `names` as the table does, since MySQL ignores the case of column names. Returns `None`
 /// if there are no names or one is unknown.
 fn resolve_columns(table: &TableDraft, names: &[String]) -> Option<Vec<String>> {
+    if names.is_empty() {
+        return None;
+    }
     let resolve = |name: &String| {
-        let namesakes =
-            table.columns.iter().map(|it| &it.name).filter(|it| it.eq_ignore_ascii_case(name));
-        namesakes.max_by_key(|it| *it == name).cloned()
+        let declared = table.columns.iter().map(|column| &column.name);
+        let namesakes = declared.filter(|candidate| candidate.eq_ignore_ascii_case(name));
+        // An exact match wins, since PostgreSQL allows names that differ only in case.
+        namesakes.max_by_key(|candidate| *candidate == name).cloned()
     };
-    names.first()?;
     names.iter().map(resolve).collect()
 }
 
+/// Converts a primary key or a unique constraint. An unnamed one gets PostgreSQL's default name.
 fn unique_key(table: &TableDraft, key: &UniqueKeyDraft) -> Option<Index> {
     let suffix = if key.primary { "pkey".into() } else { key.columns.join("_") + "_key" };
     Some(Index {
@@ -234,16 +280,18 @@ fn unique_key(table: &TableDraft, key: &UniqueKeyDraft) -> Option<Index> {
     })
 }
 
-fn index(table: &TableDraft, draft: &IndexDraft) -> Option<Index> {
+/// Returns `None` for an index with a special method, such as GIN, or with an unknown column.
+fn convert_index(table: &TableDraft, draft: &IndexDraft) -> Option<Index> {
     let mut tokens = scan(&draft.definition_sql);
     let keys = tokens.list()?;
-    let names: Option<Vec<_>> =
-        keys.iter().map(|key| scan(key).next().filter(|it| it.text == *key)?.name()).collect();
+    // Unless every key is a bare name, the whole list is kept as an expression.
+    let bare_name = |key: &&str| scan(key).next().filter(|token| token.text == *key)?.name();
+    let names: Option<Vec<_>> = keys.iter().map(bare_name).collect();
     let (columns, expression) = match names {
         Some(names) => (resolve_columns(table, &names)?, None),
         None => (Vec::new(), Some(keys.join(", "))),
     };
-    let predicate = tokens.any(|it| it.is("where")).then(|| tokens.rest().trim().into());
+    let predicate = tokens.any(|token| token.is("where")).then(|| tokens.rest().trim().into());
     Some(Index {
         name: draft.name.clone(),
         columns,
@@ -254,9 +302,10 @@ fn index(table: &TableDraft, draft: &IndexDraft) -> Option<Index> {
     })
 }
 
-/// Outside PostgreSQL, index names are unique only per table.
+/// In MySQL, an index name is unique only within its table. PostgreSQL requires it to differ from
+/// the names of all indexes and tables, so a name that is taken gets its table's name as a prefix.
 fn make_index_names_unique(tables: &mut [Table]) {
-    let mut taken: BTreeSet<String> = tables.iter().map(|it| it.name.clone()).collect();
+    let mut taken: BTreeSet<String> = tables.iter().map(|table| table.name.clone()).collect();
     for table in tables {
         for index in &mut table.indexes {
             while !taken.insert(index.name.clone()) {

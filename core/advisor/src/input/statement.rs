@@ -5,12 +5,14 @@
 //! that the engine cannot parse.
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
-use super::template::{instantiate, parameterize};
+use super::template::{Parameterized, instantiate, parameterize};
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql::{Dialect, parse::parse};
 use shardlab_sql_import::reader::QualifiedName;
 
+/// The first words of the commands that neither query nor define the application's tables.
 const UTILITIES: [&str; 31] = [
     "analyze",
     "checkpoint",
@@ -44,6 +46,7 @@ const UTILITIES: [&str; 31] = [
     "use",
     "vacuum",
 ];
+/// The catalogs of PostgreSQL, MySQL and Vitess.
 const SYSTEM_SCHEMAS: [&str; 6] =
     ["pg_catalog", "information_schema", "performance_schema", "mysql", "sys", "_vt"];
 /// The prefixes of built-in functions that drivers and dumps call without a table.
@@ -57,6 +60,7 @@ const SYSTEM_FUNCTION_PREFIXES: [&str; 8] = [
     "set_config",
     "unix_timestamp",
 ];
+/// Words before a parenthesis that cannot be a function of the application.
 const SYSTEM_FUNCTIONS: [&str; 13] = [
     "select",
     "cast",
@@ -78,10 +82,12 @@ const SYSTEM_FUNCTIONS: [&str; 13] = [
 pub(super) enum Statement<'t> {
     /// A query, DML or a procedure call.
     Query(&'t str),
+    /// `PREPARE name AS query`.
     Prepare {
         name: &'t str,
         query: &'t str,
     },
+    /// `EXECUTE name (1, 2)`. The arguments include their parentheses.
     Execute {
         name: &'t str,
         arguments: &'t str,
@@ -101,19 +107,21 @@ pub(super) enum Statement<'t> {
 /// Returns `None` for a statement that is empty or incomplete.
 pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
     let mut tokens = syntax.scan(sql);
-    let first = tokens.find(|it| it.text != "(")?;
-    let has = |word| tokens.clone().any(|it| it.is(word));
+    let first = tokens.find(|token| token.text != "(")?;
+    let has = |word| tokens.clone().any(|token| token.is(word));
     Some(match first.text.to_ascii_lowercase().as_str() {
         "select" | "insert" | "update" | "delete" | "with" | "replace" | "merge" | "upsert"
         | "call" => Statement::Query(sql),
-        "declare" => Statement::Query(&sql[tokens.find(|it| it.is("for"))?.end()..]),
+        // A cursor counts as one call of its query.
+        "declare" => Statement::Query(&sql[tokens.find(|token| token.is("for"))?.end()..]),
         "begin" | "start" => Statement::Begin,
+        // A rollback to a savepoint does not end the transaction.
         "rollback" if has("to") => Statement::Utility,
         "commit" | "rollback" | "end" | "abort" => Statement::End,
         "prepare" if tokens.peek()?.is("transaction") => Statement::End,
         "prepare" => Statement::Prepare {
             name: tokens.next()?.text,
-            query: &sql[tokens.find(|it| it.is("as"))?.end()..],
+            query: &sql[tokens.find(|token| token.is("as"))?.end()..],
         },
         "execute" => Statement::Execute { name: tokens.next()?.text, arguments: tokens.rest() },
         "set" if has("autocommit") => Statement::Autocommit(!has("0") && !has("off")),
@@ -135,21 +143,28 @@ pub(super) fn defines_schema(sql: &str, syntax: Syntax) -> bool {
     })
 }
 
-pub(super) fn is_statement(sql: &str) -> bool {
-    classify(sql, Syntax::Postgres).is_some_and(|it| it != Statement::Unknown)
+/// The name that `CREATE VIEW name …` or a similar definition from the importer creates.
+pub(super) fn created_name(definition: &str) -> Option<String> {
+    scan(definition).nth(2)?.name()
 }
 
-/// Splits at semicolons.
+/// Whether the text starts like a known kind of statement.
+pub(super) fn is_statement(sql: &str) -> bool {
+    classify(sql, Syntax::Postgres).is_some_and(|statement| statement != Statement::Unknown)
+}
+
+/// Splits at the semicolons outside quotes and comments, and drops blank statements.
 pub(super) fn split(sql: &str, syntax: Syntax) -> Vec<&str> {
     let (mut statements, mut start) = (Vec::new(), 0);
+    // Most log entries have no semicolon, and need not be scanned.
     if sql.contains(';') {
-        for token in syntax.scan(sql).filter(|it| it.text == ";") {
+        for token in syntax.scan(sql).filter(|token| token.text == ";") {
             statements.push(&sql[start..token.start]);
             start = token.end();
         }
     }
     statements.push(&sql[start..]);
-    statements.retain(|it| !it.trim().is_empty());
+    statements.retain(|statement| !statement.trim().is_empty());
     statements
 }
 
@@ -159,36 +174,52 @@ pub(super) fn is_application_query(sql: &str) -> bool {
     let mut may_touch_table = false;
     for (position, token) in tokens.iter().enumerate().skip(1) {
         let Some(name) = token.name() else { continue };
-        let next = tokens.get(position + 1).map_or("", |it| it.text);
-        let is_table = tokens[position - 1].is_any(&["from", "join", "into", "update", "call"]);
-        if is_table && (name.starts_with("pg_") || next == "." && SYSTEM_SCHEMAS.contains(&&*name))
-        {
+        let previous = tokens[position - 1];
+        let next = tokens.get(position + 1).map_or("", |next| next.text);
+        let is_table = previous.is_any(&["from", "join", "into", "update", "call"]);
+        let is_system_schema = next == "." && SYSTEM_SCHEMAS.contains(&&*name);
+        if is_table && (name.starts_with("pg_") || is_system_schema) {
             return false;
         }
-        may_touch_table |= match next {
-            "(" if !tokens[position - 1].is("into") => {
-                !SYSTEM_FUNCTIONS.contains(&&*name)
-                    && !SYSTEM_FUNCTION_PREFIXES.iter().any(|it| name.starts_with(it))
-            }
-            _ => is_table && name != "dual" || name == "join",
+        // After INTO, a parenthesis opens a list of columns.
+        let is_function = next == "(" && !previous.is("into");
+        may_touch_table |= if is_function {
+            // A function of the application can read any table.
+            !is_system_function(&name)
+        } else {
+            // `dual` is MySQL's dummy table.
+            (is_table && name != "dual") || name == "join"
         };
     }
     may_touch_table
 }
 
-/// Whether the text stops where a statement cannot.
+fn is_system_function(name: &str) -> bool {
+    SYSTEM_FUNCTIONS.contains(&name)
+        || SYSTEM_FUNCTION_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Whether the text stops where a statement cannot: within quotes or parentheses, or at a point
+/// where the parser expects more.
 pub(super) fn is_incomplete(sql: &str, syntax: Syntax) -> bool {
-    let (template, slots) = parameterize(sql, syntax);
+    let has_open_quote = syntax.scan(sql).any(|token| token.class == Class::Unterminated);
+    if has_open_quote || has_unbalanced_brackets(sql, syntax) {
+        return true;
+    }
+    // The parser knows neither placeholders nor MySQL's strings, so all values become `1`.
+    let Parameterized { template, slots } = parameterize(sql, syntax);
     let example = instantiate(&template, &vec!["1".into(); slots.len()]);
-    syntax.scan(sql).any(|it| it.class == Class::Unterminated)
-        || syntax.scan(sql).map(|it| it.nesting()).sum::<i32>() != 0
-        || parse(&example, Dialect::Postgres)
-            .is_err_and(|it| it.span.is_some_and(|span| span.end as usize >= example.len()))
+    let Err(error) = parse(&example, Dialect::Postgres) else { return false };
+    error.span.is_some_and(|span| span.end as usize >= example.len())
+}
+
+pub(super) fn has_unbalanced_brackets(sql: &str, syntax: Syntax) -> bool {
+    syntax.scan(sql).map(|token| token.nesting()).sum::<i32>() != 0
 }
 
 /// Reads a possibly qualified name, after any `IF NOT EXISTS` or `ONLY`.
 pub(super) fn table_name(tokens: &mut Scanner<'_>) -> Option<QualifiedName> {
-    let first = tokens.find(|it| !it.is_any(&["if", "not", "exists", "only"]))?;
+    let first = tokens.find(|token| !token.is_any(&["if", "not", "exists", "only"]))?;
     let mut path = QualifiedName { schema: None, name: first.name()? };
     while tokens.eat(".") {
         path = QualifiedName { schema: Some(path.name), name: tokens.next()?.name()? };

@@ -7,7 +7,7 @@
 //! The number of distinct values must be extrapolated. If every sampled value occurs only once, the
 //! column is taken to be unique. If every value repeats, the sample is taken to show them all.
 
-use super::formats::starts_with_date;
+use super::formats::{DATE_BYTES, starts_with_date};
 use crate::model::{ColumnStats, Kind};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,45 +16,87 @@ use shardlab_sql::value::{Array, Type, cast};
 use shardlab_sql::{Dialect, Value};
 
 const MAX_COMMON_VALUES: usize = 100;
+/// The bounds of 20 buckets, each with 5 % of the values.
 const HISTOGRAM_BOUNDS: usize = 21;
+/// The length of a UUID in text, with its hyphens.
+pub(super) const UUID_BYTES: usize = 36;
 
-/// The occurrences of one value, each with its position among the values that are not NULL.
-type Run<'a> = &'a [(usize, &'a str)];
-
-pub(super) fn array_elements(text: &str) -> Option<Vec<String>> {
-    let array = Array::parse(text, Type::Text).ok()?;
-    Some(array.elements.iter().map(|it| it.to_text(Dialect::Postgres)).collect())
+/// A value in the sample of a column.
+#[derive(Clone, Copy)]
+struct Occurrence<'a> {
+    /// The position in the sample, not counting NULLs.
+    position: usize,
+    text: &'a str,
 }
 
-fn convert(text: &str, type_name: &str) -> Option<Value> {
+/// All occurrences of one value.
+type Run<'a> = &'a [Occurrence<'a>];
+
+/// Orders the values of a column as their type does. Fields that do not apply to the type are equal
+/// for all values.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey<'a> {
+    number: i64,
+    /// In ISO 8601, whose alphabetical order is that of time.
+    timestamp: Option<String>,
+    text: &'a str,
+}
+
+/// The type that the values of a CSV column suggest.
+#[derive(Clone, Copy)]
+pub(super) struct InferredType {
+    pub(super) sql_type: &'static str,
+    pub(super) kind: Kind,
+}
+
+/// The types to try before `text`, narrowest first.
+const INFERRED_TYPES: [InferredType; 6] = [
+    InferredType { sql_type: "bigint", kind: Kind::Integer },
+    InferredType { sql_type: "numeric", kind: Kind::Numeric },
+    InferredType { sql_type: "boolean", kind: Kind::Boolean },
+    InferredType { sql_type: "uuid", kind: Kind::Uuid },
+    InferredType { sql_type: "date", kind: Kind::Date },
+    InferredType { sql_type: "timestamp", kind: Kind::Timestamp },
+];
+
+/// Parses an array literal such as `{a,"b c"}`.
+pub(super) fn array_elements(text: &str) -> Option<Vec<String>> {
+    let array = Array::parse(text, Type::Text).ok()?;
+    Some(array.elements.iter().map(|element| element.to_text(Dialect::Postgres)).collect())
+}
+
+/// Casts text to a type as PostgreSQL would. Returns `None` if it is not valid for that type.
+pub(super) fn parse_as(text: &str, type_name: &str) -> Option<Value> {
     cast(&Value::text(text), Type::from_name(type_name, Dialect::Postgres)?, Dialect::Postgres).ok()
 }
 
 /// The narrowest type that holds all values.
-pub(super) fn infer_type(values: &[&str]) -> (&'static str, Kind) {
-    let types = [
-        ("bigint", Kind::Integer),
-        ("numeric", Kind::Numeric),
-        ("boolean", Kind::Boolean),
-        ("uuid", Kind::Uuid),
-        ("date", Kind::Date),
-        ("timestamp", Kind::Timestamp),
-    ];
-    let resembles = |text: &str, kind| match kind {
-        // Leading zeros mark a code.
+pub(super) fn infer_type(values: &[&str]) -> InferredType {
+    let holds_all = |candidate: &InferredType| {
+        let is_valid = |text: &&str| {
+            looks_like(text, candidate.kind) && parse_as(text, candidate.sql_type).is_some()
+        };
+        !values.is_empty() && values.iter().all(is_valid)
+    };
+    let fallback = InferredType { sql_type: "text", kind: Kind::Text };
+    INFERRED_TYPES.into_iter().find(holds_all).unwrap_or(fallback)
+}
+
+/// Whether `text` is written as a database would print this kind of value. A cast alone is too
+/// lenient: it would accept `yes` as a boolean and `007` as a number.
+fn looks_like(text: &str, kind: Kind) -> bool {
+    match kind {
+        // A leading zero or plus sign marks a code, such as a postal code or a phone number.
         Kind::Integer | Kind::Numeric => {
             !matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..])
         }
-        Kind::Boolean => ["t", "f", "true", "false"].iter().any(|it| it.eq_ignore_ascii_case(text)),
-        Kind::Uuid => text.len() == 36,
-        Kind::Date => text.len() == 10 && starts_with_date(text),
+        Kind::Boolean => {
+            ["t", "f", "true", "false"].iter().any(|word| word.eq_ignore_ascii_case(text))
+        }
+        Kind::Uuid => text.len() == UUID_BYTES,
+        Kind::Date => text.len() == DATE_BYTES && starts_with_date(text),
         _ => starts_with_date(text),
-    };
-    let fits = |(name, kind): &(&str, Kind)| {
-        !values.is_empty()
-            && values.iter().all(|it| resembles(it, *kind) && convert(it, name).is_some())
-    };
-    types.into_iter().find(fits).unwrap_or(("text", Kind::Text))
+    }
 }
 
 /// At most `limit` evenly spaced items, including the first and last. `limit` is at least 2.
@@ -62,68 +104,88 @@ pub(super) fn quantiles<T: Clone>(sorted: &[T], limit: usize) -> Vec<T> {
     if sorted.len() <= limit {
         return sorted.into();
     }
-    (0..limit).map(|it| sorted[it * (sorted.len() - 1) / (limit - 1)].clone()).collect()
+    (0..limit).map(|step| sorted[step * (sorted.len() - 1) / (limit - 1)].clone()).collect()
 }
 
-/// Maps numbers to integers of the same order.
+/// Maps numbers to integers of the same order, and any other text to 0. Unlike floats, integers can
+/// serve as sort keys.
 pub(super) fn numeric_order(text: &str) -> i64 {
     let number: f64 = text.parse().unwrap_or(0.0);
-    number.abs().to_bits() as i64 * if number < 0.0 { -1 } else { 1 }
+    // Positive floats have the same order as their bit patterns.
+    let magnitude = number.abs().to_bits() as i64;
+    if number < 0.0 { -magnitude } else { magnitude }
 }
 
-fn sort_key(text: &str, kind: Kind) -> (i64, Option<String>, &str) {
+fn sort_key(text: &str, kind: Kind) -> SortKey<'_> {
+    let mut key = SortKey { number: 0, timestamp: None, text };
     match kind {
-        Kind::Integer | Kind::Numeric | Kind::Float => (numeric_order(text), None, text),
-        Kind::Date | Kind::Timestamp if starts_with_date(text) => (0, Some(text.into()), text),
+        Kind::Integer | Kind::Numeric | Kind::Float => key.number = numeric_order(text),
+        Kind::Date | Kind::Timestamp if starts_with_date(text) => key.timestamp = Some(text.into()),
         Kind::Date | Kind::Timestamp => {
-            (0, convert(text, "timestamp").map(|it| it.to_text(Dialect::Postgres)), text)
+            let timestamp = parse_as(text, "timestamp");
+            key.timestamp = timestamp.map(|value| value.to_text(Dialect::Postgres));
         }
-        _ => (0, None, text),
+        _ => {}
     }
+    key
 }
 
 /// The statistics of a column from its sampled `cells`, in a table of `rows` rows. Returns `None`
 /// for an empty sample.
 pub(super) fn column_stats(cells: &[Option<&str>], kind: Kind, rows: u64) -> Option<ColumnStats> {
-    let sampled = (!cells.is_empty()).then_some(cells.len() as f64)?;
-    let mut values: Vec<(usize, &str)> = cells.iter().flatten().copied().enumerate().collect();
-    values.sort_by_cached_key(|it| sort_key(it.1, kind));
-    let mut runs: Vec<Run<'_>> = values.chunk_by(|a, b| a.1 == b.1).collect();
-    let (correlation, distinct) = (
-        correlation(&runs, values.len()),
-        estimate_distinct(&runs, values.len(), sampled / rows as f64),
-    );
-    runs.sort_by_key(|it| Reverse(it.len()));
-    let common = runs.iter().take(MAX_COMMON_VALUES).filter(|it| it.len() > 1);
+    if cells.is_empty() {
+        return None;
+    }
+    let sampled_rows = cells.len() as f64;
+    let texts = cells.iter().flatten().copied();
+    let mut values: Vec<_> =
+        texts.enumerate().map(|(position, text)| Occurrence { position, text }).collect();
+    values.sort_by_cached_key(|value| sort_key(value.text, kind));
+    let mut runs: Vec<Run<'_>> = values.chunk_by(|left, right| left.text == right.text).collect();
+    // The correlation needs the runs in the order of their values, so it precedes the next sort.
+    let correlation = correlation(&runs, values.len());
+    let distinct = estimate_distinct(&runs, values.len(), sampled_rows / rows as f64);
+
+    runs.sort_by_key(|run| Reverse(run.len()));
+    let common_runs = runs.iter().take(MAX_COMMON_VALUES).filter(|run| run.len() > 1);
+    let common_values =
+        common_runs.map(|run| (run[0].text.into(), run.len() as f64 / sampled_rows));
+    let total_bytes: usize = values.iter().map(|value| value.text.len()).sum();
+    let bounds = quantiles(&values, HISTOGRAM_BOUNDS);
     Some(ColumnStats {
         distinct,
-        null_share: 1.0 - values.len() as f64 / sampled,
-        average_bytes: (values.iter().map(|it| it.1.len()).sum::<usize>() / values.len().max(1))
-            as u32,
-        common_values: common.map(|it| (it[0].1.into(), it.len() as f64 / sampled)).collect(),
-        histogram: quantiles(&values, HISTOGRAM_BOUNDS).into_iter().map(|it| it.1.into()).collect(),
+        null_share: 1.0 - values.len() as f64 / sampled_rows,
+        average_bytes: (total_bytes / values.len().max(1)) as u32,
+        common_values: common_values.collect(),
+        histogram: bounds.iter().map(|bound| bound.text.into()).collect(),
         correlation,
     })
 }
 
-/// Estimates the distinct values of the whole column from the share of values that were seen only
-/// once. This is the estimator of Haas and Stokes, as in PostgreSQL's ANALYZE.
+/// Estimates the distinct values of the whole column from the share of the `count` sampled values
+/// that were seen only once. This is the estimator of Haas and Stokes, as in PostgreSQL's ANALYZE.
+///
+/// For example, the sample `a a b c` has 3 distinct values, and half of it occurs once. If it is a
+/// tenth of the table, the estimate is 3 / (1 - 0.5 + 0.5 * 0.1), or about 5.
 fn estimate_distinct(runs: &[Run<'_>], count: usize, sampled_share: f64) -> f64 {
-    let singletons = runs.iter().filter(|it| it.len() == 1).count() as f64 / count.max(1) as f64;
-    libm::round(runs.len() as f64 / (1.0 - singletons + singletons * sampled_share))
+    let singletons = runs.iter().filter(|run| run.len() == 1).count();
+    let singleton_share = singletons as f64 / count.max(1) as f64;
+    libm::round(runs.len() as f64 / (1.0 - singleton_share + singleton_share * sampled_share))
 }
 
 /// The slope of position against rank, where equal values share their mean rank. It is 1 for any
-/// sorted column and near 0 for any shuffled one, however often values repeat.
+/// sorted column and near 0 for any shuffled one, however often values repeat. Returns `None` if
+/// there are fewer than two distinct values.
 fn correlation(runs: &[Run<'_>], count: usize) -> Option<f64> {
+    // Positions and ranks both run from 0 to `count - 1`, and are measured from this mean.
     let middle = (count as f64 - 1.0) / 2.0;
-    let (mut smaller, mut covariance, mut variance) = (0.0, 0.0, 0.0);
+    let (mut smaller_values, mut covariance, mut variance) = (0.0, 0.0, 0.0);
     for run in runs {
         let length = run.len() as f64;
-        let rank = smaller + (length - 1.0) / 2.0 - middle;
-        covariance += rank * run.iter().map(|it| it.0 as f64 - middle).sum::<f64>();
+        let rank = smaller_values + (length - 1.0) / 2.0 - middle;
+        covariance += rank * run.iter().map(|value| value.position as f64 - middle).sum::<f64>();
         variance += rank * rank * length;
-        smaller += length;
+        smaller_values += length;
     }
     (runs.len() > 1).then(|| covariance / variance)
 }

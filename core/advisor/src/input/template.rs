@@ -19,6 +19,7 @@ use shardlab_sql::quote_literal;
 pub(super) const TIME_UNITS: [&str; 9] =
     ["epoch", "year", "quarter", "month", "week", "day", "hour", "minute", "second"];
 const SEQUENCE_FUNCTIONS: [&str; 3] = ["nextval", "currval", "setval"];
+/// The types whose names may precede a string, as in `DATE '2025-01-31'`.
 const LITERAL_TYPES: [&str; 8] =
     ["date", "time", "timestamp", "timestamptz", "interval", "uuid", "json", "jsonb"];
 
@@ -33,6 +34,13 @@ pub(super) enum Slot {
     Placeholder(String),
 }
 
+/// A statement that has been separated from its values.
+pub(super) struct Parameterized {
+    pub(super) template: String,
+    /// The origin of each parameter's value; the first is that of `$1`.
+    pub(super) slots: Vec<Slot>,
+}
+
 /// Replaces each `$n` of a template. Those without an argument stay.
 #[must_use]
 pub fn instantiate(sql: &str, arguments: &[String]) -> String {
@@ -44,46 +52,45 @@ pub fn instantiate(sql: &str, arguments: &[String]) -> String {
 
 /// Replaces the tokens for which `replace` returns a text.
 pub(super) fn rewrite(sql: &str, mut replace: impl FnMut(&Token<'_>) -> Option<String>) -> String {
-    let (mut output, mut copied) = (String::with_capacity(sql.len()), 0);
+    let mut output = String::with_capacity(sql.len());
+    let mut copied_bytes = 0;
     for token in scan(sql) {
         let Some(text) = replace(&token) else { continue };
-        output += &sql[copied..token.start];
+        output += &sql[copied_bytes..token.start];
         // A minus sign must not merge with an operator or start a comment.
-        if text.starts_with('-') && output.ends_with(|it| !" (,".contains(it)) {
+        if text.starts_with('-') && output.ends_with(|last| !" (,".contains(last)) {
             output.push(' ');
         }
         output += &text;
-        copied = token.end();
+        copied_bytes = token.end();
     }
-    output + &sql[copied..]
+    output + &sql[copied_bytes..]
 }
 
 /// Whether a string after `prefix` is the name of a sequence.
 pub(super) fn expects_sequence(prefix: &str) -> bool {
-    prefix.trim_end().strip_suffix('(').is_some_and(|call| {
-        let name = call
-            .trim_end()
-            .rsplit(|it: char| !it.is_alphanumeric() && it != '_')
-            .next()
-            .unwrap_or_default();
-        SEQUENCE_FUNCTIONS.iter().any(|it| it.eq_ignore_ascii_case(name))
-    })
+    let Some(call) = prefix.trim_end().strip_suffix('(') else { return false };
+    let is_separator = |symbol: char| !symbol.is_alphanumeric() && symbol != '_';
+    let name = call.trim_end().rsplit(is_separator).next().unwrap_or_default();
+    SEQUENCE_FUNCTIONS.iter().any(|function| function.eq_ignore_ascii_case(name))
 }
 
 /// Replaces literals and placeholders with `$n`, numbered by first occurrence, drops comments and
 /// collapses white space.
-pub(super) fn parameterize(sql: &str, syntax: Syntax) -> (String, Vec<Slot>) {
+pub(super) fn parameterize(sql: &str, syntax: Syntax) -> Parameterized {
     let mut builder =
         Builder { syntax, sql: String::with_capacity(sql.len()), ..Builder::default() };
-    let (mut tokens, mut end) = (syntax.scan(sql), usize::MAX);
+    let mut tokens = syntax.scan(sql);
+    let mut previous_end = None;
     while let Some(token) = tokens.next() {
-        if token.start > end {
+        if previous_end.is_some_and(|end| end < token.start) {
             builder.sql.push(' ');
         }
         builder.push(token, &mut tokens);
-        end = sql.len() - tokens.rest().len();
+        // `push` may have consumed further tokens.
+        previous_end = Some(sql.len() - tokens.rest().len());
     }
-    (builder.sql, builder.slots)
+    Parameterized { template: builder.sql, slots: builder.slots }
 }
 
 /// A template under construction.
@@ -94,10 +101,13 @@ struct Builder {
     slots: Vec<Slot>,
     /// The parameter number of each placeholder, so that a repeated placeholder keeps its number.
     numbers: BTreeMap<String, usize>,
+    /// Follows the preceding tokens, to tell a value from a position such as that in `ORDER BY 1`.
     context: LiteralContext,
 }
 
 impl Builder {
+    /// Appends `token`, or a parameter if a value starts there. Consumes the value's other tokens
+    /// from `rest`.
     fn push<'t>(&mut self, mut token: Token<'t>, rest: &mut Scanner<'t>) {
         let prefix = self.is_literal_prefix(token, rest).then_some(token.text);
         if prefix.is_some() {
@@ -105,14 +115,17 @@ impl Builder {
         }
         if let Some(slot) = self.slot(token, rest) {
             self.push_slot(slot);
-            if let Some(data_type) = prefix.filter(|it| !it.starts_with('_')) {
+            // `DATE '…'` becomes `$1::DATE`, whereas a character set such as `_utf8` is dropped.
+            if let Some(data_type) = prefix.filter(|prefix| !prefix.starts_with('_')) {
                 self.sql.extend(["::", data_type]);
             }
-            return self.context.advance("$1");
+            // The context only needs to know that an operand stood here.
+            self.context.advance("$1");
+            return;
         }
-        if token.text.starts_with('`')
-            || token.class == Class::Text && self.context.previous() == "as"
-        {
+        // MySQL's backticks and its aliases in single quotes become standard quoted names.
+        let is_string_alias = token.class == Class::Text && self.context.previous() == "as";
+        if token.text.starts_with('`') || is_string_alias {
             self.sql.extend(["\"", &token.value(self.syntax).replace('"', "\"\""), "\""]);
         } else {
             self.sql += token.text;
@@ -122,13 +135,18 @@ impl Builder {
 
     /// Finds `DATE '…'` and MySQL's `_utf8'…'`, neither of which accepts a parameter.
     fn is_literal_prefix(&self, token: Token<'_>, rest: &Scanner<'_>) -> bool {
+        let is_character_set = self.syntax == Syntax::MySql && token.text.starts_with('_');
+        if !token.is_any(&LITERAL_TYPES) && !is_character_set {
+            return false;
+        }
         let mut ahead = rest.clone();
-        (token.is_any(&LITERAL_TYPES)
-            || self.syntax == Syntax::MySql && token.text.starts_with('_'))
-            && ahead.next().is_some_and(|it| matches!(it.class, Class::Text | Class::Parameter))
-            && !ahead.next().is_some_and(|it| it.is_any(&TIME_UNITS))
+        let has_value =
+            ahead.next().is_some_and(|value| matches!(value.class, Class::Text | Class::Parameter));
+        // A unit, as in `INTERVAL '1' DAY`, could not follow a cast, so that form stays as it is.
+        has_value && !ahead.next().is_some_and(|unit| unit.is_any(&TIME_UNITS))
     }
 
+    /// Whether a value may come next, so that `-`, `?`, `:` or `%` would not be a binary operator.
     fn expects_operand(&self) -> bool {
         !self.context.follows_operand()
             || matches!(self.context.previous(), "like" | "ilike" | "interval")
@@ -136,30 +154,43 @@ impl Builder {
 
     /// The argument that starts at `token`, if any. Consumes its further tokens from `rest`.
     fn slot(&self, token: Token<'_>, rest: &mut Scanner<'_>) -> Option<Slot> {
-        let anonymous = || Slot::Placeholder(format!("?{}", self.slots.len()));
-        Some(match (token.class, token.text.as_bytes()) {
-            (Class::Text, _) if self.context.previous() == "as" || expects_sequence(&self.sql) => {
-                return None;
-            }
-            (Class::Text, _) => Slot::Literal(quote_literal(&token.value(self.syntax))),
-            (Class::Number, _) if !self.context.keeps_number() => Slot::Literal(token.text.into()),
-            (Class::Parameter, _) => Slot::Placeholder(token.text.into()),
-            (Class::Unterminated, _) => anonymous(),
-            (_, [symbol @ (b'-' | b'?' | b':' | b'%')]) if self.expects_operand() => match symbol {
-                b'?' if self.context.previous() != "@" => anonymous(),
-                b'%' if rest.eat("s") => anonymous(),
-                b'-' if rest.peek()?.class == Class::Number => {
-                    Slot::Literal(format!("-{}", rest.next()?.text))
-                }
-                b':' if rest.peek()?.class == Class::Word => {
-                    Slot::Placeholder(format!(":{}", rest.next()?.text))
-                }
-                _ => return None,
-            },
-            _ => return None,
-        })
+        match token.class {
+            // An alias and the name of a sequence are not data.
+            Class::Text if self.context.previous() == "as" || expects_sequence(&self.sql) => None,
+            Class::Text => Some(Slot::Literal(quote_literal(&token.value(self.syntax)))),
+            Class::Number if !self.context.keeps_number() => Some(Slot::Literal(token.text.into())),
+            Class::Parameter => Some(Slot::Placeholder(token.text.into())),
+            // The log has cut the statement short, so the value is unknown.
+            Class::Unterminated => Some(self.anonymous_placeholder()),
+            _ => self.slot_at_symbol(token, rest),
+        }
     }
 
+    /// Recognizes a negative number, and the placeholders `?`, `%s` and `:name`.
+    fn slot_at_symbol(&self, token: Token<'_>, rest: &mut Scanner<'_>) -> Option<Slot> {
+        if !matches!(token.text, "-" | "?" | ":" | "%") || !self.expects_operand() {
+            return None;
+        }
+        match token.text {
+            // `@?` is an operator on JSON.
+            "?" if self.context.previous() != "@" => Some(self.anonymous_placeholder()),
+            "%" if rest.eat("s") => Some(self.anonymous_placeholder()),
+            "-" if rest.peek()?.class == Class::Number => {
+                Some(Slot::Literal(format!("-{}", rest.next()?.text)))
+            }
+            ":" if rest.peek()?.class == Class::Word => {
+                Some(Slot::Placeholder(format!(":{}", rest.next()?.text)))
+            }
+            _ => None,
+        }
+    }
+
+    /// A placeholder with a name that no other has, so that it gets a parameter of its own.
+    fn anonymous_placeholder(&self) -> Slot {
+        Slot::Placeholder(format!("?{}", self.slots.len()))
+    }
+
+    /// Appends the parameter that stands for `slot`.
     fn push_slot(&mut self, slot: Slot) {
         let next = self.slots.len() + 1;
         let number = match &slot {
@@ -169,6 +200,7 @@ impl Builder {
         if number == next {
             self.slots.push(slot);
         }
+        // Without a space, `$1` would become a part of the preceding word.
         if self.sql.ends_with(char::is_alphanumeric) {
             self.sql.push(' ');
         }
@@ -176,22 +208,30 @@ impl Builder {
     }
 }
 
-/// Finds the values that `example` has in the place of each `$n` of `query`.
+/// Finds the values that `example` has in the place of each `$n` of `query`. For `id = $1` and
+/// `id = 7`, it binds `$1` to `7`. Returns `None` if the two differ in anything else.
 pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings> {
-    let (mut expected, mut actual, mut bindings) = (scan(query), scan(example), Bindings::new());
+    let (mut expected, mut actual) = (scan(query), scan(example));
+    let mut bindings = Bindings::new();
     while let Some(token) = expected.next() {
         let first = actual.next()?;
         if token.class != Class::Parameter {
-            first.is(token.text).then_some(())?;
+            if !first.is(token.text) {
+                return None;
+            }
             continue;
         }
-        let (follower, mut depth, mut end) = (expected.peek(), first.nesting(), first.end());
-        while actual
-            .peek()
-            .is_some_and(|next| depth > 0 || follower.is_none_or(|it| !it.is(next.text)))
-        {
-            let next = actual.next()?;
-            (depth, end) = (depth + next.nesting(), next.end());
+        // A value may have several tokens. It ends, outside any brackets, before the token that
+        // follows the parameter in `query`.
+        let follower = expected.peek();
+        let (mut depth, mut end) = (first.nesting(), first.end());
+        while let Some(next) = actual.peek() {
+            if depth <= 0 && follower.is_some_and(|follower| follower.is(next.text)) {
+                break;
+            }
+            actual.next();
+            depth += next.nesting();
+            end = next.end();
         }
         bindings.insert(token.text.into(), example[first.start..end].into());
     }
@@ -199,15 +239,15 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
 }
 
 /// A key for matching templates across files. It is equal for templates that differ only in
-/// spelling, values and the lengths of lists.
+/// spelling, values and the lengths of lists, because it keeps only names, keywords and operators.
 pub(super) fn fingerprint(sql: &str) -> String {
-    let is_significant = |it: &Token<'_>| match it.class {
-        Class::Word => !it.is_any(&["null", "true", "false", "as"]),
-        Class::Symbol => it.text.contains(['=', '<', '>', '+', '-', '*']),
+    let is_significant = |token: &Token<'_>| match token.class {
+        Class::Word => !token.is_any(&["null", "true", "false", "as"]),
+        Class::Symbol => token.text.contains(['=', '<', '>', '+', '-', '*']),
         class => class == Class::QuotedName,
     };
     scan(sql)
         .filter(is_significant)
-        .map(|it| it.name().unwrap_or_else(|| it.text.into()) + " ")
+        .map(|token| token.name().unwrap_or_else(|| token.text.into()) + " ")
         .collect()
 }

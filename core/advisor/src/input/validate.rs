@@ -11,6 +11,7 @@ use crate::model::{Input, Schema, Table};
 use alloc::collections::BTreeSet;
 use alloc::{format, string::String};
 
+/// Checks that all names can be exported, and that keys, rows and calls refer to things that exist.
 pub(crate) fn validate(Input { schema, workload, .. }: &Input) -> Result<()> {
     check_names("table", schema.tables.iter().map(|table| &table.name))?;
     for table in &schema.tables {
@@ -30,6 +31,7 @@ fn check_name(kind: &str, name: &str) -> Result<()> {
     Err(format!("the {kind} name {name:?} is empty or has a control character; rename it"))
 }
 
+/// Checks that the names are valid and distinct. `kind` says in the error what they name.
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<()> {
     let mut seen = BTreeSet::new();
     for name in names {
@@ -54,7 +56,8 @@ fn check_table(schema: &Schema, table: &Table) -> Result<()> {
             Some(_) => index.columns.is_empty() && !index.is_primary,
             None => has_columns(table, &index.columns),
         };
-        if !has_valid_key || index.is_primary && index.predicate.is_some() {
+        let is_partial_primary_key = index.is_primary && index.predicate.is_some();
+        if !has_valid_key || is_partial_primary_key {
             return Err(format!("index {:?} does not fit its columns", index.name));
         }
     }

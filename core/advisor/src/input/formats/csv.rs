@@ -8,61 +8,75 @@ use super::reports::Report;
 use super::{Contents, Detected, Format, MAX_RECORD_BYTES, decode, postgres, too_long};
 use crate::input::rows::RowSource;
 use crate::input::{Result, truncated};
+use crate::model::Cell;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::vec::Vec;
 use shardlab_base::text::csv::{RowReader, headers};
 
+/// PostgreSQL's limit on the columns of a table.
 const MAX_COLUMNS: usize = 1_600;
+/// PostgreSQL's limit on the length of a name.
+const MAX_NAME_BYTES: usize = 63;
+/// A field with more words is taken for a value instead of a heading.
+const MAX_NAME_WORDS: usize = 4;
 
 /// The meaning of a CSV file's records.
 enum Layout {
+    /// PostgreSQL's csvlog, the only layout without a header.
     Log,
     Report(Report),
     Rows(RowSource),
 }
 
+/// The parser of all three layouts.
 struct Csv {
     reader: RowReader,
     layout: Layout,
     /// The number of fields that every record must have.
     width: usize,
+    /// The number of records read, including the header.
     records: u64,
 }
 
-fn open(head: &str, width: usize, layout: Layout) -> Box<dyn Format> {
-    Box::new(Csv { reader: RowReader::new(head.as_bytes()), layout, width, records: 0 })
+fn detected(name: &'static str, head: &str, width: usize, layout: Layout) -> Detected {
+    let parser = Csv { reader: RowReader::new(head.as_bytes()), layout, width, records: 0 };
+    Detected { name, parser: Box::new(parser) }
 }
 
 /// Recognizes a csvlog by its first record, or a report by its header.
 pub(super) fn detect_report(head: &str) -> Option<Detected> {
     let first = headers(head.as_bytes());
     if postgres::is_csvlog(&first) {
-        return Some(("PostgreSQL csvlog", open(head, first.len(), Layout::Log)));
+        return Some(detected("PostgreSQL csvlog", head, first.len(), Layout::Log));
     }
     let report = Report::detect(&first, head)?;
-    Some((report.name(), open(head, first.len(), Layout::Report(report))))
+    Some(detected(report.name(), head, first.len(), Layout::Report(report)))
 }
 
 /// Whether a field of the first record looks like a column's name rather than a value.
 pub(super) fn is_column_name(text: &str) -> bool {
-    text.starts_with(|it: char| it.is_alphabetic() || it == '_')
-        && text.len() < 64
+    text.starts_with(|first: char| first.is_alphabetic() || first == '_')
+        && text.len() <= MAX_NAME_BYTES
         // A file without a header starts with a row, whose values must not become names.
         && !text.contains('@')
-        && text.split(' ').count() <= 4
+        && text.split(' ').count() <= MAX_NAME_WORDS
 }
 
 /// Recognizes a table's rows by a header of at least two distinct column names.
 pub(super) fn detect_rows(head: &str) -> Option<Detected> {
     let columns = headers(head.as_bytes());
     let width = columns.len();
-    let names: BTreeSet<_> = columns.iter().filter(|it| is_column_name(it)).collect();
+    let names: BTreeSet<_> = columns.iter().filter(|field| is_column_name(field)).collect();
     let is_header = names.len() == width && (2..=MAX_COLUMNS).contains(&width);
-    is_header.then(|| {
-        ("CSV rows", open(head, width, Layout::Rows(RowSource { columns, ..RowSource::default() })))
-    })
+    let source = RowSource { columns, ..RowSource::default() };
+    is_header.then(|| detected("CSV rows", head, width, Layout::Rows(source)))
+}
+
+/// An empty field is NULL, as are the spellings of NULL that PostgreSQL and MySQL export.
+fn parse_cell(field: &[u8]) -> Cell {
+    let is_null = matches!(field, b"" | b"\\N" | b"NULL");
+    (!is_null).then(|| decode(field).into_owned())
 }
 
 impl Format for Csv {
@@ -77,7 +91,8 @@ impl Format for Csv {
                     record.len(),
                     self.width
                 );
-                return if rest.trim_ascii().is_empty() && record.len() < self.width {
+                let is_last = rest.trim_ascii().is_empty();
+                return if is_last && record.len() < self.width {
                     truncated(&problem)
                 } else {
                     Err(problem)
@@ -85,6 +100,7 @@ impl Format for Csv {
             }
             match &self.layout {
                 Layout::Log => postgres::read_csvlog(record, contents),
+                // The header was read when the format was detected.
                 _ if self.records == 1 => {}
                 Layout::Report(report) => {
                     let may_be_cut = contents.ends_mid_line && rest.is_empty();
@@ -93,11 +109,8 @@ impl Format for Csv {
                         .map_err(|error| format!("CSV record {}: {error}", self.records))?;
                 }
                 Layout::Rows(source) => {
-                    let cell = |it: &Vec<u8>| {
-                        (!matches!(&it[..], b"" | b"\\N" | b"NULL"))
-                            .then(|| decode(it).into_owned())
-                    };
-                    contents.rows.add(source, || record.iter().map(cell).collect());
+                    let row = || record.iter().map(|field| parse_cell(field)).collect();
+                    contents.rows.add(source, row);
                 }
             }
         }

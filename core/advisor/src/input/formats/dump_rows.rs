@@ -14,18 +14,17 @@ use core::mem::take;
 /// Reads a table's name and its optional list of columns.
 fn row_source(tokens: &mut Scanner<'_>) -> Option<RowSource> {
     let table = table_name(tokens)?;
-    let columns = tokens.list().unwrap_or_default().into_iter().map(|it| scan(it).next()?.name());
-    Some(RowSource {
-        schema: table.schema,
-        table: Some(table.name),
-        columns: columns.collect::<Option<_>>()?,
-    })
+    let items = tokens.list().unwrap_or_default();
+    let names = items.into_iter().map(|item| scan(item).next()?.name());
+    let columns = names.collect::<Option<_>>()?;
+    Some(RowSource { schema: table.schema, table: Some(table.name), columns })
 }
 
 /// A `COPY … FROM stdin` statement whose data lines are being read.
 pub(super) struct CopyIn {
     source: RowSource,
     is_csv: bool,
+    /// Whether the next line holds the names of the columns instead of a row.
     expects_header: bool,
 }
 
@@ -33,10 +32,14 @@ impl CopyIn {
     /// Recognizes COPY FROM stdin.
     pub(super) fn parse(sql: &str) -> Option<Self> {
         let mut tokens = scan(sql);
-        tokens.eat("copy").then_some(())?;
-        let source =
-            row_source(&mut tokens).filter(|_| tokens.eat("from") && tokens.eat("stdin"))?;
-        let has = |word| tokens.clone().any(|it| it.is(word));
+        if !tokens.eat("copy") {
+            return None;
+        }
+        let source = row_source(&mut tokens)?;
+        if !tokens.at(&["from", "stdin"]) {
+            return None;
+        }
+        let has = |word| tokens.clone().any(|token| token.is(word));
         Some(Self { source, is_csv: has("csv"), expects_header: has("header") })
     }
 
@@ -47,10 +50,11 @@ impl CopyIn {
         }
         rows.add(&self.source, || {
             if self.is_csv {
+                // `headers` splits the first line of any CSV text.
                 let cells = shardlab_base::text::csv::headers(line.as_bytes());
-                cells.into_iter().map(|it| (!it.is_empty()).then_some(it)).collect()
+                cells.into_iter().map(|field| (!field.is_empty()).then_some(field)).collect()
             } else {
-                line.split('\t').map(|it| (it != "\\N").then(|| unescape(it))).collect()
+                line.split('\t').map(|field| (field != "\\N").then(|| unescape(field))).collect()
             }
         });
     }
@@ -59,26 +63,30 @@ impl CopyIn {
 /// Adds the rows of INSERT … VALUES and returns their number; `None` for any other statement.
 pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Option<u64> {
     let mut tokens = syntax.scan(sql);
-    tokens.next().filter(|it| it.is_any(&["insert", "replace"]))?;
+    tokens.next().filter(|token| token.is_any(&["insert", "replace"]))?;
     tokens.eat("ignore");
     tokens.eat("into");
     let source = row_source(&mut tokens)?;
-    tokens
-        .find(|it| !it.is_any(&["overriding", "system", "value"]))
-        .filter(|it| it.is("values"))?;
+    // `pg_dump` writes OVERRIDING SYSTEM VALUE for a table with an identity column.
+    let keyword = tokens.find(|token| !token.is_any(&["overriding", "system", "value"]))?;
+    if !keyword.is("values") {
+        return None;
+    }
     let mut count = 0;
     while let Some(values) = tokens.list() {
-        if values
-            .iter()
-            .any(|it| matches!(it.as_bytes(), [b'?' | b':' | b'%', ..] | [b'$', b'0'..=b'9', ..]))
-        {
+        if values.iter().any(|value| is_placeholder(value)) {
             return None;
         }
-        rows.add(&source, || values.iter().map(|it| cell(it, syntax)).collect());
+        rows.add(&source, || values.iter().map(|value| cell(value, syntax)).collect());
         count += 1;
         tokens.eat(",");
     }
     Some(count)
+}
+
+/// Recognizes `?`, `:name`, `%s` and `$1`.
+fn is_placeholder(value: &str) -> bool {
+    matches!(value.as_bytes(), [b'?' | b':' | b'%', ..] | [b'$', b'0'..=b'9', ..])
 }
 
 /// The value of a literal, which may have a type. Other expressions are read as NULL.
@@ -86,16 +94,20 @@ fn cell(sql: &str, syntax: Syntax) -> Cell {
     let mut scanner = syntax.scan(sql);
     let tokens: Vec<_> = scanner.by_ref().take_while(|token| token.text != "::").collect();
     // An operator after the cast, as in `'x'::text || 'y'`, makes this an expression.
-    if scanner.any(|token| {
+    let has_operator = scanner.any(|token| {
         token.class == Class::Symbol && token.nesting() == 0 && !token.is_any(&[",", ".", "::"])
-    }) {
+    });
+    if has_operator {
         return None;
     }
     match tokens[..] {
+        // A string may follow a type or a character set, as in `DATE '2025-01-31'`.
         [value] | [_, value] if value.class == Class::Text => Some(value.value(syntax)),
+        // MySQL dumps binary data as `0x…`, which PostgreSQL spells `\x…`.
         [value] if value.class == Class::Number => Some(value.text.replace("0x", "\\x")),
         [sign, value] if sign.text == "-" => Some(format!("-{}", value.text)),
-        [value] if value.is_any(&["true", "false"]) => Some(value.text[..1].to_lowercase()),
+        [value] if value.is("true") => Some("t".into()),
+        [value] if value.is("false") => Some("f".into()),
         _ => None,
     }
 }

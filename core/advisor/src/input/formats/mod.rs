@@ -12,6 +12,8 @@ mod postgres;
 mod reports;
 mod script;
 mod splitter;
+#[cfg(test)]
+mod tests;
 mod vtgate;
 
 use super::recorder::Recorder;
@@ -25,11 +27,20 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_import::reader::QualifiedName;
 
+/// The limit on anything that must be in memory as a whole: a line, a statement or the schema.
 pub(super) const MAX_RECORD_BYTES: usize = 32 << 20;
 /// The number of lines in which a log must show its format.
 const HEAD_LINES: usize = 200;
-const UNRECOGNIZED: &str = "unrecognized format; expected a schema dump, SQL statements, a PostgreSQL or MySQL log, \
-    or CSV with a header (pg_stat_statements, pg_stats, table sizes or rows)";
+/// The length of a date in ISO 8601.
+pub(super) const DATE_BYTES: usize = "YYYY-MM-DD".len();
+/// Larger numbers in a file are refused, which keeps their sums from overflowing.
+const MAX_QUANTITY: f64 = 1e15;
+const MS_PER_SECOND: f64 = 1e3;
+const UNRECOGNIZED: &str = "unrecognized format; expected a schema dump, SQL statements, a \
+    PostgreSQL or MySQL log, or CSV with a header (pg_stat_statements, pg_stats, table sizes or \
+    rows)";
+const ALIGNED_TABLE: &str =
+    "this table is formatted for a terminal; export it with `psql --csv` or `mysql --batch`";
 
 /// A streaming parser for one file format.
 pub(super) trait Format {
@@ -40,12 +51,17 @@ pub(super) trait Format {
     fn finish(&mut self, contents: &mut Contents) -> Result<()>;
 }
 
-/// The name of a format and its parser.
-type Detected = (&'static str, Box<dyn Format>);
+/// The format of a file.
+pub(super) struct Detected {
+    /// The name that the user sees, such as `MySQL slow log`.
+    pub(super) name: &'static str,
+    pub(super) parser: Box<dyn Format>,
+}
 
 /// Everything that is kept of a file.
 #[derive(Default)]
 pub(super) struct Contents {
+    /// The file's name, with the summary and the warnings that the user will see.
     pub(super) source: Source,
     /// A hash of the file's decompressed bytes.
     pub(super) digest: u64,
@@ -56,8 +72,15 @@ pub(super) struct Contents {
     pub(super) recorder: Recorder,
     pub(super) rows: RowSets,
     pub(super) sizes: Vec<TableSize>,
-    /// By table and column. As in `pg_stats`, a negative `distinct` is a share of the rows.
-    pub(super) stats: Vec<(QualifiedName, String, ColumnStats)>,
+    pub(super) stats: Vec<ReportedStats>,
+}
+
+/// One record of `pg_stats`.
+pub(super) struct ReportedStats {
+    pub(super) table: QualifiedName,
+    pub(super) column: String,
+    /// Its `distinct` may still be negative, which `pg_stats` uses for a share of the rows.
+    pub(super) stats: ColumnStats,
 }
 
 /// The size of one table or partition, as a report of table sizes gives it.
@@ -71,11 +94,15 @@ impl Contents {
     /// Appends a phrase to the file's one-line summary.
     pub(super) fn summarize(&mut self, part: &str) {
         let summary = &mut self.source.summary;
-        summary.extend([if summary.is_empty() { "" } else { ", " }, part]);
+        if !summary.is_empty() {
+            summary.push_str(", ");
+        }
+        summary.push_str(part);
     }
 
+    /// Adds a warning, unless the file already has the same one.
     pub(super) fn warn(&mut self, warning: &str) {
-        if !self.source.warnings.iter().any(|it| it == warning) {
+        if !self.source.warnings.iter().any(|known| known == warning) {
             self.source.warnings.push(warning.into());
         }
     }
@@ -83,13 +110,13 @@ impl Contents {
     /// Completes the summary, and fails if the file had nothing that the advisor can use.
     pub(super) fn finish(mut self) -> Result<Self> {
         self.recorder.close_sessions();
-        let (calls, templates) =
-            (self.recorder.recording.calls(), self.recorder.recording.templates.len());
+        let calls = self.recorder.recording.calls();
+        let templates = self.recorder.recording.templates.len() as u64;
         if calls > 0 {
             self.summarize(&format!(
                 "{} of {}",
                 count(calls, "call"),
-                count(templates as u64, "statement")
+                count(templates, "statement")
             ));
         } else if self.recorder.recording.is_traced {
             self.summarize("no queries");
@@ -119,6 +146,8 @@ pub(super) fn detect(head: &str) -> Result<Detected> {
     if head.trim().is_empty() {
         return Err("the file is empty".into());
     }
+    // The order matters. A stderr log needs only one marker, which another file might quote, and
+    // almost any line with a comma can pass for the header of rows.
     let detectors = [
         csv::detect_report,
         vtgate::detect,
@@ -128,16 +157,13 @@ pub(super) fn detect(head: &str) -> Result<Detected> {
         csv::detect_rows,
     ];
     detectors.iter().find_map(|detect| detect(head)).ok_or_else(|| {
-        let is_aligned = head.lines().take(3).any(|it| it.contains("-+-"));
-        if is_aligned {
-            "this table is formatted for a terminal; export it with `psql --csv` or `mysql --batch`"
-        } else {
-            UNRECOGNIZED
-        }
-        .into()
+        // `psql` and `mysql` draw a rule such as `---+---` below the header.
+        let is_aligned = head.lines().take(3).any(|line| line.contains("-+-"));
+        String::from(if is_aligned { ALIGNED_TABLE } else { UNRECOGNIZED })
     })
 }
 
+/// Decodes UTF-8, replacing any invalid bytes.
 pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
     // Strict validation is much faster on valid text.
     core::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
@@ -147,18 +173,20 @@ pub(super) fn too_long(subject: &str) -> Result<()> {
     Err(format!("{subject} is longer than {} MB", MAX_RECORD_BYTES >> 20))
 }
 
+/// Continues a log entry that spans several lines.
 fn append_line(entry: &mut String, line: &str) -> Result<()> {
     entry.extend(["\n", line]);
     if entry.len() > MAX_RECORD_BYTES { too_long("a log entry") } else { Ok(()) }
 }
 
-/// Parses a counter or duration. The upper bound keeps sums from overflowing.
+/// Parses a counter or a duration. Returns `None` if it is negative or absurdly large.
 fn quantity(text: &str) -> Option<f64> {
-    text.trim().parse().ok().filter(|it| (0.0..1e15).contains(it))
+    text.trim().parse().ok().filter(|number| (0.0..MAX_QUANTITY).contains(number))
 }
 
+/// Whether the text starts with digits in the pattern `YYYY-MM-DD`.
 pub(super) fn starts_with_date(text: &str) -> bool {
     let matches =
         |(byte, pattern): (u8, u8)| byte == pattern || pattern == b'0' && byte.is_ascii_digit();
-    text.len() >= 10 && text.bytes().zip(*b"0000-00-00").all(matches)
+    text.len() >= DATE_BYTES && text.bytes().zip(*b"0000-00-00").all(matches)
 }

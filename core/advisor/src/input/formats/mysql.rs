@@ -4,7 +4,9 @@
 //! log, an entry starts with a time, a connection ID and a command. A statement may span lines in
 //! both, so it is recorded only when the next entry begins or the file ends.
 
-use super::{Contents, Detected, Format, HEAD_LINES, append_line, quantity, starts_with_date};
+use super::{
+    Contents, Detected, Format, HEAD_LINES, MS_PER_SECOND, append_line, quantity, starts_with_date,
+};
 use crate::input::recorder::Event;
 use crate::input::scanner::Syntax;
 use crate::input::statement::is_incomplete;
@@ -14,13 +16,16 @@ use alloc::format;
 use alloc::string::String;
 use core::mem::take;
 
+/// The comments with which an entry of the slow log can begin.
+const SLOW_LOG_HEADERS: [&str; 3] = ["# Time:", "# User@Host:", "# Query_time:"];
+
 pub(super) fn detect(head: &str) -> Option<Detected> {
-    let mut lines = head.lines().take(HEAD_LINES);
-    if lines.clone().any(|it| it.starts_with("# Query_time:")) {
-        return Some(("MySQL slow log", Box::<SlowLog>::default()));
+    let lines = || head.lines().take(HEAD_LINES);
+    if lines().any(|line| line.starts_with("# Query_time:")) {
+        return Some(Detected { name: "MySQL slow log", parser: Box::<SlowLog>::default() });
     }
-    lines.find(|it| general_entry(it).is_some_and(|[_, _, command, _]| is_call(command)))?;
-    Some(("MySQL general log", Box::<GeneralLog>::default()))
+    lines().filter_map(GeneralLine::parse).find(GeneralLine::is_call)?;
+    Some(Detected { name: "MySQL general log", parser: Box::<GeneralLog>::default() })
 }
 
 /// The server writes these lines whenever it opens a log.
@@ -63,15 +68,25 @@ impl Entry {
         if starts_with_date(time) {
             self.time = time.into();
         } else if let Some((date, clock)) = time.split_once(' ')
-            && date.len() == 6
+            && date.len() == "YYMMDD".len()
             && date.is_ascii()
         {
-            self.time =
-                format!("20{}-{}-{} {:0>8}", &date[..2], &date[2..4], &date[4..], clock.trim());
+            let (year, month, day) = (&date[..2], &date[2..4], &date[4..]);
+            // The hour is padded to two digits, so that times can be compared as text.
+            self.time = format!("20{year}-{month}-{day} {:0>8}", clock.trim());
         }
     }
 }
 
+/// The parser of a slow log, whose entries look like this:
+///
+/// ```text
+/// # Time: 2025-01-31T12:00:00.000000Z
+/// # User@Host: app[app] @ localhost []  Id: 7
+/// # Query_time: 0.002  Lock_time: 0.000  Rows_sent: 1  Rows_examined: 1
+/// SET timestamp=1738324800;
+/// SELECT * FROM orders WHERE id = 5;
+/// ```
 #[derive(Default)]
 struct SlowLog {
     entry: Entry,
@@ -80,6 +95,7 @@ struct SlowLog {
 }
 
 impl SlowLog {
+    /// Reads the `name: value` pairs of a comment line.
     fn read_header(&mut self, line: &str) {
         if let Some(time) = line.strip_prefix("# Time: ") {
             return self.entry.set_time(time);
@@ -88,7 +104,9 @@ impl SlowLog {
         for (name, value) in words.clone().zip(words.skip(1)) {
             match name {
                 "Id:" | "Thread_id:" => self.entry.session = value.into(),
-                "Query_time:" => self.entry.ms = quantity(value).map(|it| it * 1e3),
+                "Query_time:" => {
+                    self.entry.ms = quantity(value).map(|seconds| seconds * MS_PER_SECOND)
+                }
                 "Rows_sent:" => self.entry.rows = value.parse().ok(),
                 _ => {}
             }
@@ -98,10 +116,11 @@ impl SlowLog {
 
 impl Format for SlowLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
-        for line in text.lines().filter(|it| !is_banner(it) && !it.trim().is_empty()) {
+        for line in text.lines().filter(|line| !is_banner(line) && !line.trim().is_empty()) {
+            // The server adds this statement to each entry; the application did not send it.
             let is_preamble = line.starts_with("SET timestamp=");
             self.is_complete = !is_preamble && line.trim_end().ends_with(';');
-            if ["# Time:", "# User@Host:", "# Query_time:"].iter().any(|it| line.starts_with(it)) {
+            if SLOW_LOG_HEADERS.iter().any(|header| line.starts_with(header)) {
                 self.entry.flush(contents);
             }
             if line.starts_with('#') && self.entry.sql.is_empty() {
@@ -124,34 +143,53 @@ impl Format for SlowLog {
     }
 }
 
+/// The parser of a general log.
 #[derive(Default)]
-struct GeneralLog(Entry);
-
-fn is_call(command: &str) -> bool {
-    matches!(command, "Query" | "Execute")
+struct GeneralLog {
+    entry: Entry,
 }
 
-/// Splits a line into time, connection, command and argument.
-fn general_entry(line: &str) -> Option<[&str; 4]> {
-    let (time, rest) = line.split_once('\t')?;
-    let (session, rest) = rest.trim_start().split_once(' ')?;
-    let (command, argument) = rest.split_once('\t').or((rest == "Quit").then_some((rest, "")))?;
-    let is_entry = time.bytes().take(4).all(|it| it.is_ascii_digit())
-        && session.parse::<u64>().is_ok()
-        && matches!(command.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
-    is_entry.then_some([time, session, command, argument])
+/// The first line of an entry in the general log. Tabs set off the time and the argument:
+///
+/// ```text
+/// 2025-01-31T12:00:00.000000Z      7 Query    SELECT * FROM orders
+/// ```
+struct GeneralLine<'a> {
+    /// Empty if an older server has omitted it.
+    time: &'a str,
+    session: &'a str,
+    command: &'a str,
+    argument: &'a str,
+}
+
+impl<'a> GeneralLine<'a> {
+    /// Returns `None` for a line that continues a statement.
+    fn parse(line: &'a str) -> Option<Self> {
+        let (time, rest) = line.split_once('\t')?;
+        let (session, rest) = rest.trim_start().split_once(' ')?;
+        let (command, argument) = if rest == "Quit" { (rest, "") } else { rest.split_once('\t')? };
+        let is_time = time.bytes().take("YYYY".len()).all(|byte| byte.is_ascii_digit());
+        let is_capitalized = matches!(command.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
+        let is_entry = is_time && session.parse::<u64>().is_ok() && is_capitalized;
+        is_entry.then_some(Self { time, session, command, argument })
+    }
+
+    /// Whether the command runs a statement, unlike `Connect` or `Prepare`.
+    fn is_call(&self) -> bool {
+        matches!(self.command, "Query" | "Execute")
+    }
 }
 
 impl Format for GeneralLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
-        let entry = &mut self.0;
-        for line in text.lines().filter(|it| !is_banner(it)) {
-            if let Some([time, session, command, argument]) = general_entry(line) {
+        let entry = &mut self.entry;
+        for line in text.lines().filter(|line| !is_banner(line)) {
+            if let Some(start) = GeneralLine::parse(line) {
                 entry.flush(contents);
-                entry.set_time(time);
-                entry.session = session.into();
-                if is_call(command) {
-                    append_line(&mut entry.sql, argument)?;
+                entry.set_time(start.time);
+                entry.session = start.session.into();
+                if start.is_call() {
+                    append_line(&mut entry.sql, start.argument)?;
                 }
             } else if !entry.sql.is_empty() {
                 append_line(&mut entry.sql, line)?;
@@ -161,10 +199,10 @@ impl Format for GeneralLog {
     }
 
     fn finish(&mut self, contents: &mut Contents) -> Result<()> {
-        if is_incomplete(&self.0.sql, Syntax::MySql) {
+        if is_incomplete(&self.entry.sql, Syntax::MySql) {
             return truncated("its last statement is incomplete");
         }
-        self.0.flush(contents);
+        self.entry.flush(contents);
         contents.finish_log()
     }
 }

@@ -20,42 +20,50 @@ use core::mem::take;
 /// The fewest fields that a csvlog record may have. Later versions of PostgreSQL append more.
 const MIN_CSVLOG_FIELDS: usize = 22;
 
+// The positions of the fields in a csvlog record.
+const TIME_FIELD: usize = 0;
+const SESSION_FIELD: usize = 5;
+const TRANSACTION_FIELD: usize = 9;
+const SQLSTATE_FIELD: usize = 12;
+const MESSAGE_FIELD: usize = 13;
+const DETAIL_FIELD: usize = 14;
+
+/// The SQLSTATE of success, which precedes each message if `log_error_verbosity` is `verbose`.
+const VERBOSE_PREFIX: &str = "00000: ";
+
 /// Recognizes a csvlog record by its leading timestamp and its five-character SQLSTATE.
 pub(super) fn is_csvlog(record: &[String]) -> bool {
     record.len() >= MIN_CSVLOG_FIELDS
-        && starts_with_date(&record[0])
-        && record[12].len() == "00000".len()
+        && starts_with_date(&record[TIME_FIELD])
+        && record[SQLSTATE_FIELD].len() == "00000".len()
 }
 
 pub(super) fn read_csvlog(record: &[Vec<u8>], contents: &mut Contents) {
-    let [time, session, transaction, message, detail] =
-        [0, 5, 9, 13, 14].map(|it| decode(&record[it]));
+    let field = |position: usize| decode(&record[position]);
+    let (time, session, transaction) =
+        (field(TIME_FIELD), field(SESSION_FIELD), field(TRANSACTION_FIELD));
     // The virtual transaction ID is `backend/0` once the transaction has ended.
     let transaction = if transaction.ends_with("/0") { "" } else { &transaction };
-    read_message(
-        &message,
-        &detail,
-        &Event { time: &time, session: &session, transaction, ..Event::default() },
-        contents,
-    );
+    let origin = Event { time: &time, session: &session, transaction, ..Event::default() };
+    read_message(&field(MESSAGE_FIELD), &field(DETAIL_FIELD), &origin, contents);
 }
 
 /// Records the statement or the duration in a log message, and ignores other messages. `origin`
 /// supplies the time, the session and the transaction.
 fn read_message(message: &str, detail: &str, origin: &Event<'_>, contents: &mut Contents) {
-    let timed = message.strip_prefix("duration: ").and_then(|it| it.split_once(" ms"));
+    let timed = message.strip_prefix("duration: ").and_then(|rest| rest.split_once(" ms"));
     let (total_ms, message) =
         timed.map_or((None, message), |(ms, rest)| (quantity(ms), rest.trim_start()));
     let Some((step, sql)) = message.split_once(": ") else {
+        // With `log_duration`, the duration is a message of its own after the statement.
         if message.is_empty() {
             contents.recorder.record_duration(origin.session, total_ms);
         }
         return;
     };
-    // The parse, bind and fetch steps repeat the statement.
-    if step == "statement"
-        || step.starts_with("execute ") && !step.starts_with("execute fetch from")
-    {
+    // The parse, bind and fetch steps repeat the statement, and must not count as further calls.
+    let is_execution = step.starts_with("execute ") && !step.starts_with("execute fetch from");
+    if step == "statement" || is_execution {
         contents.recorder.record(&Event {
             sql,
             total_ms,
@@ -68,9 +76,13 @@ fn read_message(message: &str, detail: &str, origin: &Event<'_>, contents: &mut 
 /// Parses `parameters: $1 = '7', $2 = NULL`.
 fn parameters(detail: &str) -> Bindings {
     let (mut tokens, mut bindings) = (scan(detail), Bindings::new());
-    while let Some(name) = tokens.find(|it| it.class == Class::Parameter) {
-        let value = tokens.nth(1).filter(|it| it.class == Class::Text || it.is("null"));
-        bindings.extend(value.map(|it| (name.text.into(), it.text.into())));
+    while let Some(name) = tokens.find(|token| token.class == Class::Parameter) {
+        // The value follows the equals sign.
+        if let Some(value) = tokens.nth(1)
+            && (value.class == Class::Text || value.is("null"))
+        {
+            bindings.insert(name.text.into(), value.text.into());
+        }
     }
     bindings
 }
@@ -78,25 +90,32 @@ fn parameters(detail: &str) -> Bindings {
 /// The parser of a stderr log. It holds the current entry, which later lines may continue.
 #[derive(Default)]
 struct StderrLog {
+    /// The text before the message, such as `2025-01-31 12:00:00 UTC [4711] LOG`.
     prefix: String,
     message: String,
     detail: String,
 }
 
+/// Recognizes a stderr log.
 pub(super) fn detect(head: &str) -> Option<Detected> {
-    head.lines().take(HEAD_LINES).find(|it| it.contains("LOG:  "))?;
-    Some(("PostgreSQL log", Box::<StderrLog>::default()))
+    head.lines().take(HEAD_LINES).find(|line| line.contains("LOG:  "))?;
+    Some(Detected { name: "PostgreSQL log", parser: Box::<StderrLog>::default() })
+}
+
+/// The first number after a `[`, which is where common values of `log_line_prefix` have the process
+/// ID. Empty if there is none.
+fn process_id(prefix: &str) -> &str {
+    let bracketed = prefix.split('[').skip(1);
+    let mut numbers =
+        bracketed.filter_map(|text| text.split(|symbol: char| !symbol.is_ascii_digit()).next());
+    numbers.find(|digits| !digits.is_empty()).unwrap_or_default()
 }
 
 impl StderrLog {
+    /// Records the current entry and clears it.
     fn flush(&mut self, contents: &mut Contents) {
         let Self { prefix, message, detail } = take(self);
-        // Common values of `log_line_prefix` have the process ID in brackets.
-        let mut numbers = prefix
-            .split('[')
-            .skip(1)
-            .filter_map(|it| it.split(|it: char| !it.is_ascii_digit()).next());
-        let session = numbers.find(|it| !it.is_empty()).unwrap_or_default();
+        let session = process_id(&prefix);
         if session.is_empty() && !message.is_empty() {
             contents.warn(
                 "log_line_prefix lacks [%p], so concurrent transactions cannot be told apart.",
@@ -110,12 +129,13 @@ impl StderrLog {
 impl Format for StderrLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         for line in text.lines() {
+            // A colon and two spaces follow the severity. A tab marks the continuation of an entry.
             match line.split_once(":  ").filter(|_| !line.starts_with('\t')) {
                 Some((prefix, detail)) if prefix.ends_with("DETAIL") => self.detail = detail.into(),
                 Some((prefix, message)) => {
                     self.flush(contents);
-                    (self.prefix, self.message) =
-                        (prefix.into(), message.trim_start_matches("00000: ").into());
+                    self.prefix = prefix.into();
+                    self.message = message.trim_start_matches(VERBOSE_PREFIX).into();
                 }
                 None => {
                     let field =

@@ -1,4 +1,4 @@
-//! CSV files that describe a database: statements, column statistics and table sizes.
+//! Reads the CSV files that describe a database: statements, column statistics and table sizes.
 //!
 //! These files are exports of views such as `pg_stat_statements` and `pg_stats`, or of the user's
 //! own queries, so the names and order of their columns vary. The reader finds each field under any
@@ -7,7 +7,7 @@
 //! table sizes.
 
 use super::csv::is_column_name;
-use super::{Contents, TableSize, decode, quantity, starts_with_date};
+use super::{Contents, MAX_QUANTITY, ReportedStats, TableSize, decode, quantity, starts_with_date};
 use crate::input::recorder::Event;
 use crate::input::scanner::Syntax;
 use crate::input::statement::{is_incomplete, is_statement};
@@ -48,6 +48,9 @@ const ROWS: Field<'_> =
 const TOTAL_BYTES: Field<'_> = &["total_bytes", "pg_total_relation_size", "bytes", "size_bytes"];
 const TABLE_BYTES: Field<'_> = &["table_bytes", "data_length", "pg_table_size", "pg_relation_size"];
 const INDEX_BYTES: Field<'_> = &["index_bytes", "index_length", "pg_indexes_size"];
+/// The number of records in which a column must show a statement to be taken for SQL.
+const PROBED_RECORDS: usize = 20;
+/// The text that `pg_stat_statements` shows in place of another user's query.
 const HIDDEN_QUERY: &str = "<insufficient privilege>";
 
 /// The kind of thing that each record of a report describes.
@@ -57,13 +60,16 @@ enum Subject {
     Counters,
     /// One call of a statement.
     Log,
+    /// The distribution of one column's values.
     Statistics,
+    /// The size of one table.
     Sizes,
 }
 
 /// The layout of a recognized CSV file: its subject and the position of each column.
 pub(super) struct Report {
     subject: Subject,
+    /// By the column's name in lower case.
     positions: BTreeMap<String, usize>,
 }
 
@@ -76,27 +82,37 @@ struct Record<'a> {
 impl Report {
     /// Recognizes a report by its header and by `head`, the start of the file.
     pub(super) fn detect(header: &[String], head: &str) -> Option<Self> {
-        // A select list also has commas.
-        header.first().filter(|it| it.is_empty() || is_column_name(it) && !it.contains(' '))?;
-        let positions = header.iter().map(|it| it.to_lowercase()).zip(0..).collect();
+        // A select list also has commas, but its first field, such as `SELECT a`, has a space.
+        let first = header.first()?;
+        let is_heading = first.is_empty() || (is_column_name(first) && !first.contains(' '));
+        if !is_heading {
+            return None;
+        }
+        let positions = header.iter().map(|name| name.to_lowercase()).zip(0..).collect();
+        // The subject is provisional, and only allows the fields to be looked up.
         let report = Self { subject: Subject::Log, positions };
         let has = |field| report.position(field).is_some();
         let holds_sql = |position: usize| {
-            column_of(head.as_bytes(), &header[position])
-                .take(20)
-                .any(|it| is_statement(&decode(&it)))
+            let mut cells = column_of(head.as_bytes(), &header[position]).take(PROBED_RECORDS);
+            cells.any(|cell| is_statement(&decode(&cell)))
+        };
+        // A table of the application may also have a column named `query` or `statement`.
+        let has_queries = || {
+            report.position(QUERY).is_some_and(|position| has(&["calls"]) || holds_sql(position))
         };
         let subject = if has(&["attname"]) && has(&["n_distinct"]) && has(TABLE) {
             Subject::Statistics
-        } else if report.position(QUERY).is_some_and(|it| has(&["calls"]) || holds_sql(it)) {
+        } else if has_queries() {
             if has(CALLS) { Subject::Counters } else { Subject::Log }
+        } else if has(TABLE) && (has(ROWS) || has(TOTAL_BYTES) || has(TABLE_BYTES)) {
+            Subject::Sizes
         } else {
-            (has(TABLE) && (has(ROWS) || has(TOTAL_BYTES) || has(TABLE_BYTES)))
-                .then_some(Subject::Sizes)?
+            return None;
         };
         Some(Self { subject, ..report })
     }
 
+    /// The name of the format, as the user sees it.
     pub(super) fn name(&self) -> &'static str {
         match self.subject {
             Subject::Counters if self.position(&["queryid", "total_exec_time"]).is_some() => {
@@ -110,7 +126,7 @@ impl Report {
     }
 
     fn position(&self, field: Field<'_>) -> Option<usize> {
-        field.iter().find_map(|it| self.positions.get(*it).copied())
+        field.iter().find_map(|name| self.positions.get(*name).copied())
     }
 
     /// Adds one record to `contents`. If `may_be_cut` is set, an incomplete statement in the last
@@ -122,67 +138,79 @@ impl Report {
         contents: &mut Contents,
     ) -> Result<()> {
         let record = Record { report: self, cells };
-        let last = cells.last().map(|it| decode(it)).filter(|it| may_be_cut && is_statement(it));
-        if last.is_some_and(|it| is_incomplete(&it, Syntax::guess(&it))) {
+        if may_be_cut && cells.last().is_some_and(|cell| is_cut_statement(&decode(cell))) {
             return truncated("its last statement is incomplete");
         }
         match self.subject {
             Subject::Counters | Subject::Log => record.read_statement(contents)?,
-            Subject::Statistics => contents.stats.push((
-                record.table(),
-                record.text(&["attname"]).into(),
-                record.stats()?,
-            )),
+            Subject::Statistics => contents.stats.push(ReportedStats {
+                table: record.table(),
+                column: record.text(&["attname"]).into(),
+                stats: record.stats()?,
+            }),
             Subject::Sizes => contents.sizes.push(record.size()?),
         }
         Ok(())
     }
 }
 
+fn is_cut_statement(text: &str) -> bool {
+    is_statement(text) && is_incomplete(text, Syntax::guess(text))
+}
+
 impl Record<'_> {
+    /// Empty if the file lacks the field.
     fn text(&self, field: Field<'_>) -> Cow<'_, str> {
-        self.report.position(field).map(|it| decode(&self.cells[it])).unwrap_or_default()
+        self.report
+            .position(field)
+            .map(|position| decode(&self.cells[position]))
+            .unwrap_or_default()
     }
 
+    /// Returns `None` if the field is missing or NULL, and fails if it holds anything but a number.
     fn number(&self, field: Field<'_>) -> Result<Option<f64>> {
         let text = self.text(field);
         if matches!(&*text, "" | "NULL" | "\\N") {
             return Ok(None);
         }
-        let number = text.parse().ok().filter(|it: &f64| it.abs() < 1e15);
+        let number = text.parse().ok().filter(|number: &f64| number.abs() < MAX_QUANTITY);
         // The error does not quote the cell, because the cell may hold the user's data.
         number.map(Some).ok_or_else(|| format!("expected a number for {}", field[0]))
     }
 
-    /// PostgreSQL reports -1 for an unknown count.
+    /// Like `number`, but also `None` if negative, since PostgreSQL reports -1 for an unknown
+    /// count.
     fn count(&self, field: Field<'_>) -> Result<Option<u64>> {
-        Ok(self.number(field)?.filter(|it| *it >= 0.0).map(|it| it as u64))
+        Ok(self.number(field)?.filter(|number| *number >= 0.0).map(|number| number as u64))
     }
 
     fn table(&self) -> QualifiedName {
         QualifiedName {
-            schema: Some(self.text(SCHEMA).into_owned()).filter(|it| !it.is_empty()),
+            schema: Some(self.text(SCHEMA).into_owned()).filter(|schema| !schema.is_empty()),
             name: self.text(TABLE).into(),
         }
     }
 
     fn read_statement(&self, contents: &mut Contents) -> Result<()> {
-        let (query, example, calls) =
-            (self.text(QUERY), self.text(&["example"]), self.count(CALLS)?);
+        let query = self.text(QUERY);
+        let calls = self.count(CALLS)?;
         let is_log = self.report.subject == Subject::Log;
+        if query == HIDDEN_QUERY {
+            return Err("the query is hidden; export it as a member of pg_read_all_stats".into());
+        }
         match calls {
-            _ if query == HIDDEN_QUERY => {
-                return Err(
-                    "the query is hidden; export it as a member of pg_read_all_stats".into()
-                );
-            }
             None if !is_log => return Err("expected a number of calls".into()),
             Some(0) => return Ok(()),
             _ => {}
         }
+        // Some reports give one call with its values. If that call cannot be aligned with the
+        // query, it is recorded instead, so that its values are not lost.
+        let example = self.text(&["example"]);
         let bindings = bindings_of_example(&query, &example);
         let sql = if bindings.is_none() && is_statement(&example) { &example } else { &query };
-        let time = self.cells.iter().map(|it| decode(it)).find(|it| is_log && starts_with_date(it));
+        // Logs have many names for their time, so any cell that starts with a date will do.
+        let mut texts = self.cells.iter().map(|cell| decode(cell));
+        let time = if is_log { texts.find(|text| starts_with_date(text)) } else { None };
         let mean_ms = self.number(&["mean_exec_time", "mean_time"])?;
         contents.recorder.recording.is_traced = is_log;
         contents.recorder.record(&Event {
@@ -201,24 +229,26 @@ impl Record<'_> {
 
     fn stats(&self) -> Result<ColumnStats> {
         let array = |name| array_elements(&self.text(&[name])).unwrap_or_default();
-        let shares = array("most_common_freqs")
-            .into_iter()
-            .map_while(|it| quantity(&it).filter(|it| *it <= 1.0));
-        let (values, shares) = (array("most_common_vals"), shares.collect::<Vec<_>>());
+        let values = array("most_common_vals");
+        let parse_share = |text: String| quantity(&text).filter(|share| *share <= 1.0);
+        let shares = array("most_common_freqs").into_iter().map_while(parse_share);
         Ok(ColumnStats {
             distinct: self.number(&["n_distinct"])?.ok_or("expected a number for n_distinct")?,
             null_share: self.number(&["null_frac"])?.unwrap_or(0.0).clamp(0.0, 1.0),
             average_bytes: self.number(&["avg_width"])?.unwrap_or(0.0) as u32,
             common_values: values.into_iter().zip(shares).collect(),
             histogram: array("histogram_bounds"),
-            correlation: self.number(&["correlation"])?.map(|it| it.clamp(-1.0, 1.0)),
+            correlation: self
+                .number(&["correlation"])?
+                .map(|correlation| correlation.clamp(-1.0, 1.0)),
         })
     }
 
     fn size(&self) -> Result<TableSize> {
         let index_bytes = self.count(INDEX_BYTES)?.unwrap_or(0);
-        let bytes =
-            self.count(TOTAL_BYTES)?.or(self.count(TABLE_BYTES)?.map(|it| it + index_bytes));
+        let total_bytes = self.count(TOTAL_BYTES)?;
+        let table_bytes = self.count(TABLE_BYTES)?;
+        let bytes = total_bytes.or(table_bytes.map(|bytes| bytes + index_bytes));
         Ok(TableSize { table: self.table(), rows: self.count(ROWS)?, bytes })
     }
 }

@@ -9,10 +9,17 @@ use crate::input::scanner::{Class, Syntax};
 use alloc::string::String;
 use core::mem::take;
 
+/// A statement without its delimiter.
+pub(super) struct SourceStatement<'a> {
+    pub(super) sql: &'a str,
+    /// The line of the file on which the statement starts, from 1.
+    pub(super) line: usize,
+}
+
 /// A buffer of SQL text from which complete statements or lines are taken.
 pub(super) struct Splitter {
     syntax: Syntax,
-    /// Set by MySQL's DELIMITER, or a line break if each line is a statement.
+    /// Set by MySQL's DELIMITER, or a line break if each line is a statement. `None` means `;`.
     delimiter: Option<String>,
     buffer: String,
     /// The bytes at the start of `buffer` that have already been returned or skipped.
@@ -24,7 +31,7 @@ pub(super) struct Splitter {
 }
 
 pub(super) fn line_breaks(text: &str) -> usize {
-    text.bytes().filter(|it| *it == b'\n').count()
+    text.bytes().filter(|byte| *byte == b'\n').count()
 }
 
 impl Splitter {
@@ -37,6 +44,7 @@ impl Splitter {
         self.buffer += lines;
     }
 
+    /// The text that has been neither returned nor skipped.
     pub(super) fn rest(&self) -> &str {
         &self.buffer[self.consumed..]
     }
@@ -46,30 +54,34 @@ impl Splitter {
         self.lines + 1
     }
 
+    /// Returns the first `length` bytes of `rest`, and also skips the terminator after them.
     fn consume(&mut self, length: usize, terminator_length: usize) -> &str {
         let text = &self.buffer[self.consumed..][..length + terminator_length];
         self.lines += line_breaks(text);
-        (self.consumed, self.scanned) = (self.consumed + text.len(), 0);
+        self.consumed += text.len();
+        self.scanned = 0;
         &text[..length]
     }
 
+    /// The next complete line, without its line break.
     pub(super) fn next_line(&mut self) -> Option<&str> {
-        Some(self.consume(self.rest().find('\n')?, 1).trim_end_matches('\r'))
+        let length = self.rest().find('\n')?;
+        Some(self.consume(length, "\n".len()).trim_end_matches('\r'))
     }
 
-    /// The next complete statement, with its line.
-    pub(super) fn next_statement(&mut self) -> Option<(usize, &str)> {
-        if self.scanned == 0 {
+    /// Returns `None` if the next statement is not complete yet.
+    pub(super) fn next_statement(&mut self) -> Option<SourceStatement<'_>> {
+        let is_at_statement_start = self.scanned == 0;
+        if is_at_statement_start {
             self.skip_client_commands()?;
         }
-        let (length, terminator_length) = match &self.delimiter {
-            Some(delimiter) if delimiter == "\n" => (self.rest().find('\n')?, 1),
-            delimiter => {
-                let length = delimiter.as_ref().map_or(1, String::len);
-                (self.find_delimiter()?, length)
-            }
-        };
-        Some((self.line(), self.consume(length, terminator_length)))
+        let delimiter = self.delimiter.as_deref().unwrap_or(";");
+        let delimiter_length = delimiter.len();
+        // A line break is not a token, so `find_delimiter` would miss it.
+        let length =
+            if delimiter == "\n" { self.rest().find('\n')? } else { self.find_delimiter()? };
+        let line = self.line();
+        Some(SourceStatement { sql: self.consume(length, delimiter_length), line })
     }
 
     /// Skips client commands and comments, except the version comments in which MySQL hides
@@ -78,25 +90,21 @@ impl Splitter {
         loop {
             let rest = self.rest();
             let first = self.syntax.scan(rest).next();
-            let start = first.map_or(rest.len(), |it| it.start);
-            let (is_command, sets_delimiter) = first.map_or((false, false), |it| {
-                (it.text.starts_with(['\\', '#']), it.is("delimiter"))
-            });
-            let hidden = rest[..start].find("/*!").filter(|it| {
-                !is_command && !sets_delimiter && (*it == 0 || rest[..*it].ends_with('\n'))
-            });
-            self.consume(hidden.unwrap_or(start), 0);
-            if sets_delimiter {
-                self.delimiter = self
-                    .next_line()?
-                    .split_whitespace()
-                    .nth(1)
-                    .filter(|it| *it != ";")
-                    .map(String::from);
-            } else if is_command {
-                self.next_line()?;
-            } else {
+            let start = first.map_or(rest.len(), |token| token.start);
+            // `#` starts one of MySQL's comments, which the scanner misses in a file of another
+            // syntax.
+            let is_command = first.is_some_and(|token| token.text.starts_with(['\\', '#']));
+            let sets_delimiter = first.is_some_and(|token| token.is("delimiter"));
+            if !is_command && !sets_delimiter {
+                let statement_start = find_version_comment(&rest[..start]).unwrap_or(start);
+                self.consume(statement_start, /* terminator_length */ 0);
                 return Some(());
+            }
+            self.consume(start, /* terminator_length */ 0);
+            let command = self.next_line()?;
+            if sets_delimiter {
+                let argument = command.split_whitespace().nth(1);
+                self.delimiter = argument.filter(|delimiter| *delimiter != ";").map(String::from);
             }
         }
     }
@@ -120,4 +128,11 @@ impl Splitter {
         self.scanned += unscanned.len();
         None
     }
+}
+
+/// The offset of the first version comment, such as `/*!50001 CREATE VIEW … */`, if it starts a
+/// line.
+fn find_version_comment(comments: &str) -> Option<usize> {
+    let offset = comments.find("/*!")?;
+    (offset == 0 || comments[..offset].ends_with('\n')).then_some(offset)
 }

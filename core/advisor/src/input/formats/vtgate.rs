@@ -1,9 +1,9 @@
-//! The tab-separated query log of Vitess's VTGate.
+//! Parses the tab-separated query log of Vitess's VTGate.
 //!
 //! VTGate is the proxy that routes queries to shards. Each line of its log holds one statement with
 //! placeholders such as `:id`, and their values as JSON. This reader passes both to the recorder.
 
-use super::{Contents, Detected, Format, quantity, starts_with_date};
+use super::{Contents, Detected, Format, MS_PER_SECOND, quantity, starts_with_date};
 use crate::input::Result;
 use crate::input::recorder::Event;
 use crate::input::scanner::{Syntax, unescape};
@@ -16,21 +16,48 @@ use alloc::vec::Vec;
 use serde_json::Value;
 use shardlab_sql::quote_literal;
 
+// The positions of the fields in a line.
+const CLIENT_ADDRESS_FIELD: usize = 1;
+const START_TIME_FIELD: usize = 5;
+const DURATION_FIELD: usize = 7;
+const SQL_FIELD: usize = 12;
+const VARIABLES_FIELD: usize = 13;
+const SESSION_FIELD: usize = 18;
+
 struct VtGateLog {
+    /// The number of lines read, for error messages.
     lines: u64,
 }
 
-/// The time, duration, SQL, bind variables and session.
-fn fields(line: &str) -> Option<[&str; 5]> {
-    let fields: Vec<&str> = line.split('\t').collect();
-    let sql = fields.get(12)?.strip_prefix('"')?.strip_suffix('"')?;
-    let session = fields.get(18).unwrap_or(&fields[1]);
-    starts_with_date(fields[5]).then_some([fields[5], fields[7], sql, fields.get(13)?, session])
+/// The fields of one line that the advisor uses.
+struct Entry<'a> {
+    time: &'a str,
+    seconds: &'a str,
+    /// Without its enclosing quotes, but still with backslash escapes.
+    sql: &'a str,
+    /// The values of the placeholders, as JSON.
+    variables: &'a str,
+    session: &'a str,
+}
+
+impl<'a> Entry<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let fields: Vec<&str> = line.split('\t').collect();
+        let field = |position: usize| fields.get(position).copied();
+        Some(Self {
+            time: field(START_TIME_FIELD).filter(|time| starts_with_date(time))?,
+            seconds: field(DURATION_FIELD)?,
+            sql: field(SQL_FIELD)?.strip_prefix('"')?.strip_suffix('"')?,
+            variables: field(VARIABLES_FIELD)?,
+            // In a log without session IDs, the client's address identifies the connection.
+            session: field(SESSION_FIELD).or(field(CLIENT_ADDRESS_FIELD))?,
+        })
+    }
 }
 
 pub(super) fn detect(head: &str) -> Option<Detected> {
-    fields(head.lines().next()?)?;
-    Some(("VTGate query log", Box::new(VtGateLog { lines: 0 })))
+    Entry::parse(head.lines().next()?)?;
+    Some(Detected { name: "VTGate query log", parser: Box::new(VtGateLog { lines: 0 }) })
 }
 
 /// Converts the JSON bind variables of a log entry to SQL literals.
@@ -43,7 +70,10 @@ fn bindings(json: &str) -> Bindings {
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     };
-    variables.iter().filter_map(|(name, it)| Some((format!(":{name}"), literal(it)?))).collect()
+    variables
+        .iter()
+        .filter_map(|(name, variable)| Some((format!(":{name}"), literal(variable)?)))
+        .collect()
 }
 
 /// Rewrites `IN ::list` as `IN (:list)`.
@@ -58,19 +88,21 @@ impl Format for VtGateLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         for line in text.lines() {
             self.lines += 1;
+            // Preparing a statement does not run it.
             if line.is_empty() || line.starts_with("Prepare") {
                 continue;
             }
-            let [time, seconds, sql, variables, session] = fields(line).ok_or_else(|| {
-                format!("line {} is truncated or is not a VTGate log entry", self.lines)
-            })?;
+            let Entry { time, seconds, sql, variables, session } =
+                Entry::parse(line).ok_or_else(|| {
+                    format!("line {} is truncated or is not a VTGate log entry", self.lines)
+                })?;
             contents.recorder.record(&Event {
                 sql: &parenthesize_lists(&unescape(sql)),
                 syntax: Syntax::MySql,
                 session,
                 time,
                 bindings: Some(&|| bindings(variables)),
-                total_ms: quantity(seconds).map(|it| it * 1e3),
+                total_ms: quantity(seconds).map(|seconds| seconds * MS_PER_SECOND),
                 ..Event::default()
             });
         }

@@ -1,0 +1,178 @@
+//! Tests of each parser on a few lines of its format.
+
+use super::splitter::Splitter;
+use super::{Contents, detect};
+use crate::input::Result;
+use crate::input::scanner::Syntax;
+use alloc::string::String;
+use alloc::{format, vec::Vec};
+
+/// Parses `text` one line at a time, so that every entry that spans lines also spans batches.
+fn parse(text: &str) -> Result<Contents> {
+    let mut detected = detect(text)?;
+    let mut contents = Contents::default();
+    contents.source.format = detected.name.into();
+    for line in text.split_inclusive('\n') {
+        detected.parser.push(line, &mut contents)?;
+    }
+    detected.parser.finish(&mut contents)?;
+    contents.finish()
+}
+
+/// The arguments of each sampled call, separated by commas.
+fn sampled_arguments(contents: &Contents) -> Vec<String> {
+    let transactions = contents.recorder.recording.sample.items();
+    let calls = transactions.flat_map(|transaction| &transaction.calls);
+    calls.map(|call| call.arguments.join(", ")).collect()
+}
+
+/// The number of rows that the file supplies, for all tables together.
+fn row_count(contents: &Contents) -> u64 {
+    contents.rows.by_source.values().map(|rows| rows.count).sum()
+}
+
+/// Takes the complete statements, each as `line: sql`.
+fn take_statements(splitter: &mut Splitter) -> Vec<String> {
+    let mut statements = Vec::new();
+    while let Some(statement) = splitter.next_statement() {
+        statements.push(format!("{}: {}", statement.line, statement.sql));
+    }
+    statements
+}
+
+#[test]
+fn a_string_with_a_semicolon_can_span_batches() {
+    let mut splitter = Splitter::new(Syntax::Postgres, /* delimiter */ None);
+    splitter.push("\\connect shop\nselect 1; -- not; a statement\nselect 'a;\n");
+    assert_eq!(take_statements(&mut splitter), ["2: select 1"]);
+    splitter.push("b';\n");
+    assert_eq!(take_statements(&mut splitter), ["3: select 'a;\nb'"]);
+}
+
+#[test]
+fn a_custom_delimiter_keeps_a_routine_whole() {
+    let mut splitter = Splitter::new(Syntax::MySql, /* delimiter */ None);
+    splitter.push("DELIMITER //\nbegin a; b; end//\nDELIMITER ;\nselect 1;\n");
+    assert_eq!(take_statements(&mut splitter), ["2: begin a; b; end", "4: select 1"]);
+}
+
+#[test]
+fn inserts_are_rows_after_a_schema_but_calls_among_queries() {
+    let dump = parse("create table t (a int);\ninsert into t values (1), (2), (3);\n").unwrap();
+    assert_eq!(row_count(&dump), 3);
+    assert_eq!(dump.recorder.recording.calls(), 0);
+
+    let queries = parse("insert into t values (1);\nselect * from t where a = 2;\n").unwrap();
+    assert_eq!(row_count(&queries), 0);
+    assert_eq!(sampled_arguments(&queries), ["1", "2"]);
+}
+
+#[test]
+fn the_header_of_a_csv_copy_is_not_a_row() {
+    let dump = parse("copy t (a, b) from stdin csv header;\na,b\n1,x\n2,y\n\\.\n").unwrap();
+    assert_eq!(row_count(&dump), 2);
+}
+
+#[test]
+fn a_stderr_log_joins_a_statement_with_its_parameters_and_its_duration() {
+    let log = parse(concat!(
+        "2025-01-31 12:00:00 UTC [7] LOG:  execute S_1: select * from t\n",
+        "\twhere a = $1 and b = $2\n",
+        "2025-01-31 12:00:00 UTC [7] DETAIL:  parameters: $1 = 'x', $2 = NULL\n",
+        "2025-01-31 12:00:00 UTC [8] LOG:  duration: 9.0 ms\n",
+        "2025-01-31 12:00:00 UTC [7] LOG:  duration: 1.5 ms\n",
+    ))
+    .unwrap();
+    assert_eq!(log.source.format, "PostgreSQL log");
+    let template = &log.recorder.recording.templates[0];
+    assert_eq!(template.sql, "select * from t where a = $1 and b = $2");
+    // The first duration belongs to another session.
+    assert_eq!(template.total_ms, Some(1.5));
+    assert_eq!(sampled_arguments(&log), ["'x', NULL"]);
+}
+
+#[test]
+fn a_slow_log_sums_times_and_rows() {
+    let log = parse(concat!(
+        "# Time: 250131  9:05:00\n",
+        "# Query_time: 0.5  Lock_time: 0  Rows_sent: 2  Rows_examined: 90\n",
+        "SET timestamp=1738314300;\n",
+        "select * from t\n",
+        "where a = 1;\n",
+        "# Query_time: 0.25  Lock_time: 0  Rows_sent: 3  Rows_examined: 90\n",
+        "select * from t where a = 2;\n",
+    ))
+    .unwrap();
+    assert_eq!(log.source.summary, "2 calls of 1 statement");
+    let recording = &log.recorder.recording;
+    assert_eq!(recording.templates[0].total_ms, Some(750.0));
+    assert_eq!(recording.templates[0].total_rows, Some(5));
+    assert_eq!(recording.first_time, "2025-01-31 09:05:00");
+}
+
+#[test]
+fn a_general_log_counts_executions_but_not_preparations() {
+    let log = parse(concat!(
+        "2025-01-31T12:00:00Z\t    7 Connect\tapp@localhost on shop\n",
+        "2025-01-31T12:00:01Z\t    7 Prepare\tselect * from t where a = ?\n",
+        "2025-01-31T12:00:02Z\t    7 Execute\tselect * from t\n",
+        "where a = 5\n",
+        "2025-01-31T12:00:03Z\t    7 Quit\n",
+    ))
+    .unwrap();
+    assert_eq!(log.source.format, "MySQL general log");
+    assert_eq!(log.source.summary, "1 call of 1 statement");
+    assert_eq!(sampled_arguments(&log), ["5"]);
+}
+
+#[test]
+fn a_vtgate_log_takes_its_values_from_json() {
+    let log = parse(concat!(
+        "Execute\t10.0.0.1\t\t\t\t2025-01-31 12:00:00\t\t0.25\t\t\t\t\t",
+        "\"select * from t where a = :a and b = :b\"\t",
+        r#"{"a": {"type": "INT64", "value": 5}, "b": {"type": "VARCHAR", "value": "x"}}"#,
+        "\n",
+    ))
+    .unwrap();
+    assert_eq!(log.source.format, "VTGate query log");
+    assert_eq!(log.recorder.recording.templates[0].total_ms, Some(250.0));
+    assert_eq!(sampled_arguments(&log), ["5, 'x'"]);
+}
+
+#[test]
+fn counters_give_a_total_time_from_a_mean() {
+    let report = parse("calls,mean_time,query\n4,2.5,select * from t where a = $1\n").unwrap();
+    let recording = &report.recorder.recording;
+    assert!(!recording.is_traced);
+    assert_eq!(recording.templates[0].calls, 4);
+    assert_eq!(recording.templates[0].total_ms, Some(10.0));
+}
+
+#[test]
+fn sizes_include_indexes_and_may_be_unknown() {
+    let report = parse("relname,reltuples,table_bytes,index_bytes\norders,-1,800,200\n").unwrap();
+    let size = &report.sizes[0];
+    assert_eq!(size.table.name, "orders");
+    assert_eq!(size.rows, None);
+    assert_eq!(size.bytes, Some(1_000));
+}
+
+#[test]
+fn pg_stats_pairs_common_values_with_their_shares() {
+    let report = parse(concat!(
+        "tablename,attname,n_distinct,most_common_vals,most_common_freqs\n",
+        "orders,shop,-0.5,\"{a,b}\",\"{0.5,0.25}\"\n",
+    ))
+    .unwrap();
+    let reported = &report.stats[0];
+    assert_eq!(reported.column, "shop");
+    assert_eq!(reported.stats.distinct, -0.5);
+    assert_eq!(reported.stats.common_values, [(String::from("a"), 0.5), (String::from("b"), 0.25)]);
+}
+
+#[test]
+fn a_column_named_query_does_not_make_rows_a_log() {
+    let rows = parse("id,query\n1,red shoes\n2,blue hats\n").unwrap();
+    assert_eq!(rows.source.format, "CSV rows");
+    assert_eq!(row_count(&rows), 2);
+}

@@ -1,0 +1,266 @@
+//! Tests of the steps that all formats share. `formats::tests` covers the parsers, and
+//! `cli/advisor/tests` covers whole inputs.
+
+use super::formats::Contents;
+use super::merge::merge;
+use super::pseudonym::Pseudonyms;
+use super::recorder::{Event, Recorder};
+use super::rows::match_header;
+use super::sampler::Sampler;
+use super::scanner::Syntax;
+use super::statement::is_application_query;
+use super::statistics::{column_stats, infer_type, quantiles};
+use super::template::{Slot, bindings_of_example, fingerprint, parameterize};
+use crate::model::{Column, Kind, Table};
+use alloc::string::String;
+use alloc::{vec, vec::Vec};
+
+const READ: &str = "select * from orders where id = 7";
+const WRITE: &str = "delete from orders where id = 8";
+
+/// The template of `sql`, followed by the literal or the placeholder of each parameter.
+fn template_and_slots(sql: &str, syntax: Syntax) -> Vec<String> {
+    let parameterized = parameterize(sql, syntax);
+    let mut parts = vec![parameterized.template];
+    for slot in parameterized.slots {
+        let (Slot::Literal(text) | Slot::Placeholder(text)) = slot;
+        parts.push(text);
+    }
+    parts
+}
+
+#[test]
+fn literals_are_numbered_and_a_repeated_placeholder_keeps_its_number() {
+    assert_eq!(
+        template_and_slots(
+            "select a from t where b = :x and c = 'it''s' and d = :x",
+            Syntax::Postgres
+        ),
+        ["select a from t where b = $1 and c = $2 and d = $1", ":x", "'it''s'"]
+    );
+}
+
+#[test]
+fn a_sign_belongs_to_its_number_but_a_subtraction_does_not() {
+    assert_eq!(
+        template_and_slots("select a - 1 from t where b = -2", Syntax::Postgres),
+        ["select a - $1 from t where b = $2", "1", "-2"]
+    );
+}
+
+#[test]
+fn positions_and_sequence_names_stay_in_the_template() {
+    assert_eq!(
+        template_and_slots("select nextval('ids') from t order by 1 limit 5", Syntax::Postgres),
+        ["select nextval('ids') from t order by 1 limit $1", "5"]
+    );
+}
+
+#[test]
+fn mysql_names_and_typed_literals_become_portable() {
+    assert_eq!(
+        template_and_slots("select `a` from t where d = date '2025-01-31'", Syntax::MySql),
+        ["select \"a\" from t where d = $1::date", "'2025-01-31'"]
+    );
+}
+
+#[test]
+fn an_example_binds_the_parameters_of_its_query() {
+    let query = "select * from t where a = $1 and b = $2";
+    let bindings =
+        bindings_of_example(query, "SELECT * FROM t WHERE a = f(1, 2) AND b = 'x'").unwrap();
+    assert_eq!(bindings["$1"], "f(1, 2)");
+    assert_eq!(bindings["$2"], "'x'");
+    assert_eq!(bindings_of_example(query, "select * from u where a = 1 and b = 2"), None);
+}
+
+#[test]
+fn fingerprints_ignore_spelling_and_list_lengths_but_not_operators() {
+    assert_eq!(
+        fingerprint("SELECT \"a\" FROM t WHERE b IN ($1, $2)"),
+        fingerprint("select a from t where b in ($1)")
+    );
+    assert_ne!(
+        fingerprint("select a from t where b < $1"),
+        fingerprint("select a from t where b > $1")
+    );
+}
+
+#[test]
+fn queries_of_drivers_are_not_part_of_the_workload() {
+    for sql in [
+        "select 1",
+        "select version()",
+        "select * from pg_class",
+        "select 1 from dual",
+        "select * from information_schema.tables",
+    ] {
+        assert!(!is_application_query(sql), "{sql}");
+    }
+    for sql in [READ, "insert into orders (id) values (1)", "select place_order(7)"] {
+        assert!(is_application_query(sql), "{sql}");
+    }
+}
+
+#[test]
+fn a_sample_keeps_everything_that_fits_and_skips_an_oversized_item() {
+    let mut sampler = Sampler::new(/* max_items */ 3, /* max_bytes */ 10);
+    for item in ["abc", "longer than the limit", "defg"] {
+        let priority = sampler.draw().unwrap();
+        sampler.insert(priority, item.len(), item);
+    }
+    assert_eq!(sampler.into_items(), ["abc", "defg"]);
+}
+
+#[test]
+fn merged_samples_share_the_lower_threshold() {
+    let eighth = u64::MAX / 8;
+    let sample_of = |max_items: usize, priorities_in_eighths: &[u64]| {
+        let mut sampler = Sampler::new(max_items, usize::MAX);
+        for &item in priorities_in_eighths {
+            sampler.insert(item * eighth, /* bytes */ 1, item);
+        }
+        sampler
+    };
+    // The threshold falls from 8 eighths to 7, 6.125 and 5.36, which evicts the 6.
+    let small = sample_of(2, &[1, 6, 5]);
+    let mut large = sample_of(10, &[7, 2]);
+    large.append(small, |item| item);
+    assert_eq!(large.into_items(), [2, 1, 5]);
+}
+
+#[test]
+fn statistics_of_a_small_sample() {
+    let cells = [Some("9"), Some("9"), None, Some("10"), Some("200")];
+    let stats = column_stats(&cells, Kind::Integer, /* rows */ 50).unwrap();
+    // Half of the four values occur once, in a tenth of the table: 3 / (1 - 0.5 + 0.05) = 5.45.
+    assert_eq!(stats.distinct, 5.0);
+    assert!((stats.null_share - 0.2).abs() < 1e-9);
+    assert_eq!(stats.common_values, [(String::from("9"), 0.4)]);
+    // As text, 9 would come last.
+    assert_eq!(stats.histogram, ["9", "9", "10", "200"]);
+    assert_eq!(stats.correlation, Some(1.0));
+}
+
+#[test]
+fn a_descending_sample_without_repeats_is_taken_to_be_unique() {
+    let cells = ["d", "c", "b", "a"].map(Some);
+    let stats = column_stats(&cells, Kind::Text, /* rows */ 1_000).unwrap();
+    assert_eq!(stats.distinct, 1_000.0);
+    assert_eq!(stats.correlation, Some(-1.0));
+    assert!(stats.common_values.is_empty());
+}
+
+#[test]
+fn quantiles_include_both_ends() {
+    assert_eq!(quantiles(&[1, 2, 3, 4, 5, 6, 7], 3), [1, 4, 7]);
+    assert_eq!(quantiles(&[1, 2], 3), [1, 2]);
+}
+
+#[test]
+fn a_column_gets_the_narrowest_type_of_its_values() {
+    assert_eq!(infer_type(&["1", "-20"]).sql_type, "bigint");
+    assert_eq!(infer_type(&["1", "2.5"]).sql_type, "numeric");
+    assert_eq!(infer_type(&["t", "FALSE"]).sql_type, "boolean");
+    assert_eq!(infer_type(&["2025-01-31", "2025-01-31 12:00:00"]).sql_type, "timestamp");
+    assert_eq!(infer_type(&["12345", "01234"]).sql_type, "text");
+    assert_eq!(infer_type(&[]).sql_type, "text");
+}
+
+#[test]
+fn the_name_of_a_csv_file_decides_between_tables() {
+    let table = |name: &str| Table {
+        name: name.into(),
+        columns: vec![Column { name: "shop_id".into(), ..Column::default() }],
+        ..Table::default()
+    };
+    let tables = [table("lines"), table("order_lines")];
+    let header = [String::from("Shop ID")];
+    assert_eq!(match_header(&tables, "lines.csv", &header), Ok(0));
+    assert_eq!(match_header(&tables, "2025-order_lines.csv", &header), Ok(1));
+    let error = match_header(&tables, "airlines.csv", &header).unwrap_err();
+    assert!(error.starts_with("the rows fit both lines and order_lines"), "{error}");
+}
+
+#[test]
+fn pseudonyms_are_ranks_within_each_form() {
+    let values = ["4711", "-17", "900", "zoe", "ann", "1999-12-31", "{900,17}", "true"];
+    let mut pseudonyms = Pseudonyms::default();
+    for value in values {
+        pseudonyms.observe(value);
+    }
+    pseudonyms.assign();
+    assert_eq!(
+        values.map(|value| pseudonyms.replace(value)),
+        ["3", "-1", "2", "aab", "aaa", "2000-01-02", "{\"2\",\"1\"}", "true"]
+    );
+}
+
+/// The number of calls in each transaction that the recorder has sampled, in the order they ended.
+fn transaction_lengths(mut recorder: Recorder) -> Vec<usize> {
+    recorder.close_sessions();
+    recorder.recording.sample.items().map(|transaction| transaction.calls.len()).collect()
+}
+
+#[test]
+fn a_rollback_to_a_savepoint_does_not_end_the_transaction() {
+    let mut recorder = Recorder::default();
+    for sql in ["begin", READ, "savepoint s", WRITE, "rollback to s", READ, "commit", READ] {
+        recorder.record(&Event { sql, ..Event::default() });
+    }
+    assert_eq!(transaction_lengths(recorder), [3, 1]);
+}
+
+#[test]
+fn without_autocommit_a_transaction_needs_no_begin() {
+    let mut recorder = Recorder::default();
+    for sql in [READ, "set autocommit = 0", READ, WRITE, "commit", WRITE, WRITE, WRITE] {
+        recorder.record(&Event { sql, ..Event::default() });
+    }
+    assert_eq!(transaction_lengths(recorder), [1, 2, 3]);
+}
+
+#[test]
+fn execute_counts_as_a_call_of_the_prepared_query() {
+    let mut recorder = Recorder::default();
+    for sql in ["prepare p as select * from t where a = $2 and b = $1", "execute p (1, 'x')"] {
+        recorder.record(&Event { sql, ..Event::default() });
+    }
+    let recording = recorder.recording;
+    assert_eq!(recording.templates[0].sql, "select * from t where a = $1 and b = $2");
+    assert_eq!(recording.sample.into_items()[0].calls[0].arguments, ["'x'", "1"]);
+}
+
+/// A log with one call of `READ` at each of the given times.
+fn log(times: &[&str]) -> Contents {
+    let mut contents = Contents::default();
+    for &time in times {
+        contents.recorder.record(&Event { sql: READ, time, ..Event::default() });
+    }
+    contents.recorder.recording.is_traced = true;
+    contents
+}
+
+#[test]
+fn logs_of_different_days_add_up_and_counters_overlay_them() {
+    let monday = || log(&["2025-01-06 12:00:00", "2025-01-06 12:00:10"]);
+    let tuesday = || log(&["2025-01-07 12:00:00", "2025-01-07 12:00:05", "2025-01-07 12:00:20"]);
+    let workload = merge(&mut [tuesday(), monday()]);
+    assert_eq!(workload.templates[0].calls, 5);
+    assert_eq!(workload.seconds, Some(30.0));
+
+    let mut counters = Contents::default();
+    counters.recorder.record(&Event {
+        sql: "SELECT * FROM orders WHERE id = $1",
+        calls: Some(50),
+        total_ms: Some(100.0),
+        ..Event::default()
+    });
+    let workload = merge(&mut [counters, tuesday(), monday()]);
+    assert_eq!(workload.templates.len(), 1);
+    assert_eq!(workload.templates[0].calls, 50);
+    assert_eq!(workload.templates[0].total_ms, Some(100.0));
+    // At the logs' rate of 5 calls in 30 seconds, 50 calls take 300 seconds.
+    assert_eq!(workload.seconds, Some(300.0));
+    assert_eq!(workload.sample.len(), 5);
+}
