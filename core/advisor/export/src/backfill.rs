@@ -15,23 +15,29 @@ use shardlab_advisor_model::{Column, Design, Relation, Schema};
 pub struct Backfill<'a> {
     pub table: usize,
     pub parent: usize,
+    /// The relation through which each row finds its parent row.
     pub relation: &'a Relation,
 }
 
 /// The backfills of a design, parents first.
 #[must_use]
 pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
-    let tables = || design.tables.iter().enumerate();
-    let mut children: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for (table, relation) in tables().filter_map(|(at, it)| Some((at, it.backfill.as_ref()?))) {
-        children.entry(&relation.parent).or_default().push((table, relation));
+    // The tables that still lack their key, by the name of the parent that they wait for.
+    let mut waiting: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    // The tables that have their key, and whose children have not been visited yet.
+    let mut ready = Vec::new();
+    for (position, table) in design.tables.iter().enumerate() {
+        match &table.backfill {
+            Some(relation) => {
+                waiting.entry(&relation.parent).or_default().push((position, relation))
+            }
+            None => ready.push(position),
+        }
     }
-    // Walk down from the tables that need no backfill. A table is ready once it has its key.
-    let mut ready: Vec<_> = tables().filter(|it| it.1.backfill.is_none()).map(|it| it.0).collect();
     let mut ordered = Vec::new();
     while let Some(parent) = ready.pop() {
         let name = design.tables[parent].table.as_str();
-        for (table, relation) in children.remove(name).unwrap_or_default() {
+        for (table, relation) in waiting.remove(name).unwrap_or_default() {
             ordered.push(Backfill { table, parent, relation });
             ready.push(table);
         }
@@ -45,8 +51,10 @@ pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
 pub fn migrated_schema(schema: &Schema, design: &Design) -> Schema {
     let mut migrated = schema.clone();
     for Backfill { table, parent, .. } in backfills(design) {
-        for (name, source) in design.tables[table].key.iter().zip(&design.tables[parent].key) {
-            let source = migrated.tables.get(parent).and_then(|it| it.column(source)).cloned();
+        let key_columns = design.tables[table].key.iter().zip(&design.tables[parent].key);
+        for (name, parent_name) in key_columns {
+            let parent_table = migrated.tables.get(parent);
+            let source = parent_table.and_then(|found| found.column(parent_name)).cloned();
             if let (Some(source), Some(table)) = (source, migrated.tables.get_mut(table))
                 && table.column(name).is_none()
             {

@@ -6,8 +6,9 @@
 //! `customer_id`, gets `PRIMARY KEY (customer_id, id)`.
 
 use crate::ddl;
-use crate::migration::{Deployment, sql_file, transfer};
-use crate::plan::{Plan, PlannedTable};
+use crate::migration::transfer::{self, Pipeline};
+use crate::migration::{Deployment, sql_file};
+use crate::plan::{Plan, PlannedTable, SplitKey};
 use crate::quote::{identifier, is_word_character, join, restricted};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Column, Kind};
@@ -36,8 +37,9 @@ const DIFFERENCES: &[&str] = &[
 pub(crate) fn deployment(plan: &Plan) -> Deployment {
     let mut statements = vec![String::from(KEYSPACE)];
     statements.extend(plan.with_lookups().map(create_table));
-    let pipelines = transfer::all_rows(plan).into_iter().map(|rows| {
-        (rows.as_inserts(&name(rows.table), column_name, value), "cqlsh \"$TARGET\"".into())
+    let pipelines = transfer::all_rows(plan).into_iter().map(|rows| Pipeline {
+        read: rows.as_inserts(&table_name(rows.table), column_name, cql_value),
+        write: "cqlsh \"$TARGET\"".into(),
     });
     Deployment {
         files: vec![
@@ -53,7 +55,7 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
 }
 
 /// A table name becomes a directory name, so quotes do not lift its restrictions.
-fn name(table: &PlannedTable) -> String {
+fn table_name(table: &PlannedTable) -> String {
     format!("app.{}", identifier(&restricted(&table.name, MAX_TABLE_NAME_BYTES, is_word_character)))
 }
 
@@ -67,7 +69,8 @@ fn column_names(names: &[String]) -> String {
     join(names, ", ", |name| column_name(name))
 }
 
-/// An expression for the literal of a text, which is hexadecimal if cqlsh could misread it.
+/// Given a SQL expression for a text, returns one that the source evaluates to its CQL literal. The
+/// literal is hexadecimal if cqlsh could misread the text.
 fn text_literal(text: &str) -> String {
     format!(
         "CASE WHEN {text} COLLATE \"C\" ~ '[*[:cntrl:]]' \
@@ -77,20 +80,23 @@ fn text_literal(text: &str) -> String {
 }
 
 fn create_table(table: &PlannedTable) -> String {
-    let column = |it: &Column| format!("{} {}", column_name(&it.name), column_type(it.kind));
-    let mut parts: Vec<_> = table.columns.iter().map(column).collect();
+    let definition =
+        |column: &Column| format!("{} {}", column_name(&column.name), column_type(column.kind));
+    let mut parts: Vec<_> = table.columns.iter().map(definition).collect();
     if let [only] = &parts[..] {
         // cqlsh's grammar has no separate key clause for a table of one column.
-        return format!("CREATE TABLE {} ({only} PRIMARY KEY)", name(table));
+        return format!("CREATE TABLE {} ({only} PRIMARY KEY)", table_name(table));
     }
-    parts.push(match table.partition_and_sort_key() {
-        ([_], _) => format!("PRIMARY KEY ({})", column_names(table.primary_key())),
-        (partition, []) => format!("PRIMARY KEY (({}))", column_names(partition)),
-        (partition, rest) => {
-            format!("PRIMARY KEY (({}), {})", column_names(partition), column_names(rest))
-        }
+    // A partition key of several columns needs parentheses of its own.
+    let SplitKey { partition, sort } = table.split_primary_key();
+    parts.push(if partition.len() == 1 {
+        format!("PRIMARY KEY ({})", column_names(table.primary_key()))
+    } else if sort.is_empty() {
+        format!("PRIMARY KEY (({}))", column_names(partition))
+    } else {
+        format!("PRIMARY KEY (({}), {})", column_names(partition), column_names(sort))
     });
-    format!("CREATE TABLE {} {}", name(table), ddl::body(&parts))
+    format!("CREATE TABLE {} {}", table_name(table), ddl::body(&parts))
 }
 
 /// All integers have one width, so that equal keys of different tables have equal tokens.
@@ -109,7 +115,7 @@ fn column_type(kind: Kind) -> &'static str {
 }
 
 /// An expression that the PostgreSQL source evaluates to the column's CQL literal.
-fn value(column: &Column) -> String {
+fn cql_value(column: &Column) -> String {
     match column_type(column.kind) {
         "blob" => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),
         "timestamp" => transfer::as_milliseconds(column),

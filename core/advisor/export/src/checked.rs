@@ -8,6 +8,7 @@
 //! The patterns below name every field, so a new field does not compile until it is classified.
 
 use crate::fragment::{self, Rejection};
+use crate::quote::MAX_NAME_BYTES;
 use crate::types::{base_name, defined_by, widest};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -16,6 +17,7 @@ use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema,
 
 /// Stands in place of the table in the omission of a view.
 pub(crate) const VIEWS: &str = "Views";
+/// Stands in place of the table in the omission of a type or a sequence.
 const TYPES: &str = "Types and sequences";
 const LEAVE_OUT: &str =
     "Leave it out. Review it in the source, and add it by hand if it is needed.";
@@ -33,7 +35,7 @@ pub fn checked_schema(schema: &Schema) -> Schema {
     checker.table = VIEWS.into();
     views.retain_mut(|sql| {
         let name = defined_by(sql, "create view").unwrap_or_default();
-        checker.reprint(sql, fragment::view, &format!("View {name:.63}"))
+        checker.reprint(sql, fragment::view, &format!("View {name:.MAX_NAME_BYTES$}"))
     });
     checked
 }
@@ -64,10 +66,16 @@ impl Checker<'_> {
         print: impl FnOnce(&str) -> Result<String, Rejection>,
         subject: &str,
     ) -> bool {
-        print(sql)
-            .map(|printed| *sql = printed)
-            .map_err(|rejection| self.omit(subject, &rejection, LEAVE_OUT))
-            .is_ok()
+        match print(sql) {
+            Ok(printed) => {
+                *sql = printed;
+                true
+            }
+            Err(rejection) => {
+                self.omit(subject, &rejection, LEAVE_OUT);
+                false
+            }
+        }
     }
 
     fn check_prerequisites(&mut self, statements: &mut Vec<String>) {
@@ -75,7 +83,7 @@ impl Checker<'_> {
         statements.retain_mut(|sql| {
             let name = defined_by(sql, "create type").or_else(|| defined_by(sql, "create domain"));
             let subject = match &name {
-                Some(name) => format!("Type {name:.63}"),
+                Some(name) => format!("Type {name:.MAX_NAME_BYTES$}"),
                 None => "A sequence, or a change to a type".into(),
             };
             let is_kept =
@@ -115,9 +123,10 @@ impl Checker<'_> {
             is_serial: _,
             stats: _,
         } = column;
-        let printed_type = match self.omitted_types.contains(&base_name(sql_type)) {
-            true => Err(Rejection::Syntax),
-            false => fragment::data_type(sql_type),
+        let printed_type = if self.omitted_types.contains(&base_name(sql_type)) {
+            Err(Rejection::Syntax)
+        } else {
+            fragment::data_type(sql_type)
         };
         *sql_type = printed_type.unwrap_or_else(|rejection| {
             let substitute = widest(*kind);
@@ -134,7 +143,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Without its predicate, a unique index would refuse valid rows, so it is omitted as a whole.
+    /// Returns whether the index can stay. Without its predicate, a unique index would refuse valid
+    /// rows, so it is omitted as a whole.
     fn check_index(&mut self, index: &mut Index) -> bool {
         let Index { name, expression, predicate, columns: _, is_unique: _, is_primary: _ } = index;
         let subject = format!("Index {name}");

@@ -33,7 +33,7 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     statements.extend_from_slice(&plan.prerequisites);
     for table in plan.with_lookups() {
         statements.extend(ddl::create_sequences(table));
-        statements.extend(ddl::create_table(table, ddl::columns(table), ""));
+        statements.extend(ddl::create_table(table, ddl::columns(table), /* key_options */ ""));
     }
     statements.extend(distribute(plan));
     let schema = psql_file("citus.sql", "Creates and distributes the tables.", &statements);
@@ -54,13 +54,16 @@ fn distribute(plan: &Plan) -> Vec<String> {
     let mut first_of_group = BTreeMap::new();
     let mut calls = Vec::new();
     for table in plan.with_lookups() {
-        let (name, group) = (postgres_literal(&identifier(&table.name)), &table.design.group);
+        let name = postgres_literal(&identifier(&table.name));
+        let group = &table.design.group;
         if let Some(key) = table.key().first() {
             let first = first_of_group.entry(group).or_insert_with(|| name.clone());
-            let with = if *first == name || group.is_empty() { "'none'" } else { first.as_str() };
+            // Lookup tables belong to no group.
+            let starts_group = *first == name || group.is_empty();
+            let partner = if starts_group { "'none'" } else { first.as_str() };
             let key = postgres_literal(key);
             calls.push(format!(
-                "SELECT create_distributed_table({name}, {key}, colocate_with => {with})"
+                "SELECT create_distributed_table({name}, {key}, colocate_with => {partner})"
             ));
         } else if table.is_reference() {
             calls.push(format!("SELECT create_reference_table({name})"));

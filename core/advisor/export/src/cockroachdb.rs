@@ -37,9 +37,9 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
         statements.extend(ddl::create_sequences(table));
         statements.extend(ddl::create_table(table, ddl::columns(table), options));
     }
-    let references = plan.tables.iter().filter(|it| it.is_reference());
-    let global: Vec<_> = references
-        .map(|it| format!("ALTER TABLE {} SET LOCALITY GLOBAL", identifier(&it.name)))
+    let references = plan.tables.iter().filter(|table| table.is_reference());
+    let locality_changes: Vec<_> = references
+        .map(|table| format!("ALTER TABLE {} SET LOCALITY GLOBAL", identifier(&table.name)))
         .collect();
     Deployment {
         files: vec![
@@ -47,7 +47,7 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
             psql_file(
                 "multi-region.sql",
                 "Optional; needs a database with a primary region.",
-                &global,
+                &locality_changes,
             ),
             ddl::after_load(plan),
             transfer::to_postgres(plan),

@@ -9,12 +9,12 @@ use crate::quote::{
     MAX_NAME_BYTES, identifier, identifiers, is_allowed_in_file, join, postgres_literal, restricted,
 };
 use crate::types::{base_name, is_scalar};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation};
 
 /// Statements as the text of a file.
 pub(crate) fn script(statements: &[String]) -> String {
-    join(statements, "\n", |it| format!("{it};\n"))
+    join(statements, "\n", |statement| format!("{statement};\n"))
 }
 
 /// The parenthesized part of CREATE TABLE.
@@ -24,45 +24,52 @@ pub(crate) fn body(parts: &[String]) -> String {
 
 /// A column definition. If `sequence` is given, the column's default draws from that sequence.
 pub(crate) fn column(column: &Column, sequence: Option<&String>) -> String {
-    let value = match (&column.generated, sequence, &column.default) {
-        (Some(expression), ..) => format!(" GENERATED ALWAYS AS ({expression}) STORED"),
-        (_, Some(sequence), _) => {
-            format!(" DEFAULT nextval({})", postgres_literal(&identifier(sequence)))
-        }
-        (.., Some(expression)) => format!(" DEFAULT ({expression})"),
-        _ => String::new(),
+    let value = if let Some(expression) = &column.generated {
+        format!(" GENERATED ALWAYS AS ({expression}) STORED")
+    } else if let Some(sequence) = sequence {
+        format!(" DEFAULT nextval({})", postgres_literal(&identifier(sequence)))
+    } else if let Some(expression) = &column.default {
+        format!(" DEFAULT ({expression})")
+    } else {
+        String::new()
     };
     let not_null = if column.not_null { " NOT NULL" } else { "" };
     format!("{} {}{not_null}{value}", identifier(&column.name), column.sql_type)
 }
 
+/// The definitions of all columns, with the defaults that draw from the table's sequences.
 pub(crate) fn columns(table: &PlannedTable) -> Vec<String> {
-    table.columns.iter().map(|it| column(it, table.sequences.get(&it.name))).collect()
+    let define = |definition: &Column| column(definition, table.sequences.get(&definition.name));
+    table.columns.iter().map(define).collect()
 }
 
-/// Creates a table of the given columns with its checks and indexes.
+/// The statements that create a table with the column definitions `columns`, its checks and its
+/// indexes. `key_options` is appended to the primary key's clause.
 pub(crate) fn create_table(
     table: &PlannedTable,
-    mut parts: Vec<String>,
+    columns: Vec<String>,
     key_options: &str,
 ) -> Vec<String> {
-    parts.extend(table.indexes.iter().filter(|it| it.is_primary).map(|it| {
-        let (name, columns) = (identifier(&it.name), identifiers(&it.columns));
-        format!("CONSTRAINT {name} PRIMARY KEY ({columns}){key_options}")
-    }));
-    parts.extend(table.checks.iter().map(|it| format!("CHECK ({it})")));
-    let create = format!("CREATE TABLE {} {}", identifier(&table.name), body(&parts));
-    let indexes = table.indexes.iter().filter(|it| !it.is_primary);
-    [create].into_iter().chain(indexes.filter_map(|it| create_index(table, it))).collect()
+    let mut parts = columns;
+    for index in table.indexes.iter().filter(|index| index.is_primary) {
+        let (name, key) = (identifier(&index.name), identifiers(&index.columns));
+        parts.push(format!("CONSTRAINT {name} PRIMARY KEY ({key}){key_options}"));
+    }
+    parts.extend(table.checks.iter().map(|condition| format!("CHECK ({condition})")));
+    let mut statements = vec![format!("CREATE TABLE {} {}", identifier(&table.name), body(&parts))];
+    let secondary = table.indexes.iter().filter(|index| !index.is_primary);
+    statements.extend(secondary.filter_map(|index| create_index(table, index)));
+    statements
 }
 
-/// The model has no index methods, so the column types choose one. `None` if they cannot.
+/// The USING clause of an index, which is empty for a B-tree. The model has no index methods, so
+/// the column types choose one. Returns `None` if they cannot.
 fn index_method(table: &PlannedTable, index: &Index) -> Option<&'static str> {
     let columns = || table.columns_named(&index.columns);
-    let is_composite = |it: &Column| {
-        it.kind == Kind::Array || ["jsonb", "tsvector"].contains(&&*base_name(&it.sql_type))
+    let is_composite = |column: &Column| {
+        column.kind == Kind::Array || ["jsonb", "tsvector"].contains(&&*base_name(&column.sql_type))
     };
-    if index.is_unique || columns().all(|it| is_scalar(it.kind)) {
+    if index.is_unique || columns().all(|column| is_scalar(column.kind)) {
         Some("")
     } else {
         columns().all(is_composite).then_some(" USING gin")
@@ -71,43 +78,49 @@ fn index_method(table: &PlannedTable, index: &Index) -> Option<&'static str> {
 
 /// The indexes for which no method can be chosen. The runbook asks the user to recreate them.
 pub(crate) fn omitted_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
-    table.indexes.iter().filter(|it| index_method(table, it).is_none())
+    table.indexes.iter().filter(|index| index_method(table, index).is_none())
 }
 
 fn create_index(table: &PlannedTable, index: &Index) -> Option<String> {
-    Some(format!(
-        "CREATE {}INDEX {} ON {}{} ({}){}",
-        if index.is_unique { "UNIQUE " } else { "" },
-        identifier(&index.name),
-        identifier(&table.name),
-        index_method(table, index)?,
-        index.expression.clone().unwrap_or_else(|| identifiers(&index.columns)),
-        index.predicate.as_ref().map(|it| format!(" WHERE {it}")).unwrap_or_default()
-    ))
+    let method = index_method(table, index)?;
+    let unique = if index.is_unique { "UNIQUE " } else { "" };
+    let (name, table) = (identifier(&index.name), identifier(&table.name));
+    let key = index.expression.clone().unwrap_or_else(|| identifiers(&index.columns));
+    let predicate =
+        index.predicate.as_ref().map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
+    Some(format!("CREATE {unique}INDEX {name} ON {table}{method} ({key}){predicate}"))
 }
 
+/// An ALTER TABLE that adds a foreign key. `quote` quotes a name in the target's dialect.
 pub(crate) fn add_foreign_key(relation: &Relation, quote: fn(&str) -> String) -> String {
-    let name = quote(&restricted(&relation.name, MAX_NAME_BYTES, is_allowed_in_file));
-    let name = (!relation.name.is_empty()).then(|| format!("CONSTRAINT {name} "));
+    let constraint = if relation.name.is_empty() {
+        String::new()
+    } else {
+        let name = restricted(&relation.name, MAX_NAME_BYTES, is_allowed_in_file);
+        format!("CONSTRAINT {} ", quote(&name))
+    };
+    let quote_all = |names: &[String]| join(names, ", ", |name| quote(name));
     let statement = format!(
-        "ALTER TABLE {} ADD {}FOREIGN KEY ({})\n    REFERENCES {} ({}) {}",
+        "ALTER TABLE {} ADD {constraint}FOREIGN KEY ({})\n    REFERENCES {} ({}) {}",
         quote(&relation.table),
-        name.unwrap_or_default(),
-        join(&relation.columns, ", ", |it| quote(it)),
+        quote_all(&relation.columns),
         quote(&relation.parent),
-        join(&relation.parent_columns, ", ", |it| quote(it)),
+        quote_all(&relation.parent_columns),
         relation.actions
     );
     statement.trim_end().into()
 }
 
 pub(crate) fn foreign_keys(table: &PlannedTable) -> impl Iterator<Item = String> {
-    table.foreign_keys.iter().map(|it| add_foreign_key(it, identifier))
+    table.foreign_keys.iter().map(|relation| add_foreign_key(relation, identifier))
 }
 
 /// Creates the sequences of a table's serial columns, unless the prerequisites already have.
 pub(crate) fn create_sequences(table: &PlannedTable) -> impl Iterator<Item = String> {
-    table.sequences.values().map(|it| format!("CREATE SEQUENCE IF NOT EXISTS {}", identifier(it)))
+    table
+        .sequences
+        .values()
+        .map(|sequence| format!("CREATE SEQUENCE IF NOT EXISTS {}", identifier(sequence)))
 }
 
 /// Moves each sequence past the loaded rows, and never backwards.
@@ -123,7 +136,10 @@ pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = St
 /// The script to run once the rows are copied. Adding the foreign keys this late lets the tables be
 /// loaded in any order.
 pub(crate) fn after_load(plan: &Plan) -> ExportFile {
-    let statements: Vec<_> =
-        plan.tables.iter().flat_map(|it| foreign_keys(it).chain(advance_sequences(it))).collect();
+    let statements: Vec<_> = plan
+        .tables
+        .iter()
+        .flat_map(|table| foreign_keys(table).chain(advance_sequences(table)))
+        .collect();
     psql_file("after-load.sql", "Adds the foreign keys and advances the sequences.", &statements)
 }

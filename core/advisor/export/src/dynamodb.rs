@@ -4,9 +4,9 @@
 //! key becomes the former, and the rest of the primary key the latter. If either consists of
 //! several columns, their values are joined with `#` into a new attribute named `PK` or `SK`.
 
-use crate::migration::transfer::{self, Rows, as_text, tagged};
+use crate::migration::transfer::{self, JsonField, Pipeline, Rows, as_text, tagged};
 use crate::migration::{Deployment, file, shell_file};
-use crate::plan::{Plan, PlannedTable};
+use crate::plan::{Plan, PlannedTable, SplitKey};
 use crate::quote::{identifier, is_word_character, join, restricted, shell, single_line};
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 use serde_json::{Value, json};
@@ -50,22 +50,35 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
     }
 }
 
-/// The name of a table or an index, which needs at least three characters.
+/// The name of a table or an index. It is padded with hyphens to the minimum of three characters.
 fn resource_name(name: &str) -> String {
-    format!("{:-<3}", restricted(name, MAX_NAME_BYTES, |c| is_word_character(c) || c == '.'))
+    format!(
+        "{:-<3}",
+        restricted(name, MAX_NAME_BYTES, |symbol| is_word_character(symbol) || symbol == '.')
+    )
 }
 
 fn attribute_name(name: &str) -> String {
     restricted(name, MAX_NAME_BYTES, |_| true)
 }
 
-/// The partition key and the sort key, if any, each with the columns that it consists of.
-fn keys(table: &PlannedTable) -> impl Iterator<Item = (String, &[String])> {
-    let (partition, sort) = table.partition_and_sort_key();
-    [("PK", partition), ("SK", sort)].into_iter().filter_map(|(name, columns)| match columns {
-        [] => None,
-        [column] => Some((column.clone(), columns)),
-        _ => Some((table.unused_name(name), columns)),
+/// The attribute that serves as a table's partition key or sort key.
+struct KeyAttribute<'a> {
+    name: String,
+    /// The columns whose values make up the attribute.
+    columns: &'a [String],
+}
+
+/// The partition key, followed by the sort key if there is one.
+fn key_attributes(table: &PlannedTable) -> impl Iterator<Item = KeyAttribute<'_>> {
+    let SplitKey { partition, sort } = table.split_primary_key();
+    [("PK", partition), ("SK", sort)].into_iter().filter_map(|(combined_name, columns)| {
+        let name = match columns {
+            [] => return None,
+            [column] => column.clone(),
+            _ => table.unused_name(combined_name),
+        };
+        Some(KeyAttribute { name, columns })
     })
 }
 
@@ -78,19 +91,19 @@ fn scalar_type(kind: Kind) -> &'static str {
     }
 }
 
+/// The CreateTable request of a table.
 fn create_table(table: &PlannedTable) -> Value {
     // The request must declare the type of every attribute that a key or an index uses, so
     // `element` records each attribute that it is given.
     let mut types = BTreeMap::new();
     let mut element = |name: &str, role: &str| {
-        types.insert(
-            attribute_name(name),
-            table.column(name).map_or("S", |it| scalar_type(it.kind)),
-        );
+        // A concatenated key is not a column, and is always a string.
+        let kind = table.column(name).map_or(Kind::Text, |column| column.kind);
+        types.insert(attribute_name(name), scalar_type(kind));
         json!({"AttributeName": attribute_name(name), "KeyType": role})
     };
-    let key: Value =
-        keys(table).zip(["HASH", "RANGE"]).map(|(key, role)| element(&key.0, role)).collect();
+    let roles = key_attributes(table).zip(["HASH", "RANGE"]);
+    let key: Value = roles.map(|(attribute, role)| element(&attribute.name, role)).collect();
     let index = |column: &String| {
         json!({
             "IndexName": resource_name(&format!("by_{column}")),
@@ -112,8 +125,9 @@ fn create_table(table: &PlannedTable) -> Value {
     request
 }
 
+/// The shell commands that create a table and wait until it is ready, after a comment on its key.
 fn create_commands(table: &PlannedTable) -> String {
-    let key = join(keys(table), "; ", |(name, columns)| match columns {
+    let key = join(key_attributes(table), "; ", |KeyAttribute { name, columns }| match columns {
         [_] => name,
         _ => format!("{name} = {}", columns.join("#")),
     });
@@ -126,21 +140,31 @@ fn create_commands(table: &PlannedTable) -> String {
     )
 }
 
-/// The shell command that prints a table's rows as items, and the one that writes those items.
-fn pipeline(rows: &Rows<'_>) -> (String, String) {
+/// The commands that print a table's rows as items and write those items.
+fn pipeline(rows: &Rows<'_>) -> Pipeline {
     let table = rows.table;
-    let columns = table.columns.iter().map(|it| (attribute_name(&it.name), value(table, it)));
-    let concatenated = keys(table).filter(|it| it.1.len() > 1).map(|(name, columns)| {
-        (name, tagged("S", &join(table.columns_named(columns), " || '#' || ", key_part)))
+    let columns = table.columns.iter().map(|column| JsonField {
+        name: attribute_name(&column.name),
+        value: attribute_value(table, column),
+    });
+    let composite_keys = key_attributes(table).filter(|key| key.columns.len() > 1);
+    let concatenated = composite_keys.map(|key| {
+        let text = join(table.columns_named(key.columns), " || '#' || ", key_part);
+        JsonField { name: key.name, value: tagged("S", &text) }
     });
     let put = format!(
         "aws dynamodb put-item --table-name {} --item \"$item\"",
         resource_name(&table.name)
     );
-    (rows.as_json(columns.chain(concatenated)), format!("while read -r item; do {put}; done"))
+    Pipeline {
+        read: rows.as_json(columns.chain(concatenated)),
+        write: format!("while read -r item; do {put}; done"),
+    }
 }
 
-fn value(table: &PlannedTable, column: &Column) -> String {
+/// An expression for a column's value in DynamoDB's JSON, such as `{"N": "7"}`. A key cannot be a
+/// boolean, so a boolean column in a key becomes a string.
+fn attribute_value(table: &PlannedTable, column: &Column) -> String {
     let is_key = table.primary_key().contains(&column.name)
         || table.design.global_indexes.contains(&column.name);
     match column.kind {

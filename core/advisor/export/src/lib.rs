@@ -12,7 +12,9 @@
 //! The *source* is the user's present database, and the *target* is the product to migrate to. A
 //! *repair* is a change to the schema that the target requires, such as adding the shard key to a
 //! unique constraint. A *lookup table* implements a global index as an ordinary sharded table. The
-//! *runbook* lists the steps of the migration for the person who performs it.
+//! *runbook* lists the steps of the migration for the person who performs it. A *deployment* is the
+//! part of an export that depends on the target. `shardlab_advisor_model` defines the terms of a
+//! design, such as *reference table*, *co-location group* and *backfill*.
 #![no_std]
 
 extern crate alloc;
@@ -41,7 +43,8 @@ pub use checked::checked_schema;
 use alloc::vec::Vec;
 use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema, Target};
 
-/// The target's definitions and the migration runbook.
+/// The target's definitions and the migration runbook. `schema` is the original schema, before any
+/// backfill, and `design` must list its tables in the same order.
 #[must_use]
 pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
     let plan = plan::Plan::new(schema, design, options.target);

@@ -6,24 +6,40 @@
 use crate::fragment;
 use crate::plan::PlannedTable;
 use crate::quote::{join, mysql_identifier as identifier, mysql_literal};
-use crate::types::{base_name, modifier};
+use crate::types::{base_name, length_or_precision, scale};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, Index, Kind, Relation};
 
 /// InnoDB's 3,072 bytes, at four bytes per character.
 const MAX_KEY_CHARACTERS: usize = 768;
+/// The eight bytes of a `bigint`, in the same unit.
+const INTEGER_CHARACTERS: usize = 2;
 /// No fixed-size type takes more space than a UUID in text form.
 const MAX_FIXED_CHARACTERS: usize = 36;
 /// Longer columns become TEXT or BLOB, which do not count towards the row size limit.
 const MAX_INLINE_LENGTH: usize = 1024;
 
-/// The maximum length of a variable-length column.
-pub(crate) fn length(column: &Column) -> Option<usize> {
+// MySQL's limits on a `decimal`.
+const MAX_PRECISION: usize = 65;
+const MAX_SCALE: usize = 30;
+
+/// The referential actions that InnoDB implements, other than its default behavior.
+const INNODB_ACTIONS: [&str; 4] =
+    ["ON DELETE CASCADE", "ON DELETE SET NULL", "ON UPDATE CASCADE", "ON UPDATE SET NULL"];
+
+/// The maximum length of a column, which is `usize::MAX` if it is unbounded. Returns `None` for a
+/// type of fixed size.
+fn length(column: &Column) -> Option<usize> {
     match column.kind {
-        Kind::Text | Kind::Bytes => Some(modifier(column, 0).unwrap_or(usize::MAX)),
+        Kind::Text | Kind::Bytes => Some(length_or_precision(column).unwrap_or(usize::MAX)),
         Kind::Json | Kind::Array | Kind::Other => Some(usize::MAX),
         _ => None,
     }
+}
+
+/// Whether a column can hold values of more than `limit` characters or bytes.
+pub(crate) fn is_longer_than(column: &Column, limit: usize) -> bool {
+    length(column).is_some_and(|length| length > limit)
 }
 
 /// The greatest length to which the longest columns can be cut so that the key fits an index.
@@ -31,8 +47,12 @@ pub(crate) fn length(column: &Column) -> Option<usize> {
 /// Short columns keep their length, and the others divide the remaining space equally. For example,
 /// a `varchar(100)` and two `text` columns give (768 - 100) / 2 = 334 characters.
 pub(crate) fn key_part_limit<'a>(columns: impl Iterator<Item = &'a Column>) -> usize {
-    let fixed = |it: &Column| if it.kind == Kind::Integer { 2 } else { MAX_FIXED_CHARACTERS };
-    let mut lengths: Vec<_> = columns.map(|it| length(it).unwrap_or_else(|| fixed(it))).collect();
+    let key_length = |column: &Column| {
+        let fixed =
+            if column.kind == Kind::Integer { INTEGER_CHARACTERS } else { MAX_FIXED_CHARACTERS };
+        length(column).unwrap_or(fixed)
+    };
+    let mut lengths: Vec<_> = columns.map(key_length).collect();
     lengths.sort_unstable();
     let mut available = MAX_KEY_CHARACTERS;
     for (position, length) in lengths.iter().enumerate() {
@@ -47,13 +67,14 @@ pub(crate) fn key_part_limit<'a>(columns: impl Iterator<Item = &'a Column>) -> u
 
 pub(crate) fn column_type(column: &Column) -> String {
     let name = base_name(&column.sql_type);
-    match (column.kind, modifier(column, 0).filter(|it| *it <= MAX_INLINE_LENGTH)) {
+    let size = length_or_precision(column).filter(|size| *size <= MAX_INLINE_LENGTH);
+    match (column.kind, size) {
         (Kind::Integer, _) if name == "smallint" || name == "integer" => name,
         (Kind::Integer, _) => "bigint".into(),
-        (Kind::Numeric, Some(digits @ ..=65)) => {
-            format!("decimal({digits}, {})", modifier(column, 1).unwrap_or(0).min(30))
+        (Kind::Numeric, Some(digits @ ..=MAX_PRECISION)) => {
+            format!("decimal({digits}, {})", scale(column).unwrap_or(0).min(MAX_SCALE))
         }
-        (Kind::Numeric, _) => "decimal(65, 30)".into(),
+        (Kind::Numeric, _) => format!("decimal({MAX_PRECISION}, {MAX_SCALE})"),
         (Kind::Float, _) => "double".into(),
         (Kind::Boolean, _) => "boolean".into(),
         (Kind::Uuid, _) => "char(36)".into(),
@@ -61,7 +82,7 @@ pub(crate) fn column_type(column: &Column) -> String {
         (Kind::Timestamp, _) => "datetime(6)".into(),
         (Kind::Json | Kind::Array, _) => "json".into(),
         (Kind::Enum, _) => {
-            format!("enum({})", join(&column.enum_labels, ", ", |it| mysql_literal(it)))
+            format!("enum({})", join(&column.enum_labels, ", ", |label| mysql_literal(label)))
         }
         (Kind::Bytes, Some(length)) => format!("varbinary({length})"),
         (Kind::Bytes, None) => "longblob".into(),
@@ -70,16 +91,20 @@ pub(crate) fn column_type(column: &Column) -> String {
     }
 }
 
-/// Translates a default that is a constant or the current time.
+/// Removes a final cast, so that `'new'::character varying` becomes `'new'`.
+fn without_cast(expression: &str) -> &str {
+    let is_type_character = |symbol: char| symbol.is_alphanumeric() || " _.\"".contains(symbol);
+    match expression.rsplit_once("::") {
+        Some((value, type_name)) if type_name.chars().all(is_type_character) => value,
+        _ => expression,
+    }
+}
+
+/// Translates a default that is a constant or the current time. Returns `None` for any other.
 pub(crate) fn default(column: &Column) -> Option<String> {
-    let expression = column.default.as_deref()?;
-    let is_type = |it: &str| it.chars().all(|c| c.is_alphanumeric() || " _.\"".contains(c));
-    let value = expression
-        .rsplit_once("::")
-        .filter(|it| is_type(it.1))
-        .map_or(expression, |it| it.0)
-        .trim();
+    let value = without_cast(column.default.as_deref()?).trim();
     let text = fragment::string_value(value);
+    // PostgreSQL may quote any constant, as in `'-1'::integer`.
     let bare = text.as_deref().unwrap_or(value).to_lowercase();
     match column.kind {
         Kind::Timestamp if bare == "now()" || bare == "current_timestamp" => {
@@ -105,33 +130,33 @@ pub(crate) fn default(column: &Column) -> Option<String> {
 
 fn column(column: &Column) -> String {
     let not_null = if column.not_null { " NOT NULL" } else { "" };
-    let default = default(column).map(|it| format!(" DEFAULT {it}")).unwrap_or_default();
+    let default = default(column).map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
     format!("{} {}{not_null}{default}", identifier(&column.name), column_type(column))
 }
 
 /// An index clause for CREATE TABLE, or `None` if a column is stored as JSON, which MySQL cannot
 /// index directly.
-fn index(table: &PlannedTable, index: &Index) -> Option<String> {
+fn index_clause(table: &PlannedTable, index: &Index) -> Option<String> {
     let columns = || table.columns_named(&index.columns);
-    if columns().any(|it| matches!(it.kind, Kind::Json | Kind::Array)) {
+    if columns().any(|column| matches!(column.kind, Kind::Json | Kind::Array)) {
         return None;
     }
     let limit = key_part_limit(columns());
     let parts = join(columns(), ", ", |column| {
-        let prefix = (length(column) > Some(limit)).then(|| format!("({limit})"));
-        identifier(&column.name) + &prefix.unwrap_or_default()
+        let name = identifier(&column.name);
+        if is_longer_than(column, limit) { format!("{name}({limit})") } else { name }
     });
-    Some(match (index.is_primary, index.is_unique) {
-        (true, _) => format!("PRIMARY KEY ({parts})"),
-        (_, true) => format!("UNIQUE KEY {} ({parts})", identifier(&index.name)),
-        _ => format!("KEY {} ({parts})", identifier(&index.name)),
-    })
+    if index.is_primary {
+        return Some(format!("PRIMARY KEY ({parts})"));
+    }
+    let unique = if index.is_unique { "UNIQUE " } else { "" };
+    Some(format!("{unique}KEY {} ({parts})", identifier(&index.name)))
 }
 
-/// A CREATE TABLE statement. Its binary collation agrees with the `xxhash` vindex on which strings
-/// are equal.
+/// A CREATE TABLE statement. Vitess places a row by hashing the bytes of its key, so the collation
+/// is binary: strings that compare as equal must also hash alike.
 pub(crate) fn create_table(table: &PlannedTable) -> String {
-    let indexes = table.indexes.iter().filter_map(|it| index(table, it));
+    let indexes = table.indexes.iter().filter_map(|index| index_clause(table, index));
     let parts: Vec<_> = table.columns.iter().map(column).chain(indexes).collect();
     let body = crate::ddl::body(&parts);
     format!("CREATE TABLE {} {body} COLLATE utf8mb4_0900_bin", identifier(&table.name))
@@ -143,17 +168,14 @@ pub(crate) fn add_foreign_key(relation: &Relation, parent: &PlannedTable) -> Str
     let index = parent.unique_index(&relation.parent_columns);
     let mut pairs: Vec<(String, String)> =
         relation.columns.iter().cloned().zip(relation.parent_columns.iter().cloned()).collect();
-    pairs.sort_by_key(|pair| {
-        index.and_then(|index| index.columns.iter().position(|it| *it == pair.1))
+    pairs.sort_by_key(|(_, parent_column)| {
+        index.and_then(|index| index.columns.iter().position(|name| name == parent_column))
     });
     let (columns, parent_columns) = pairs.into_iter().unzip();
     // The plan has reported the clauses that InnoDB lacks. Any others restate its default behavior.
-    let known =
-        ["ON DELETE CASCADE", "ON DELETE SET NULL", "ON UPDATE CASCADE", "ON UPDATE SET NULL"];
-    let actions =
-        join(known.into_iter().filter(|it| relation.actions.contains(it)), " ", String::from);
-    crate::ddl::add_foreign_key(
-        &Relation { name: String::new(), actions, columns, parent_columns, ..relation.clone() },
-        identifier,
-    )
+    let kept = INNODB_ACTIONS.into_iter().filter(|action| relation.actions.contains(action));
+    let actions = join(kept, " ", String::from);
+    let adapted =
+        Relation { name: String::new(), actions, columns, parent_columns, ..relation.clone() };
+    crate::ddl::add_foreign_key(&adapted, identifier)
 }

@@ -32,6 +32,7 @@ pub fn literal(text: &str) -> String {
 /// Whether a character can command a terminal, end a line or reorder the text that a reviewer sees.
 #[must_use]
 pub fn is_unprintable(character: char) -> bool {
+    // The ranges hold Unicode's line and paragraph separators and its bidirectional controls.
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
@@ -69,6 +70,7 @@ pub fn postgres_literal(text: &str) -> String {
 /// A function body between dollar quotes that it does not contain.
 pub(crate) fn dollar_quoted(body: &str) -> String {
     let mut tag = String::from("$body$");
+    // Counting from a hash keeps a hostile body from containing each tag that is tried.
     let mut number = u64::from(fnv1a_32(body.as_bytes()));
     while body.contains(&tag) {
         tag = format!("$body{number}$");
@@ -108,16 +110,16 @@ pub fn single_line(text: &str) -> String {
     text.replace(is_unprintable, " ")
 }
 
-/// Plain text inside a line or a table cell.
+/// Escapes text so that Markdown shows it literally, within a line or a table cell.
 pub(crate) fn markdown(text: &str) -> String {
     let mut escaped = String::new();
-    for c in single_line(text).chars() {
+    for character in single_line(text).chars() {
         // An underscore cannot open emphasis inside a word.
-        let is_in_word = c == '_' && escaped.ends_with(char::is_alphanumeric);
-        if "\\`*_[]<>|&~#$".contains(c) && !is_in_word {
+        let is_in_word = character == '_' && escaped.ends_with(char::is_alphanumeric);
+        if "\\`*_[]<>|&~#$".contains(character) && !is_in_word {
             escaped.push('\\');
         }
-        escaped.push(c);
+        escaped.push(character);
     }
     escaped
 }
@@ -130,17 +132,19 @@ pub(crate) fn restricted(name: &str, limit: usize, is_allowed: fn(char) -> bool)
     }
     let suffix = format!("_{:08x}", fnv1a_32(name.as_bytes()));
     let mut stem = String::new();
-    for c in name.chars().map(|c| if is_allowed(c) { c } else { '_' }) {
-        if stem.len() + c.len_utf8() + suffix.len() > limit {
+    for character in
+        name.chars().map(|character| if is_allowed(character) { character } else { '_' })
+    {
+        if stem.len() + character.len_utf8() + suffix.len() > limit {
             break;
         }
-        stem.push(c);
+        stem.push(character);
     }
     stem + &suffix
 }
 
-pub(crate) fn is_word_character(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
+pub(crate) fn is_word_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || character == '_'
 }
 
 /// Formats each item and puts `separator` between the results.

@@ -3,6 +3,7 @@
 //! One type has several spellings, such as `int4` and `integer`. The plan and the targets use these
 //! functions to compare types, to read their modifiers and to choose substitutes.
 
+use crate::quote::join;
 use alloc::string::String;
 use shardlab_advisor_model::{Column, Kind};
 
@@ -23,17 +24,29 @@ pub(crate) fn base_name(sql_type: &str) -> String {
     name.into()
 }
 
-/// A length or precision at position 0, or a scale at position 1.
-pub(crate) fn modifier(column: &Column, position: usize) -> Option<usize> {
-    let modifiers = column.sql_type.split_once('(')?.1.split_once(')')?.0;
+/// The 20 of `varchar(20)`, or the 8 of `numeric(8, 2)`.
+pub(crate) fn length_or_precision(column: &Column) -> Option<usize> {
+    modifier(column, 0)
+}
+
+/// The 2 of `numeric(8, 2)`.
+pub(crate) fn scale(column: &Column) -> Option<usize> {
+    modifier(column, 1)
+}
+
+fn modifier(column: &Column, position: usize) -> Option<usize> {
+    let (_, after_name) = column.sql_type.split_once('(')?;
+    let (modifiers, _) = after_name.split_once(')')?;
     modifiers.split(',').nth(position)?.trim().parse().ok()
 }
 
-/// The base name of the type that a statement defines, if it starts with `command`.
+/// The base name of the object that a statement defines, if it starts with `command`. For example,
+/// `CREATE TYPE public.mood AS …` and the command `create type` give `mood`.
 pub(crate) fn defined_by(statement: &str, command: &str) -> Option<String> {
     let statement = statement.to_lowercase();
     let words = statement.trim_start().strip_prefix(command)?.split_whitespace();
-    Some(base_name(&crate::quote::join(words.take_while(|it| *it != "as"), " ", String::from)))
+    let name_words = words.take_while(|word| *word != "as");
+    Some(base_name(&join(name_words, " ", String::from)))
 }
 
 /// A built-in type that holds every value of a kind.

@@ -3,6 +3,9 @@
 //! Correct syntax does not make an expression harmless. The runbook loads rows as a superuser, for
 //! whom `CHECK (lo_export(…) > 0)` writes a file on the server. A list of dangerous functions would
 //! miss those of extensions and later releases, so a definition may call only listed functions.
+//!
+//! Calls are found in the tokens, as names that a parenthesis follows. The lists are words
+//! separated by spaces, which keeps them compact. The crate's documentation defines *fragment*.
 
 use super::tokens::Token;
 use super::{Rejection, Result};
@@ -115,6 +118,7 @@ pub(super) fn check_calls(tokens: &[Token]) -> Result<()> {
     // exceptions are `DISTINCT ON (a) f(x)` and `OPERATOR(+) f(x)`.
     let mut expects_alias = false;
     for (position, token) in tokens.iter().enumerate() {
+        // Whether the token `distance` places back is one of the words in `list`.
         let follows = |distance: usize, list: &str| {
             position.checked_sub(distance).is_some_and(|earlier| tokens[earlier].is_any(list))
         };

@@ -83,33 +83,39 @@ pub(crate) fn data_type(text: &str) -> Result<String> {
 /// The keys of an expression index, each with its optional operator class and order.
 pub(crate) fn index_keys(text: &str) -> Result<String> {
     let tokens = tokenize(text)?;
-    for mut key in split_at_commas(&tokens) {
-        for options in ["first last", "nulls", "asc desc"] {
-            if let [rest @ .., last] = key
-                && last.is_any(options)
-            {
-                key = rest;
-            }
-        }
-        if let [rest @ .., class] = key
-            && !rest.is_empty()
-            && class.name().is_some_and(|name| name.ends_with("_ops"))
+    for key in split_at_commas(&tokens) {
+        check_expression(without_key_options(key))?;
+    }
+    Ok(print(&tokens))
+}
+
+/// Strips an index key of the form `expression [class] [ASC | DESC] [NULLS FIRST | NULLS LAST]`
+/// down to its expression, working from the end.
+fn without_key_options(mut key: &[Token]) -> &[Token] {
+    for options in ["first last", "nulls", "asc desc"] {
+        if let [rest @ .., last] = key
+            && last.is_any(options)
         {
             key = rest;
         }
-        check_expression(key)?;
     }
-    Ok(print(&tokens))
+    // By convention, the name of an operator class ends in `_ops`.
+    if let [rest @ .., class] = key
+        && !rest.is_empty()
+        && class.name().is_some_and(|name| name.ends_with("_ops"))
+    {
+        key = rest;
+    }
+    key
 }
 
 /// The clauses that follow the referenced columns of a foreign key.
 pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
     let tokens = tokenize(text)?;
     // Other words could add a second action to the ALTER TABLE, except in SET NULL (columns).
-    if !tokens
-        .iter()
-        .all(|token| token.depth > 0 || token.is_any(ACTION_WORDS) || token.is_any("( )"))
-    {
+    let is_allowed =
+        |token: &Token| token.depth > 0 || token.is_any(ACTION_WORDS) || token.is_any("( )");
+    if !tokens.iter().all(is_allowed) {
         return Err(Rejection::Syntax);
     }
     parse_between("alter table t add foreign key (a) references p (a)", &tokens, "")?;
@@ -121,6 +127,7 @@ pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
 pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<String> {
     let tokens = tokenize(text)?;
     let schema = match &tokens[..] {
+        // The first two tokens are the command, such as CREATE TYPE.
         [_, _, schema, dot, ..] if dot.is_any(".") => schema.name(),
         _ => None,
     };
@@ -218,6 +225,7 @@ fn for_parser(mut tokens: &[Token]) -> Vec<Token> {
     loop {
         tokens = match tokens {
             [] => return simplified,
+            // `COLLATE name` and the `name =>` of a named argument are dropped.
             [keyword, name, rest @ ..] if keyword.is_any("collate") && name.name().is_some() => {
                 rest
             }

@@ -59,14 +59,23 @@ impl Token {
     }
 }
 
+/// The part of a `Token` that does not depend on its neighbors.
+struct Decoded {
+    kind: Kind,
+    text: String,
+}
+
 /// Splits a fragment into decoded tokens. Fails unless every bracket is closed by its counterpart.
 pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
-    let (mut tokens, mut expected_brackets, mut previous_end) = (Vec::new(), Vec::new(), None);
+    let mut tokens = Vec::new();
+    // The closing bracket for each one that is open, innermost last.
+    let mut expected_brackets = Vec::new();
+    let mut previous_end = None;
     for lexeme in lexemes(text, Dialect::Postgres).map_err(|_| Rejection::Syntax)? {
         if matches!(lexeme, ")" | "]") && expected_brackets.pop() != Some(lexeme) {
             return Err(Rejection::Syntax);
         }
-        let (kind, text) = decode(lexeme)?;
+        let Decoded { kind, text } = decode(lexeme)?;
         // Lexemes are slices of the source, so a gap between their addresses was white space or a
         // comment.
         let range = lexeme.as_bytes().as_ptr_range();
@@ -81,8 +90,9 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
     if expected_brackets.is_empty() { Ok(tokens) } else { Err(Rejection::Syntax) }
 }
 
-/// Each class is recognized by its own characters, so a lexer that accepts more changes nothing.
-fn decode(lexeme: &str) -> Result<(Kind, String)> {
+/// Classifies a lexeme, which is the source text of one token. Each class is recognized by its own
+/// characters, so the result stays safe if the lexer learns to accept more.
+fn decode(lexeme: &str) -> Result<Decoded> {
     let is_made_of = |is_allowed: fn(char) -> bool| lexeme.chars().all(is_allowed);
     let kind = match lexeme {
         "(" | ")" | "[" | "]" | "," | "." | "::" => Kind::Punctuation,
@@ -94,7 +104,8 @@ fn decode(lexeme: &str) -> Result<(Kind, String)> {
             Kind::Operator
         }
         _ if lexeme.starts_with(|first: char| first.is_ascii_digit() || first == '.') => {
-            return Ok((Kind::Number, decode_number(lexeme).ok_or(Rejection::Syntax)?));
+            let text = decode_number(lexeme).ok_or(Rejection::Syntax)?;
+            return Ok(Decoded { kind: Kind::Number, text });
         }
         _ if !lexeme.starts_with('$')
             && is_made_of(|letter| letter.is_alphanumeric() || "_$".contains(letter)) =>
@@ -103,7 +114,7 @@ fn decode(lexeme: &str) -> Result<(Kind, String)> {
         }
         _ => return decode_quoted(lexeme),
     };
-    Ok((kind, lexeme.into()))
+    Ok(Decoded { kind, text: lexeme.into() })
 }
 
 /// Validates a number. A hexadecimal integer becomes decimal, because PostgreSQL 15 has none.
@@ -114,8 +125,9 @@ fn decode_number(lexeme: &str) -> Option<String> {
     }
 }
 
-/// Lets the parser expand the many forms of quotes and escapes.
-fn decode_quoted(lexeme: &str) -> Result<(Kind, String)> {
+/// Decodes a string or a quoted name. Parsing `select <lexeme>` lets the parser expand the many
+/// forms of quotes and escapes.
+fn decode_quoted(lexeme: &str) -> Result<Decoded> {
     let Some(Statement::Query(query)) = parse_one(&format!("select {lexeme}")) else {
         return Err(Rejection::Syntax);
     };
@@ -127,7 +139,7 @@ fn decode_quoted(lexeme: &str) -> Result<(Kind, String)> {
         _ => return Err(Rejection::Syntax),
     };
     let is_valid = if kind == Kind::String { !text.contains('\0') } else { is_valid_name(&text) };
-    if is_valid { Ok((kind, text)) } else { Err(Rejection::Character) }
+    if is_valid { Ok(Decoded { kind, text }) } else { Err(Rejection::Character) }
 }
 
 /// Separates the tokens by spaces, so that no two can merge into a comment, a prefixed string or a

@@ -43,6 +43,7 @@ pub(crate) fn file(name: &str, text: &str) -> ExportFile {
     ExportFile { name: name.into(), text }
 }
 
+/// A script for psql. `purpose` becomes its opening comment.
 pub(crate) fn psql_file(name: &str, purpose: &str, statements: &[String]) -> ExportFile {
     file(name, &format!("-- {purpose}\n\n{PSQL_SETTINGS}\n\n{}", ddl::script(statements)))
 }
@@ -74,14 +75,15 @@ pub(crate) fn assemble(
     }
     let mut dialects = vec![source::Dialect {
         suffix: "",
-        file: psql_file,
+        make_file: psql_file,
         quote: identifier,
-        column_type: |it| it.sql_type.clone(),
+        column_type: |column| column.sql_type.clone(),
     }];
+    // Users of Vitess mostly come from MySQL, so they get the source's scripts in both dialects.
     if plan.target == Target::Vitess {
         dialects.push(source::Dialect {
             suffix: "-mysql",
-            file: sql_file,
+            make_file: sql_file,
             quote: mysql_identifier,
             column_type: crate::mysql::column_type,
         });

@@ -33,40 +33,49 @@ pub(super) fn render(
         ("Stop writes and copy the rows", copy(plan, deployment)),
         ("Switch over", SWITCH.into()),
     ];
-    let steps = steps.iter().filter(|it| !it.1.is_empty()).zip(1..);
+    let needed_steps = steps.iter().filter(|(_, text)| !text.is_empty());
+    let sections = join(needed_steps.zip(1..), "\n\n", |((title, text), number)| {
+        format!("## {number}. {title}\n\n{text}")
+    });
     format!(
         "# Migration to {}\n\nPlanned for {} shards. {}\n\n\
          Rehearse every step on a restored backup. Set `SOURCE` to the connection URI of the \
          present database. Names are unqualified, so its tables must be on the search path. \
-         {}\n\n{}\n",
+         {}\n\n{sections}\n",
         plan.target.name(),
         options.shards,
         deployment.validation,
-        source_note(plan.target),
-        join(steps, "\n\n", |((title, text), number)| format!("## {number}. {title}\n\n{text}"))
+        source_note(plan.target)
     )
 }
 
 fn source_note(target: Target) -> &'static str {
     if target == Target::Vitess {
-        "The commands assume PostgreSQL; for MySQL, use the files with `-mysql` in their names, and \
-         give the SQL files to `mysql --binary-mode --default-character-set=utf8mb4`."
+        "The commands assume PostgreSQL; for MySQL, use the files with `-mysql` in their names, \
+         and give the SQL files to `mysql --binary-mode --default-character-set=utf8mb4`."
     } else {
         "The commands assume PostgreSQL; convert a MySQL database first, for example with pgloader."
     }
 }
 
+/// A Markdown block of shell commands.
 fn commands(lines: &str) -> String {
     format!("```sh\n{}\n```", lines.trim_end())
 }
 
+/// A block with the command that runs a SQL file on the source.
 fn on_source(file: &str) -> String {
     commands(&format!("{PSQL} -At -d \"$SOURCE\" -f {file}"))
 }
 
 /// A Markdown table with escaped cells, or empty text if there are no rows.
-fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let rows = join(rows, "\n", |cells| format!("| {} |", join(cells, " | ", |it| markdown(&it))));
+fn markdown_table<const N: usize>(
+    headers: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> String {
+    let format_row =
+        |cells: [String; N]| format!("| {} |", join(cells, " | ", |cell| markdown(&cell)));
+    let rows = join(rows, "\n", format_row);
     if rows.is_empty() {
         return rows;
     }
@@ -74,23 +83,28 @@ fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String;
 }
 
 fn placements(plan: &Plan) -> String {
-    let rows = plan.tables.iter().map(|it| {
+    // Some targets do not place a table as the design says, and the runbook shows what they do.
+    let rows = plan.tables.iter().map(|table| {
         let (placement, key) = match plan.target {
             target if partitions_every_table(target) => {
-                ("partitioned", it.partition_and_sort_key().0)
+                ("partitioned", table.split_primary_key().partition)
             }
-            Target::CockroachDb => ("ranges", it.primary_key()),
-            Target::MongoDb if it.is_reference() => ("unsharded", it.key()),
-            _ => (it.design.placement.keyword(), it.key()),
+            Target::CockroachDb => ("ranges", table.primary_key()),
+            Target::MongoDb if table.is_reference() => ("unsharded", table.key()),
+            _ => (table.design.placement.keyword(), table.key()),
         };
-        [it.name.clone(), placement.into(), key.join(", "), it.design.global_indexes.join(", ")]
+        let global_indexes = table.design.global_indexes.join(", ");
+        [table.name.clone(), placement.into(), key.join(", "), global_indexes]
     });
-    table(["Table", "Placement", "Key", "Global indexes"], rows)
+    markdown_table(["Table", "Placement", "Key", "Global indexes"], rows)
 }
 
 fn repairs(plan: &Plan) -> String {
-    let rows = plan.refused().cloned().map(|it| [it.table, it.constraint, it.reason, it.repair]);
-    table(["Table", "Constraint", "Problem", "Repair in this export"], rows)
+    let rows = plan
+        .refused()
+        .cloned()
+        .map(|refused| [refused.table, refused.constraint, refused.reason, refused.repair]);
+    markdown_table(["Table", "Constraint", "Problem", "Repair in this export"], rows)
 }
 
 fn backfill(design: &Design) -> String {
@@ -98,7 +112,7 @@ fn backfill(design: &Design) -> String {
         let (relation, key) = (step.relation, design.tables[step.table].key.join(", "));
         [relation.table.clone(), key, relation.parent.clone(), relation.columns.join(", ")]
     });
-    let order = table(["Table", "New column", "Copied from", "Through"], rows);
+    let order = markdown_table(["Table", "New column", "Copied from", "Through"], rows);
     if order.is_empty() {
         return order;
     }
@@ -111,18 +125,23 @@ fn backfill(design: &Design) -> String {
     )
 }
 
+/// The changes that the application needs, followed by a list of the lookup tables if there are
+/// any.
 fn application(plan: &Plan, deployment: &Deployment) -> String {
-    let first = if is_relational(plan.target) {
+    let main_change = if is_relational(plan.target) {
         "Add the shard key to the queries that the report lists."
     } else {
         "Rewrite the SQL. The export maps tables one to one, and does not denormalize joins."
     };
-    let list =
-        join([&first].into_iter().chain(deployment.differences), "\n", |it| format!("- {it}"));
+    let changes = [&main_change].into_iter().chain(deployment.differences);
+    let list = join(changes, "\n", |change| format!("- {change}"));
     let rows = plan.tables.iter().flat_map(|owner| {
-        owner.lookups.iter().map(|it| [&it.table.name, &owner.name, &it.column].map(String::clone))
+        owner
+            .lookups
+            .iter()
+            .map(|lookup| [&lookup.table.name, &owner.name, &lookup.column].map(String::clone))
     });
-    let lookups = table(["Lookup table", "Finds rows of", "By"], rows);
+    let lookups = markdown_table(["Lookup table", "Finds rows of", "By"], rows);
     let usage = match plan.target {
         _ if lookups.is_empty() => return list,
         Target::Vitess => "VTGate maintains the lookup tables and routes by them.",
@@ -160,7 +179,7 @@ fn create(plan: &Plan, deployment: &Deployment) -> String {
     if !omitted.is_empty() {
         text += &format!(
             " Recreate these indexes by hand: {}.",
-            join(omitted, ", ", |it| markdown(&it.name))
+            join(omitted, ", ", |index| markdown(&index.name))
         );
     }
     if !plan.views.is_empty() {

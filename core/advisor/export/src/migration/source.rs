@@ -15,7 +15,8 @@ pub(super) struct Dialect {
     /// Ends the names of the files.
     pub suffix: &'static str,
     /// Makes a file of a name, a purpose and statements.
-    pub file: fn(&str, &str, &[String]) -> ExportFile,
+    pub make_file: fn(&str, &str, &[String]) -> ExportFile,
+    /// Quotes a name.
     pub quote: fn(&str) -> String,
     pub column_type: fn(&Column) -> String,
 }
@@ -26,42 +27,46 @@ impl Dialect {
     pub(super) fn backfill(&self, migrated: &Schema, design: &Design) -> Vec<ExportFile> {
         let (mut additions, mut updates) = (Vec::new(), Vec::new());
         for Backfill { table, parent, relation } in backfills(design) {
-            for (name, source) in design.tables[table].key.iter().zip(&design.tables[parent].key) {
-                let Some(column) = migrated.tables.get(table).and_then(|it| it.column(name)) else {
-                    continue;
-                };
-                let [table, parent, name, source] =
-                    [&relation.table, &relation.parent, name, source].map(|it| (self.quote)(it));
-                additions.push(format!(
-                    "ALTER TABLE {table} ADD COLUMN {name} {}",
-                    (self.column_type)(column)
-                ));
-                // DISTINCT fails the statement if an inferred relation yields different keys.
-                updates.push(format!(
-                    "UPDATE {table} AS c\nSET {name} = (SELECT DISTINCT p.{source} FROM {parent} p WHERE {})\n\
-                     WHERE c.{name} IS NULL",
-                    self.join_condition(relation)
-                ));
+            let Some(definition) = migrated.tables.get(table) else { continue };
+            let key_columns = design.tables[table].key.iter().zip(&design.tables[parent].key);
+            for (name, parent_name) in key_columns {
+                let Some(column) = definition.column(name) else { continue };
+                additions.push(self.add_column(&relation.table, column));
+                updates.push(self.copy_from_parent(relation, name, parent_name));
             }
         }
         if updates.is_empty() {
             return Vec::new();
         }
-        let name = |stem| format!("{stem}{}.sql", self.suffix);
         vec![
-            (self.file)(
-                &name("add-keys"),
-                "Adds the missing shard keys to the source.",
-                &additions,
-            ),
-            (self.file)(
-                &name("backfill"),
-                "Fills the new keys, parents first. Safe to repeat.",
-                &updates,
-            ),
+            self.script("add-keys", "Adds the missing shard keys to the source.", &additions),
+            self.script("backfill", "Fills the new keys, parents first. Safe to repeat.", &updates),
         ]
     }
 
+    fn script(&self, stem: &str, purpose: &str, statements: &[String]) -> ExportFile {
+        (self.make_file)(&format!("{stem}{}.sql", self.suffix), purpose, statements)
+    }
+
+    fn add_column(&self, table: &str, column: &Column) -> String {
+        let [table, name] = [table, column.name.as_str()].map(self.quote);
+        format!("ALTER TABLE {table} ADD COLUMN {name} {}", (self.column_type)(column))
+    }
+
+    /// An UPDATE that fills `column` in the child rows that lack it, from the parent's `source`.
+    fn copy_from_parent(&self, relation: &Relation, column: &str, source: &str) -> String {
+        let [table, parent, column, source] =
+            [relation.table.as_str(), relation.parent.as_str(), column, source].map(self.quote);
+        // DISTINCT fails the statement if an inferred relation yields different keys.
+        format!(
+            "UPDATE {table} AS c\n\
+             SET {column} = (SELECT DISTINCT p.{source} FROM {parent} p WHERE {})\n\
+             WHERE c.{column} IS NULL",
+            self.join_condition(relation)
+        )
+    }
+
+    /// Matches a child row, which has the alias `c`, with its parent row, which has the alias `p`.
     fn join_condition(&self, relation: &Relation) -> String {
         join(relation.columns.iter().zip(&relation.parent_columns), " AND ", |(own, theirs)| {
             format!("p.{} = c.{}", (self.quote)(theirs), (self.quote)(own))
@@ -69,13 +74,13 @@ impl Dialect {
     }
 
     pub(super) fn preflight(&self, plan: &Plan) -> ExportFile {
-        let counts: Vec<_> = plan.tables.iter().flat_map(|it| self.counts(it)).collect();
+        let counts: Vec<_> = plan.tables.iter().flat_map(|table| self.counts(table)).collect();
         let purpose = "Counts all rows, and those that do not fit the design. Scans every table.";
-        (self.file)(&format!("preflight{}.sql", self.suffix), purpose, &counts)
+        self.script("preflight", purpose, &counts)
     }
 
     /// Queries that count a table's rows, those without a shard key, and those that would violate
-    /// each optional foreign key.
+    /// each foreign key that the plan only suggests.
     fn counts(&self, table: &PlannedTable) -> Vec<String> {
         let count = |subject: &str, filter: &str| {
             // The dialects disagree on backslashes in literals.
@@ -87,7 +92,7 @@ impl Dialect {
             )
         };
         let any_null = |columns: &[String]| {
-            join(columns, " OR ", |it| format!("c.{} IS NULL", (self.quote)(it)))
+            join(columns, " OR ", |column| format!("c.{} IS NULL", (self.quote)(column)))
         };
         let mut counts = vec![count("rows", "")];
         if table.is_sharded() {

@@ -10,12 +10,27 @@ use crate::quote::{identifier, identifiers, join, postgres_literal, shell};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, ExportFile, Kind, Target};
 
+/// Runs psql quietly, without the user's `.psqlrc`, and stops at the first error.
 pub(crate) const PSQL: &str = "psql -Xq -v ON_ERROR_STOP=1";
 
 /// A table of the target, with the FROM clause of its rows in the source.
 pub(crate) struct Rows<'a> {
     pub table: &'a PlannedTable,
     from: String,
+}
+
+/// Two shell commands, of which the first reads from the source and the second writes its output to
+/// the target.
+pub(crate) struct Pipeline {
+    pub read: String,
+    pub write: String,
+}
+
+/// A field of the JSON object that is printed for each row.
+pub(crate) struct JsonField {
+    pub name: String,
+    /// A SQL expression that the source evaluates to JSON.
+    pub value: String,
 }
 
 /// The tables to copy. These include the lookup tables, unless the target fills them on insert.
@@ -40,30 +55,30 @@ pub(crate) fn all_rows(plan: &Plan) -> Vec<Rows<'_>> {
 }
 
 impl Rows<'_> {
-    /// Prints one value for each row.
+    /// A command that prints the value of `expression` for each row.
     fn select(&self, expression: &str) -> String {
         read_source(&format!("SELECT {expression} FROM {}", self.from))
     }
 
-    /// Prints each row as a JSON object of the given names and JSON expressions, except the NULLs.
-    pub(crate) fn as_json(&self, fields: impl Iterator<Item = (String, String)>) -> String {
-        let fields = join(fields, ", ", |(name, value)| {
-            format!(
-                "{} || ({value})::text",
-                postgres_literal(&format!("{}:", serde_json::json!(name)))
-            )
+    /// A command that prints each row as a JSON object. Fields whose value is NULL are left out.
+    pub(crate) fn as_json(&self, fields: impl Iterator<Item = JsonField>) -> String {
+        let fields = join(fields, ", ", |JsonField { name, value }| {
+            let label = postgres_literal(&format!("{}:", serde_json::json!(name)));
+            format!("{label} || ({value})::text")
         });
+        // A NULL value makes its whole element NULL, which `array_to_string` skips.
         self.select(&format!("'{{' || array_to_string(ARRAY[{fields}]::text[], ',') || '}}'"))
     }
 
-    /// Prints each row as an INSERT. `value` gives an expression for a column's literal.
+    /// A command that prints each row as an INSERT into the table `into`. In the target's dialect,
+    /// `quote` quotes a name and `value` gives an expression for a column's literal.
     pub(crate) fn as_inserts(
         &self,
         into: &str,
         quote: fn(&str) -> String,
         value: fn(&Column) -> String,
     ) -> String {
-        let columns = join(&self.table.columns, ", ", |it| quote(&it.name));
+        let columns = join(&self.table.columns, ", ", |column| quote(&column.name));
         let head = postgres_literal(&format!("INSERT INTO {into} ({columns}) VALUES ("));
         let values = join(&self.table.columns, ", ", value);
         self.select(&format!(
@@ -72,6 +87,7 @@ impl Rows<'_> {
     }
 }
 
+/// A call of the shell function that `script` defines, which runs a query on the source.
 fn read_source(query: &str) -> String {
     format!("read_source {}", shell(query))
 }
@@ -93,7 +109,7 @@ pub(crate) fn as_milliseconds(column: &Column) -> String {
     format!("floor(extract(epoch FROM {}) * 1000)::bigint::text", identifier(&column.name))
 }
 
-/// An expression that turns text into a string literal.
+/// An expression that turns text into a string literal. `chr(39)` is the apostrophe.
 pub(crate) fn as_literal(text: &str) -> String {
     format!("chr(39) || replace({text}, chr(39), repeat(chr(39), 2)) || chr(39)")
 }
@@ -103,13 +119,12 @@ pub(crate) fn tagged(tag: &str, value: &str) -> String {
     format!(r#"'{{"{tag}":' || to_json({value})::text || '}}'"#)
 }
 
-/// The file `copy-data.sh`. Each of `pipelines` is a reading command and the writing command that
-/// receives its output.
-pub(crate) fn script(pipelines: impl Iterator<Item = (String, String)>) -> ExportFile {
+/// The file `copy-data.sh`, which runs the pipelines one after another.
+pub(crate) fn script(pipelines: impl Iterator<Item = Pipeline>) -> ExportFile {
     let commands = format!(
         "export PGTZ=UTC PGDATESTYLE=ISO PGCLIENTENCODING=UTF8\n\
          read_source() {{ {PSQL} -At -v FETCH_COUNT=10000 -d \"$SOURCE\" -f - <<< \"$1\"; }}\n\n{}",
-        join(pipelines, "\n\n", |(read, write)| format!("{read} |\n    {write}"))
+        join(pipelines, "\n\n", |Pipeline { read, write }| format!("{read} |\n    {write}"))
     );
     shell_file(
         "copy-data.sh",
@@ -120,17 +135,19 @@ pub(crate) fn script(pipelines: impl Iterator<Item = (String, String)>) -> Expor
 
 /// Copies rows and sequence positions to a target that speaks PostgreSQL's protocol.
 pub(crate) fn to_postgres(plan: &Plan) -> ExportFile {
+    // Prints one `setval` statement for each sequence of the source, for the target to run.
     const SEQUENCES: &str = "SELECT format('SELECT setval(to_regclass(%L), %s);', \
         quote_ident(sequencename), last_value) FROM pg_sequences WHERE last_value IS NOT NULL";
     let target = format!("{PSQL} -d \"$TARGET\"");
-    let tables = all_rows(plan).into_iter().filter(|it| !it.table.columns.is_empty());
+    let tables = all_rows(plan).into_iter().filter(|rows| !rows.table.columns.is_empty());
     let tables = tables.map(|Rows { table, from }| {
-        let columns = identifiers(table.writable_columns().map(|it| &it.name));
+        let columns = identifiers(table.writable_columns().map(|column| &column.name));
         let write = format!("COPY {} ({columns}) FROM STDIN", identifier(&table.name));
         let read = format!("COPY (SELECT {columns} FROM {from}) TO STDOUT");
-        (read_source(&read), format!("{target} -c {}", shell(&write)))
+        Pipeline { read: read_source(&read), write: format!("{target} -c {}", shell(&write)) }
     });
-    script(tables.chain([(read_source(SEQUENCES), target.clone())]))
+    let sequences = Pipeline { read: read_source(SEQUENCES), write: target.clone() };
+    script(tables.chain([sequences]))
 }
 
 /// A command that runs a file on the target.

@@ -2,7 +2,7 @@
 //! and a shell script that pipes the source's rows into mongoimport.
 
 use super::{commands_of, name};
-use crate::migration::transfer::{self, as_milliseconds, as_text, tagged};
+use crate::migration::transfer::{self, JsonField, Pipeline, as_milliseconds, as_text, tagged};
 use crate::migration::{Deployment, file};
 use crate::plan::Plan;
 use crate::quote::{identifier, join, shell};
@@ -29,15 +29,19 @@ const DIFFERENCES: &[&str] = &[
 ];
 
 pub(crate) fn deployment(plan: &Plan) -> Deployment {
-    let calls = join(commands_of(plan, DATABASE), "", |it| {
-        format!("db.getSiblingDB({}).runCommand({});\n", json!(it.database), it.json)
+    let calls = join(commands_of(plan, DATABASE), "", |command| {
+        format!("db.getSiblingDB({}).runCommand({});\n", json!(command.database), command.json)
     });
     let pipelines = transfer::all_rows(plan).into_iter().map(|rows| {
-        let fields = rows.table.columns.iter().map(|it| (name(&it.name), extended_json(it)));
+        let fields = rows
+            .table
+            .columns
+            .iter()
+            .map(|column| JsonField { name: name(&column.name), value: extended_json(column) });
         let collection = shell(&name(&rows.table.name));
         let import =
             format!("mongoimport --uri \"$TARGET\" --db {DATABASE} --collection={collection}");
-        (rows.as_json(fields), import)
+        Pipeline { read: rows.as_json(fields), write: import }
     });
     Deployment {
         files: vec![

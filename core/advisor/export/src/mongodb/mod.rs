@@ -14,9 +14,14 @@ use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 use serde_json::json;
 use shardlab_advisor_model::{Design, Index, Schema, Target};
 
+/// Leaves room for the database's name within MongoDB's limit on a sharded namespace.
 const MAX_NAME_BYTES: usize = 120;
 
-/// A command for mongos.
+// The index types of a field in a key pattern, as JSON.
+const HASHED: &str = r#""hashed""#;
+const ASCENDING: &str = "1";
+
+/// A command for mongos, the router of a sharded MongoDB cluster.
 #[derive(Clone, Debug)]
 pub struct Command {
     pub database: String,
@@ -31,7 +36,7 @@ pub fn name(original: &str) -> String {
     if original == "__proto__" {
         return "__proto__field".into();
     }
-    restricted(original, MAX_NAME_BYTES, |c| !c.is_control() && !"$.".contains(c))
+    restricted(original, MAX_NAME_BYTES, |symbol| !symbol.is_control() && !"$.".contains(symbol))
 }
 
 /// The commands that create, shard and index the collections in `database`. `schema` is the
@@ -49,12 +54,13 @@ fn commands_of(plan: &Plan, database: &str) -> Vec<Command> {
         let collection = json!(name(&table.name));
         commands.push(if table.is_sharded() {
             let namespace = json!(format!("{database}.{}", name(&table.name)));
-            let key = key_pattern(table.key(), r#""hashed""#);
+            let key = key_pattern(table.key(), HASHED);
             admin(format!(r#"{{"shardCollection": {namespace}, "key": {key}}}"#))
         } else {
             local(format!(r#"{{"create": {collection}}}"#))
         });
-        let indexes = join(distinct_indexes(table), ", ", |it| index(table, it));
+        let indexes =
+            join(distinct_indexes(table), ", ", |index| index_specification(table, index));
         if !indexes.is_empty() {
             commands.push(local(format!(
                 r#"{{"createIndexes": {collection}, "indexes": [{indexes}]}}"#
@@ -67,15 +73,16 @@ fn commands_of(plan: &Plan, database: &str) -> Vec<Command> {
 /// A key pattern in which the first field has the index type `first`, and the others ascend.
 fn key_pattern(columns: &[String], first: &str) -> String {
     let fields = join(columns.iter().enumerate(), ", ", |(position, column)| {
-        format!("{}: {}", json!(name(column)), if position == 0 { first } else { "1" })
+        format!("{}: {}", json!(name(column)), if position == 0 { first } else { ASCENDING })
     });
     format!("{{{fields}}}")
 }
 
-/// MongoDB refuses a second index on the same fields, and always has one on `_id`.
+/// One index for each list of fields, preferring a unique one. MongoDB refuses a second index on
+/// the same fields, and always has one on `_id`.
 fn distinct_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
     let mut distinct = BTreeMap::new();
-    for index in table.indexes.iter().filter(|it| it.columns != ["_id"]) {
+    for index in table.indexes.iter().filter(|index| index.columns != ["_id"]) {
         if index.is_unique || !distinct.contains_key(&index.columns) {
             distinct.insert(&index.columns, index);
         }
@@ -83,16 +90,22 @@ fn distinct_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
     distinct.into_values()
 }
 
-/// A unique index leaves out nulls, which MongoDB, unlike SQL, treats as equal.
-fn index(table: &PlannedTable, index: &Index) -> String {
+/// An entry of `createIndexes`. A unique index leaves out nulls, which MongoDB, unlike SQL, treats
+/// as equal.
+fn index_specification(table: &PlannedTable, index: &Index) -> String {
+    // A partial index cannot test for "not null", so this lists the other types instead.
     const NOT_NULL: &str =
         r#"{"$type": ["number", "string", "bool", "date", "binData", "object"]}"#;
-    let mut fields =
-        format!(r#""key": {}, "name": {}"#, key_pattern(&index.columns, "1"), json!(index.name));
+    let mut fields = format!(
+        r#""key": {}, "name": {}"#,
+        key_pattern(&index.columns, ASCENDING),
+        json!(index.name)
+    );
     if index.is_unique {
         fields += r#", "unique": true"#;
-        let nullable = table.columns_named(&index.columns).filter(|it| !it.not_null);
-        let filter = join(nullable, ", ", |it| format!("{}: {NOT_NULL}", json!(name(&it.name))));
+        let nullable = table.columns_named(&index.columns).filter(|column| !column.not_null);
+        let filter =
+            join(nullable, ", ", |column| format!("{}: {NOT_NULL}", json!(name(&column.name))));
         if !filter.is_empty() {
             fields += &format!(r#", "partialFilterExpression": {{{filter}}}"#);
         }

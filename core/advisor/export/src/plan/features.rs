@@ -4,14 +4,15 @@
 //! the application. Outside PostgreSQL's dialect, CHECK constraints and the defaults that cannot be
 //! translated are dropped. For Vitess, long key columns are shortened to fit an InnoDB index.
 
-use super::{Names, PlannedTable, is_relational, speaks_postgres};
+use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
 use crate::mysql;
+use crate::quote::join;
 use crate::types::base_name;
-use alloc::{format, vec::Vec};
+use alloc::{collections::BTreeMap, format, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
 
 pub(super) fn repair(table: &mut PlannedTable, target: Target, names: &mut Names) {
-    let serials: Vec<_> = table.columns.iter().filter(|it| it.is_serial).cloned().collect();
+    let serials: Vec<_> = table.columns.iter().filter(|column| column.is_serial).cloned().collect();
     for column in &serials {
         repair_sequence(table, column, target, names);
     }
@@ -23,6 +24,7 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target, names: &mut Names
     }
 }
 
+/// Gives a serial column a sequence if the target has one for it, and reports any restriction.
 fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, names: &mut Names) {
     const GENERATE: &str = "Generate the values in the application, for example as Snowflake IDs. \
                             They are no longer consecutive.";
@@ -53,6 +55,8 @@ fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, na
     table.sequences.insert(column.name.clone(), name);
 }
 
+/// Reports the checks, generated columns and defaults that a target without PostgreSQL's
+/// expressions loses.
 fn drop_expressions(table: &mut PlannedTable, target: Target) {
     let reason = if target == Target::Vitess {
         "The export does not translate this expression to MySQL."
@@ -69,7 +73,7 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
     let mut computed = Vec::new();
     for column in &mut table.columns {
         let is_translated = target == Target::Vitess && mysql::default(column).is_some();
-        let has_default = column.default.as_ref().is_some_and(|it| !it.starts_with("NULL"));
+        let has_default = column.default.as_ref().is_some_and(|sql| !sql.starts_with("NULL"));
         if column.generated.take().is_some() || (has_default && !is_translated) {
             computed.push(column.name.clone());
         }
@@ -80,27 +84,32 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
     }
 }
 
-/// Bounds the columns of every key that a prefix index cannot serve.
+/// Shortens the columns of unique keys, foreign keys and lookup tables until each key fits an
+/// InnoDB index. Other indexes need no repair, because they can cover a prefix of each value.
 fn limit_key_lengths(table: &mut PlannedTable) {
-    let unique = table.indexes.iter().filter(|it| it.is_unique && it.predicate.is_none());
-    let mut keys: Vec<_> = unique.map(|it| it.columns.clone()).collect();
-    keys.extend(table.foreign_keys.iter().map(|it| it.columns.clone()));
-    let indexed = table.design.global_indexes.chunks(1);
-    keys.extend(indexed.map(|it| super::prefixed(it, table.primary_key())));
-    let mut shortened = alloc::collections::BTreeMap::new();
+    let unique = table.indexes.iter().filter(|index| index.is_unique && index.predicate.is_none());
+    let mut keys: Vec<_> = unique.map(|index| index.columns.clone()).collect();
+    keys.extend(table.foreign_keys.iter().map(|relation| relation.columns.clone()));
+    for indexed in &table.design.global_indexes {
+        keys.push(prefixed(core::slice::from_ref(indexed), table.primary_key()));
+    }
+    let mut shortened = BTreeMap::new();
     for key in keys {
-        let key = super::prefixed(table.key(), &key);
+        // Later repairs may add the shard key, so it must fit as well.
+        let key = prefixed(table.key(), &key);
         let limit = mysql::key_part_limit(table.columns_named(&key));
-        let is_long = |it: &&mut Column| key.contains(&it.name) && mysql::length(it) > Some(limit);
+        let is_long = |column: &&mut Column| {
+            key.contains(&column.name) && mysql::is_longer_than(column, limit)
+        };
         for column in table.columns.iter_mut().filter(is_long) {
+            // For bytes, only the length matters: `mysql::column_type` chooses the type by kind.
             column.sql_type = format!("varchar({limit})");
             column.kind = if column.kind == Kind::Bytes { Kind::Bytes } else { Kind::Text };
             shortened.insert(column.name.clone(), limit);
         }
     }
     if !shortened.is_empty() {
-        let limits =
-            crate::quote::join(shortened, ", ", |(name, limit)| format!("{name} to {limit}"));
+        let limits = join(shortened, ", ", |(name, limit)| format!("{name} to {limit}"));
         table.refuse(
             "Length of key columns",
             "InnoDB limits an index key to 3,072 bytes.",

@@ -14,7 +14,7 @@
 use super::{Plan, PlannedTable, is_relational};
 use crate::types::base_name;
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
-use shardlab_advisor_model::{Kind, Relation, Target};
+use shardlab_advisor_model::{Column, Kind, Relation, Target};
 
 /// The treatment of one foreign key on the target.
 enum Decision {
@@ -35,17 +35,19 @@ const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The chan
 
 pub(super) fn repair(plan: &mut Plan) {
     let positions: BTreeMap<String, usize> =
-        plan.tables.iter().enumerate().map(|(at, it)| (it.name.clone(), at)).collect();
-    for at in 0..plan.tables.len() {
-        for relation in core::mem::take(&mut plan.tables[at].foreign_keys) {
-            let parent = positions.get(&relation.parent).map(|it| &plan.tables[*it]);
-            let decision = parent
-                .map_or(Decision::Drop("The parent is not in the schema."), |parent| {
-                    decide(&plan.tables[at], parent, &relation, plan.target)
-                });
+        plan.tables.iter().map(|table| table.name.clone()).zip(0..).collect();
+    for position in 0..plan.tables.len() {
+        for relation in core::mem::take(&mut plan.tables[position].foreign_keys) {
+            let child = &plan.tables[position];
+            let parent = positions.get(&relation.parent).map(|found| &plan.tables[*found]);
+            let decision = match parent {
+                Some(parent) => decide(child, parent, &relation, plan.target),
+                None => Decision::Drop("The parent is not in the schema."),
+            };
+            // Citus calls an unsharded table local.
             let is_reference_to_local =
-                plan.tables[at].is_reference() && parent.is_some_and(|it| !it.is_reference());
-            let table = &mut plan.tables[at];
+                child.is_reference() && parent.is_some_and(|parent| !parent.is_reference());
+            let table = &mut plan.tables[position];
             if let Some(mut kept) = apply(table, relation, decision) {
                 repair_actions(table, &mut kept, is_reference_to_local, plan.target);
                 if plan.target == Target::Vitess {
@@ -69,32 +71,46 @@ fn decide(
     if !parent.is_unique(&relation.parent_columns) {
         return Decision::Drop("The referenced columns have no unique constraint.");
     }
-    let types = |table: &PlannedTable, columns: &[String]| -> Vec<_> {
-        table
-            .columns_named(columns)
-            .map(|it| (it.kind, (it.kind == Kind::Integer).then(|| base_name(&it.sql_type))))
-            .collect()
-    };
-    if target == Target::Vitess
-        && types(table, &relation.columns) != types(parent, &relation.parent_columns)
-    {
+    if target == Target::Vitess && !has_matching_types(table, parent, relation) {
         return Decision::Drop("MySQL needs the same column types on both sides.");
     }
-    match (target, table.is_sharded(), parent.is_sharded()) {
-        (Target::CockroachDb, ..) => Decision::Keep,
-        (_, true, true) => decide_sharded(table, parent, relation),
-        (_, false, true) => Decision::Drop("The parent is sharded and this table is not."),
-        (Target::Vitess, true, _) if parent.is_reference() => {
-            Decision::Drop("Vitess updates the copies of a reference table asynchronously.")
-        }
-        _ if parent.is_reference() => Decision::Keep,
-        _ if table.is_sharded() || (target == Target::Postgres && table.is_reference()) => {
-            Decision::Drop("The parent is on one server, and this table is on all of them.")
-        }
-        _ => Decision::Keep,
+    if target == Target::CockroachDb {
+        return Decision::Keep;
     }
+    if parent.is_sharded() {
+        return if table.is_sharded() {
+            decide_sharded(table, parent, relation)
+        } else {
+            Decision::Drop("The parent is sharded and this table is not.")
+        };
+    }
+    if parent.is_reference() {
+        return if target == Target::Vitess && table.is_sharded() {
+            Decision::Drop("Vitess updates the copies of a reference table asynchronously.")
+        } else {
+            Decision::Keep
+        };
+    }
+    // The parent is unsharded. Citus and Vitess also keep a reference table on the parent's server
+    // and write it there, whereas postgres_fdw writes it on the coordinator.
+    if table.is_sharded() || (target == Target::Postgres && table.is_reference()) {
+        return Decision::Drop("The parent is on one server, and this table is on all of them.");
+    }
+    Decision::Keep
 }
 
+/// Whether the columns on both sides are of the same kinds, and integers also of the same widths.
+fn has_matching_types(table: &PlannedTable, parent: &PlannedTable, relation: &Relation) -> bool {
+    let comparable_type = |column: &Column| {
+        let integer_type = (column.kind == Kind::Integer).then(|| base_name(&column.sql_type));
+        (column.kind, integer_type)
+    };
+    let own = table.columns_named(&relation.columns).map(comparable_type);
+    let theirs = parent.columns_named(&relation.parent_columns).map(comparable_type);
+    own.eq(theirs)
+}
+
+/// Decides on a foreign key between two sharded tables.
 fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relation) -> Decision {
     const ELSEWHERE: Decision = Decision::Drop("The referenced row may be on another shard.");
     if table.design.group != parent.design.group || table.key().len() != parent.key().len() {
@@ -104,8 +120,8 @@ fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relati
     // absent from both of its sides, in which case the pair is prepended.
     let mut widened = relation.clone();
     for (own, theirs) in table.key().iter().zip(parent.key()).rev() {
-        let position = relation.columns.iter().position(|it| it == own);
-        if position != relation.parent_columns.iter().position(|it| it == theirs) {
+        let position = relation.columns.iter().position(|column| column == own);
+        if position != relation.parent_columns.iter().position(|column| column == theirs) {
             return ELSEWHERE;
         }
         if position.is_none() {
@@ -113,10 +129,14 @@ fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relati
             widened.parent_columns.insert(0, theirs.clone());
         }
     }
-    let is_source = |it: &Relation| it.parent == relation.parent && it.columns == relation.columns;
+    let is_backfill_path = table
+        .design
+        .backfill
+        .as_ref()
+        .is_some_and(|path| path.parent == relation.parent && path.columns == relation.columns);
     if widened == *relation {
         Decision::Keep
-    } else if table.design.backfill.as_ref().is_some_and(is_source) {
+    } else if is_backfill_path {
         Decision::Widen(widened)
     } else {
         Decision::Suggest(widened)
@@ -131,7 +151,7 @@ fn describe(relation: &Relation) -> String {
 /// Records the repair that a decision implies, and returns the foreign key that remains.
 fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Option<Relation> {
     let constraint = describe(&relation);
-    let actions = join_actions(&relation, &WRITING_ACTIONS);
+    let actions = present_clauses(&relation, &WRITING_ACTIONS);
     let duty = if actions.is_empty() { actions } else { format!(" and perform {actions}") };
     let dropped = format!("Drop it. The application must prevent orphans{duty}.");
     match decision {
@@ -167,9 +187,10 @@ const WRITING_ACTIONS: [&str; 6] = [
     "ON UPDATE SET DEFAULT",
 ];
 
-fn join_actions(relation: &Relation, among: &[&str]) -> String {
+/// Those of the clauses `among` that the foreign key has, separated by spaces.
+fn present_clauses(relation: &Relation, among: &[&str]) -> String {
     let present: Vec<_> =
-        among.iter().copied().filter(|it| relation.actions.contains(it)).collect();
+        among.iter().copied().filter(|clause| relation.actions.contains(clause)).collect();
     present.join(" ")
 }
 
@@ -181,21 +202,27 @@ fn repair_actions(
     target: Target,
 ) {
     let has_lookups = !table.design.global_indexes.is_empty();
-    let has_key = table.key().iter().any(|it| relation.columns.contains(it));
-    // `allowed` counts the leading `WRITING_ACTIONS` that may stay: none, or ON DELETE CASCADE.
-    let (allowed, reason) = match target {
+    let includes_shard_key = table.key().iter().any(|column| relation.columns.contains(column));
+    let all_actions = &WRITING_ACTIONS[..];
+    let column_changing_actions = &WRITING_ACTIONS[1..];
+    let (refused, reason) = match target {
         Target::CockroachDb => return,
         Target::Citus if is_reference_to_local => {
-            (0, "Citus does not cascade from a local to a reference table.")
+            (all_actions, "Citus does not cascade from a local to a reference table.")
         }
         Target::Vitess if table.is_reference() => {
-            (0, "Cascades are not in the binary log that feeds the copies.")
+            (all_actions, "Cascades are not in the binary log that feeds the copies.")
         }
-        _ if has_lookups => (0, "A cascade on a shard would bypass the table's global indexes."),
-        _ if has_key => (1, "The action could change the shard key without moving the row."),
+        _ if has_lookups => {
+            (all_actions, "A cascade on a shard would bypass the table's global indexes.")
+        }
+        _ if includes_shard_key => (
+            column_changing_actions,
+            "The action could change the shard key without moving the row.",
+        ),
         _ => return,
     };
-    refuse_clauses(table, relation, &WRITING_ACTIONS[allowed..], reason, WITHOUT_ACTION);
+    refuse_clauses(table, relation, refused, reason, WITHOUT_ACTION);
 }
 
 /// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
@@ -231,7 +258,7 @@ fn refuse_clauses(
     reason: &str,
     repair: &str,
 ) {
-    let lost = join_actions(relation, clauses);
+    let lost = present_clauses(relation, clauses);
     if lost.is_empty() {
         return;
     }

@@ -15,7 +15,7 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
 
 pub(super) fn repair(plan: &mut Plan) {
-    for table in plan.tables.iter_mut().filter(|it| it.is_sharded()) {
+    for table in plan.tables.iter_mut().filter(|table| table.is_sharded()) {
         repair_composite(table, plan.target);
         repair_nullable(table, plan.target);
         repair_generated(table, plan.target);
@@ -32,10 +32,13 @@ pub(super) fn repair(plan: &mut Plan) {
     }
 }
 
+/// Records a repair of the table's shard key.
 fn refuse_key(table: &mut PlannedTable, reason: &str, repair: &str) {
     table.refuse(&format!("Shard key ({})", table.key().join(", ")), reason, repair);
 }
 
+/// Handles a key of several columns. Only Citus needs a shorter key. The others accept it, but use
+/// it in a way that the user should know about.
 fn repair_composite(table: &mut PlannedTable, target: Target) {
     let [first, _, ..] = table.key() else { return };
     let repair = format!(
@@ -72,10 +75,16 @@ fn repair_nullable(table: &mut PlannedTable, target: Target) {
     }
 }
 
+/// Turns the generated columns of a key into ordinary ones, for the targets that require it.
 fn repair_generated(table: &mut PlannedTable, target: Target) {
-    if matches!(target, Target::Postgres | Target::Citus)
-        && table.key_columns_mut().filter_map(|it| it.generated.take()).count() > 0
-    {
+    if !matches!(target, Target::Postgres | Target::Citus) {
+        return;
+    }
+    let mut had_generated = false;
+    for column in table.key_columns_mut() {
+        had_generated |= column.generated.take().is_some();
+    }
+    if had_generated {
         refuse_key(
             table,
             "A generated column is computed after the row is routed.",
@@ -95,8 +104,9 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
         }
     };
     if table.columns_named(table.key()).any(is_refused) {
-        for column in table.key_columns_mut().filter(|it| is_refused(it)) {
-            (column.sql_type, column.kind) = ("text".into(), Kind::Text);
+        for column in table.key_columns_mut().filter(|column| is_refused(column)) {
+            column.sql_type = "text".into();
+            column.kind = Kind::Text;
         }
         refuse_key(
             table,
@@ -109,15 +119,21 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
 /// Replaces each enum that is hashed with a domain over text, since an enum's hash differs between
 /// servers. The domain has the same name, which keeps casts, defaults and foreign keys valid.
 fn replace_enums(plan: &mut Plan) {
-    let types: BTreeSet<_> =
-        plan.prerequisites.iter().filter_map(|it| defined_by(it, "create type")).collect();
-    let is_enum = |it: &&Column| it.kind == Kind::Enum && types.contains(&base_name(&it.sql_type));
+    let types: BTreeSet<_> = plan
+        .prerequisites
+        .iter()
+        .filter_map(|statement| defined_by(statement, "create type"))
+        .collect();
+    let is_enum = |column: &&Column| {
+        column.kind == Kind::Enum && types.contains(&base_name(&column.sql_type))
+    };
     let mut domains = BTreeMap::new();
     for table in &mut plan.tables {
+        // A lookup table is sharded by its indexed column, so that column is hashed too.
         let hashed = [table.key(), &table.design.global_indexes].concat();
         let enums: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
         for Column { name, sql_type, enum_labels, .. } in enums {
-            let labels = join(&enum_labels, ", ", |it| postgres_literal(it));
+            let labels = join(&enum_labels, ", ", |label| postgres_literal(label));
             let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");
             domains.insert(base_name(&sql_type), domain);
             table.refuse(
@@ -128,8 +144,8 @@ fn replace_enums(plan: &mut Plan) {
         }
     }
     for statement in &mut plan.prerequisites {
-        if let Some(domain) =
-            defined_by(statement, "create type").and_then(|it| domains.remove(&it))
+        if let Some(name) = defined_by(statement, "create type")
+            && let Some(domain) = domains.remove(&name)
         {
             *statement = domain;
         }
@@ -147,17 +163,18 @@ fn hash_family(table: &PlannedTable) -> String {
 /// Moves a table out of its co-location group if its key hashes differently from that of the
 /// group's first table.
 fn split_groups(plan: &mut Plan) {
+    // For each group, the family and the name of its first table.
     let mut families = BTreeMap::new();
-    for table in plan.tables.iter_mut().filter(|it| it.is_sharded()) {
+    for table in plan.tables.iter_mut().filter(|table| table.is_sharded()) {
         let family = hash_family(table);
-        let (expected, first) = families
+        let (expected, first_table) = families
             .entry(table.design.group.clone())
             .or_insert_with(|| (family.clone(), table.name.clone()));
         if family != *expected {
             table.design.group += &format!(" ({family})");
             refuse_key(
                 table,
-                &format!("Its type hashes differently from the key of {first}."),
+                &format!("Its type hashes differently from the key of {first_table}."),
                 "Distribute the table separately. Joins cross shards until the types agree.",
             );
         }
@@ -166,12 +183,16 @@ fn split_groups(plan: &mut Plan) {
 
 /// Widens the key types of each group in which they differ, as Citus requires for co-location.
 fn unify_types(plan: &mut Plan) {
-    let mut types: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut types_by_group: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for table in &plan.tables {
-        let names = table.columns_named(table.key()).map(|it| base_name(&it.sql_type));
-        types.entry(table.design.group.clone()).or_default().extend(names);
+        let names = table.columns_named(table.key()).map(|column| base_name(&column.sql_type));
+        types_by_group.entry(table.design.group.clone()).or_default().extend(names);
     }
-    for table in plan.tables.iter_mut().filter(|it| types[&it.design.group].len() > 1) {
+    for table in &mut plan.tables {
+        if types_by_group[&table.design.group].len() <= 1 {
+            continue;
+        }
+        // `repair_composite` has left one key column.
         let Some(column) = table.key_columns_mut().next() else { continue };
         let wide = widest(column.kind);
         if base_name(&column.sql_type) != wide {
@@ -187,14 +208,13 @@ fn unify_types(plan: &mut Plan) {
 
 /// Replaces domains with built-in types, for CockroachDB.
 fn replace_domains(plan: &mut Plan) {
-    let domain = |statement: &String| defined_by(statement, "create domain");
-    let domains: BTreeSet<_> = plan.prerequisites.iter().filter_map(domain).collect();
-    plan.prerequisites.retain(|it| domain(it).is_none());
+    let domain_name = |statement: &String| defined_by(statement, "create domain");
+    let domains: BTreeSet<_> = plan.prerequisites.iter().filter_map(domain_name).collect();
+    plan.prerequisites.retain(|statement| domain_name(statement).is_none());
+    let has_domain = |column: &&mut Column| domains.contains(&base_name(&column.sql_type));
     for table in &mut plan.tables {
         let mut changed = Vec::new();
-        for column in
-            table.columns.iter_mut().filter(|it| domains.contains(&base_name(&it.sql_type)))
-        {
+        for column in table.columns.iter_mut().filter(has_domain) {
             column.sql_type = widest(column.kind).into();
             changed.push(column.name.clone());
         }

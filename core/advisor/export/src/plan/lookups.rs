@@ -13,6 +13,7 @@ use alloc::{format, string::String, vec};
 use shardlab_advisor_model::{Column, Index, Placement, Table, TableDesign, Target};
 
 pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
+    // CockroachDB and DynamoDB have global indexes of their own.
     if matches!(target, Target::CockroachDb | Target::DynamoDb) || !owner.is_sharded() {
         return;
     }
@@ -32,7 +33,7 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
         // columns, which form a primary key only on the targets that need one.
         let is_primary = is_unique || matches!(target, Target::Cassandra | Target::Vitess);
         let length = if is_unique { 1 } else { table.columns.len() };
-        let columns = table.columns.iter().take(length).map(|it| it.name.clone()).collect();
+        let columns = table.columns.iter().take(length).map(|field| field.name.clone()).collect();
         table.indexes.push(Index {
             columns,
             is_primary,
@@ -43,15 +44,17 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
     }
 }
 
+/// The lookup table for `column`, without its index. Its values are copies, so it has no defaults.
 fn lookup_table(owner: &PlannedTable, name: String, column: &str) -> PlannedTable {
     let key = vec![String::from(column)];
-    let columns = prefixed(&key, &prefixed(owner.key(), owner.primary_key()));
-    let columns = owner.columns_named(&columns).map(|it| Column {
-        not_null: it.not_null || it.name == column,
+    let row_address = prefixed(owner.key(), owner.primary_key());
+    let names = prefixed(&key, &row_address);
+    let columns = owner.columns_named(&names).map(|original| Column {
+        not_null: original.not_null || original.name == column,
         default: None,
         generated: None,
         is_serial: false,
-        ..it.clone()
+        ..original.clone()
     });
     PlannedTable {
         definition: Table { name, columns: columns.collect(), ..Table::default() },

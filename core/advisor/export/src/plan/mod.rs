@@ -40,17 +40,19 @@ pub(crate) struct Plan {
     refused_everywhere: Option<RefusedConstraint>,
 }
 
-/// A table as the target stores it.
+/// A table as the target stores it. It dereferences to its definition.
 #[derive(Default)]
 pub(crate) struct PlannedTable {
     pub definition: Table,
     pub design: TableDesign,
+    /// The lookup tables that implement this table's global indexes.
     pub lookups: Vec<Lookup>,
     /// Sequence names by column.
     pub sequences: BTreeMap<String, String>,
     /// A column added for lack of a primary key.
     pub surrogate_key: Option<String>,
-    /// Foreign keys widened by the shard key that hold only if related rows share that key.
+    /// Foreign keys that are suggested to the user instead of being exported. They include the
+    /// shard key, and so hold only if related rows share that key.
     pub optional_foreign_keys: Vec<Relation>,
     /// The repairs that were applied to this table.
     pub refused: Vec<RefusedConstraint>,
@@ -60,8 +62,16 @@ pub(crate) struct PlannedTable {
 pub(crate) struct Lookup {
     pub column: String,
     pub is_unique: bool,
-    /// The indexed column, then the owner's shard key and primary key.
+    /// Has the indexed column, followed by the shard key and primary key of the indexed table.
     pub table: PlannedTable,
+}
+
+/// A primary key, divided as Cassandra and DynamoDB divide it.
+pub(crate) struct SplitKey<'a> {
+    /// The leading columns, which decide where a row is stored.
+    pub partition: &'a [String],
+    /// The other columns, which order the rows of a partition.
+    pub sort: &'a [String],
 }
 
 impl Plan {
@@ -70,7 +80,7 @@ impl Plan {
         // The other targets get no views in any case.
         source.omitted.retain(|omission| speaks_postgres(target) || omission.table != VIEWS);
         let Schema { prerequisites, tables, views, .. } = source.clone();
-        let mut names = Names(tables.iter().map(|it| it.name.to_lowercase()).collect());
+        let mut names = Names::new(tables.iter().map(|table| &table.name));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables
             .map(|(definition, design)| PlannedTable { definition, design, ..Default::default() })
@@ -106,9 +116,10 @@ impl Plan {
 
     /// Each table, followed by its lookup tables.
     pub(crate) fn with_lookups(&self) -> impl Iterator<Item = &PlannedTable> {
-        self.tables
-            .iter()
-            .flat_map(|table| [table].into_iter().chain(table.lookups.iter().map(|it| &it.table)))
+        self.tables.iter().flat_map(|table| {
+            let lookup_tables = table.lookups.iter().map(|lookup| &lookup.table);
+            [table].into_iter().chain(lookup_tables)
+        })
     }
 
     /// Every omission and repair, as the report and the runbook list them.
@@ -141,22 +152,26 @@ impl PlannedTable {
 
     /// The columns that an INSERT can set.
     pub(crate) fn writable_columns(&self) -> impl Iterator<Item = &Column> {
-        self.columns.iter().filter(|it| it.generated.is_none())
+        self.columns.iter().filter(|column| column.generated.is_none())
     }
 
     /// Whether any of `columns` may be NULL.
     pub(crate) fn is_nullable(&self, columns: &[String]) -> bool {
-        self.columns_named(columns).any(|it| !it.not_null && !self.primary_key().contains(&it.name))
+        self.columns_named(columns)
+            .any(|column| !column.not_null && !self.primary_key().contains(&column.name))
     }
 
-    /// The partition key and the rest of the primary key, for targets that partition every table.
-    pub(crate) fn partition_and_sort_key(&self) -> (&[String], &[String]) {
+    /// Divides the primary key after the shard key, which the repairs have made its prefix. A table
+    /// without a shard key is partitioned by its first key column.
+    pub(crate) fn split_primary_key(&self) -> SplitKey<'_> {
         let primary = self.primary_key();
-        primary.split_at(self.key().len().max(1).min(primary.len()))
+        let partition_columns = self.key().len().max(1).min(primary.len());
+        let (partition, sort) = primary.split_at(partition_columns);
+        SplitKey { partition, sort }
     }
 
     fn key_columns_mut(&mut self) -> impl Iterator<Item = &mut Column> {
-        self.definition.columns.iter_mut().filter(|it| self.design.key.contains(&it.name))
+        self.definition.columns.iter_mut().filter(|column| self.design.key.contains(&column.name))
     }
 
     fn is_unique(&self, columns: &[String]) -> bool {
@@ -165,17 +180,17 @@ impl PlannedTable {
 
     /// An unconditional unique index on exactly these columns, in any order.
     pub(crate) fn unique_index(&self, columns: &[String]) -> Option<&Index> {
-        self.indexes.iter().find(|it| {
-            it.is_unique
-                && it.predicate.is_none()
-                && contains_all(&it.columns, columns)
-                && contains_all(columns, &it.columns)
+        self.indexes.iter().find(|index| {
+            index.is_unique
+                && index.predicate.is_none()
+                && contains_all(&index.columns, columns)
+                && contains_all(columns, &index.columns)
         })
     }
 
-    /// A name that no column has.
+    /// `name`, or a similar name if a column already has it.
     pub(crate) fn unused_name(&self, name: &str) -> String {
-        Names(self.columns.iter().map(|it| it.name.to_lowercase()).collect()).allocate(name)
+        Names::new(self.columns.iter().map(|column| &column.name)).allocate(name)
     }
 
     /// Records a repair for the report. The caller makes the change itself.
@@ -199,7 +214,9 @@ impl PlannedTable {
             }
             index.name = names.allocate(&index.name);
         }
-        self.lookups.iter_mut().for_each(|it| it.table.name_indexes(names));
+        for lookup in &mut self.lookups {
+            lookup.table.name_indexes(names);
+        }
     }
 }
 
@@ -217,15 +234,22 @@ impl DerefMut for PlannedTable {
     }
 }
 
-/// The names in use, in lower case.
-struct Names(BTreeSet<String>);
+/// Hands out names that differ from all others in one namespace, even if case is ignored.
+struct Names {
+    /// In lower case.
+    taken: BTreeSet<String>,
+}
 
 impl Names {
-    /// An unused name of ASCII letters, digits and underscores.
+    fn new<'a>(taken: impl Iterator<Item = &'a String>) -> Self {
+        Self { taken: taken.map(|name| name.to_lowercase()).collect() }
+    }
+    /// Reserves a name like `wanted` that is unused and has only ASCII letters, digits and
+    /// underscores.
     fn allocate(&mut self, wanted: &str) -> String {
         let mut name = restricted(wanted, MAX_NAME_BYTES, is_word_character);
-        let mut number = self.0.len();
-        while !self.0.insert(name.to_lowercase()) {
+        let mut number = self.taken.len();
+        while !self.taken.insert(name.to_lowercase()) {
             name = restricted(&format!("{wanted}_{number}"), MAX_NAME_BYTES, is_word_character);
             number += 1;
         }
@@ -248,10 +272,10 @@ pub(crate) fn partitions_every_table(target: Target) -> bool {
 }
 
 fn contains_all(columns: &[String], wanted: &[String]) -> bool {
-    wanted.iter().all(|it| columns.contains(it))
+    wanted.iter().all(|name| columns.contains(name))
 }
 
-/// `prefix`, then the other columns.
+/// `prefix`, followed by those of `columns` that it lacks.
 fn prefixed(prefix: &[String], columns: &[String]) -> Vec<String> {
-    prefix.iter().chain(columns.iter().filter(|it| !prefix.contains(it))).cloned().collect()
+    prefix.iter().chain(columns.iter().filter(|name| !prefix.contains(name))).cloned().collect()
 }

@@ -20,7 +20,8 @@ pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
     if !is_needed || !table.primary_key().is_empty() {
         return;
     }
-    let is_candidate = |it: &Index| it.is_unique && is_plain(it) && !table.is_nullable(&it.columns);
+    let is_candidate =
+        |index: &Index| index.is_unique && is_plain(index) && !table.is_nullable(&index.columns);
     if let Some(position) = table.indexes.iter().position(is_candidate) {
         table.indexes[position].is_primary = true;
         return;
@@ -52,13 +53,17 @@ fn is_plain(index: &Index) -> bool {
 fn describe(index: &Index) -> String {
     let kind = if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" };
     let key = index.expression.clone().unwrap_or_else(|| index.columns.join(", "));
-    let predicate = index.predicate.as_ref().map(|it| format!(" WHERE {it}"));
+    let predicate = index.predicate.as_ref().map(|condition| format!(" WHERE {condition}"));
     format!("{kind} ({key}){}", predicate.unwrap_or_default())
 }
 
+/// Keeps, widens or drops each unique index of a table.
 pub(super) fn repair(table: &mut PlannedTable, target: Target) {
     let primary = table.primary_key().to_vec();
-    table.columns.iter_mut().for_each(|it| it.not_null |= primary.contains(&it.name));
+    // The columns of the primary key must stay NOT NULL even if the key itself is replaced.
+    for column in &mut table.columns {
+        column.not_null |= primary.contains(&column.name);
+    }
     for index in core::mem::take(&mut table.indexes) {
         if !index.is_unique {
             table.indexes.push(index);
@@ -82,13 +87,19 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
         }
     }
     if !speaks_postgres(target) {
-        table.indexes.retain(|it| it.expression.is_none());
+        table.indexes.retain(|index| index.expression.is_none());
     }
-    // Routing finds the shard; an index must find the rows within it.
-    let indexed = table.design.global_indexes.iter().map(|it| vec![it.clone()]);
+    add_local_indexes(table);
+}
+
+/// Indexes the columns of global indexes and a backfilled key, unless they already are. Routing by
+/// them only finds the shard, and an index must then find the rows within it.
+fn add_local_indexes(table: &mut PlannedTable) {
+    let indexed = table.design.global_indexes.iter().map(|column| vec![column.clone()]);
     let backfilled = table.design.backfill.is_some().then(|| table.design.key.clone());
     for columns in indexed.chain(backfilled) {
-        if !table.indexes.iter().any(|it| is_plain(it) && it.columns.starts_with(&columns)) {
+        if !table.indexes.iter().any(|index| is_plain(index) && index.columns.starts_with(&columns))
+        {
             table.definition.indexes.push(Index { columns, ..Index::default() });
         }
     }
@@ -107,6 +118,7 @@ fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
 /// columns stays for the queries that lack the key.
 fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     let is_nullable = table.is_nullable(table.key());
+    // A primary key cannot include a column that may be NULL.
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
     match &mut widened.expression {
         Some(expression) => *expression = format!("{}, {expression}", identifiers(table.key())),
@@ -122,7 +134,9 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     };
     let repair = format!("Use {}. {}", describe(&widened), consequence(table, &index, target));
     table.refuse(&describe(&index), reason, &repair);
-    // Rows with a NULL key escape the widened constraint, but share a shard.
+    // The old index stays unique in two cases. CockroachDB enforces it across nodes. In PostgreSQL,
+    // rows with a NULL key escape the widened constraint but share a shard, where the old index can
+    // check them.
     let is_unique = target == Target::CockroachDb || (target == Target::Postgres && is_nullable);
     table.indexes.push(widened);
     table.indexes.push(Index { name: String::new(), is_primary: false, is_unique, ..index });
@@ -131,9 +145,14 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
 /// A sentence on how much of the original guarantee remains once `index` is widened.
 fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
     let key = table.key().join(", ");
-    let lookup = table.lookups.iter().find(|it| it.is_unique && index.columns.contains(&it.column));
+    let lookup = table
+        .lookups
+        .iter()
+        .find(|lookup| lookup.is_unique && index.columns.contains(&lookup.column));
+    // If the index covers the columns that refer to the parent, duplicates would share their
+    // parent, and so their backfilled key.
     let parent =
-        table.design.backfill.as_ref().filter(|it| contains_all(&index.columns, &it.columns));
+        table.design.backfill.as_ref().filter(|path| contains_all(&index.columns, &path.columns));
     if target == Target::CockroachDb {
         "A unique index keeps the old guarantee, at the cost of a second write.".into()
     } else if contains_all(&index.columns, table.key()) {
@@ -145,36 +164,40 @@ fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
         )
     } else if let Some(relation) = parent {
         format!("Nothing is lost while each row has the {key} of its row in {}.", relation.parent)
-    } else if index.columns.iter().any(|it| table.sequences.contains_key(it)) {
+    } else if index.columns.iter().any(|column| table.sequences.contains_key(column)) {
         format!(
-            "The sequence still generates distinct values; explicit ones are checked only within one {key}."
+            "The sequence still generates distinct values; explicit ones are checked only within \
+             one {key}."
         )
     } else {
         format!("Rows with different {key} may then have the same value.")
     }
 }
 
-/// Reports once a change that affects the keys of all tables alike.
+/// Reports a change in how inserts treat duplicate keys. It affects all tables alike, so it is
+/// reported once.
 pub(super) fn report_upserts(plan: &mut Plan) {
-    let has_remote_key =
-        |table: &PlannedTable| !table.is_reference() && table.indexes.iter().any(|it| it.is_unique);
-    let (table, constraint, reason, repair) = match plan.target {
-        Target::Postgres if plan.tables.iter().any(has_remote_key) => (
-            "All but reference tables",
-            "PRIMARY KEY, UNIQUE",
-            "The coordinator refuses them on foreign tables and on their parents.",
-            "Declare them on the shards. ON CONFLICT DO UPDATE no longer works, and GROUP BY must \
-             list every selected column.",
-        ),
-        Target::Cassandra | Target::DynamoDb => (
-            "All tables",
-            "PRIMARY KEY, NOT NULL",
-            "An insert overwrites a row with the same key, and only keys are mandatory.",
-            "Make the insert conditional wherever a duplicate must fail. The application must \
-             check for missing values.",
-        ),
-        _ => return,
+    let has_remote_key = |table: &PlannedTable| {
+        !table.is_reference() && table.indexes.iter().any(|index| index.is_unique)
     };
-    let [table, constraint, reason, repair] = [table, constraint, reason, repair].map(String::from);
-    plan.refused_everywhere = Some(RefusedConstraint { table, constraint, reason, repair });
+    plan.refused_everywhere = match plan.target {
+        Target::Postgres if plan.tables.iter().any(has_remote_key) => Some(RefusedConstraint {
+            table: "All but reference tables".into(),
+            constraint: "PRIMARY KEY, UNIQUE".into(),
+            reason: "The coordinator refuses them on foreign tables and on their parents.".into(),
+            repair: "Declare them on the shards. ON CONFLICT DO UPDATE no longer works, and GROUP \
+                     BY must list every selected column."
+                .into(),
+        }),
+        Target::Cassandra | Target::DynamoDb => Some(RefusedConstraint {
+            table: "All tables".into(),
+            constraint: "PRIMARY KEY, NOT NULL".into(),
+            reason: "An insert overwrites a row with the same key, and only keys are mandatory."
+                .into(),
+            repair: "Make the insert conditional wherever a duplicate must fail. The application \
+                     must check for missing values."
+                .into(),
+        }),
+        _ => None,
+    };
 }

@@ -38,7 +38,8 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
         user: "app".into(),
         password: Some("change me".into()),
     };
-    let setup = setup_of(plan, &(0..shards).map(placeholder).collect::<Vec<_>>());
+    let endpoints: Vec<_> = (0..shards).map(placeholder).collect();
+    let setup = setup_of(plan, &endpoints);
     let mut files = vec![
         psql_file("coordinator.sql", "Enter the shards' addresses first.", &setup.coordinator),
         psql_file(
@@ -53,10 +54,12 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
         files.push(psql_file(&format!("shard-{shard}-after-load.sql"), "Foreign keys.", keys));
     }
     files.push(transfer::to_postgres(plan));
+    // A shell loop that runs `shard-N<suffix>.sql` on each shard N.
     let on_shards = |suffix| {
         let last = shards.saturating_sub(1);
         format!(
-            "for n in {{0..{last}}}; do {PSQL} -d \"${{SHARDS[n]}}\" -f shard-$n{suffix}.sql; done\n"
+            "for n in {{0..{last}}}; do \
+             {PSQL} -d \"${{SHARDS[n]}}\" -f shard-$n{suffix}.sql; done\n"
         )
     };
     Deployment {

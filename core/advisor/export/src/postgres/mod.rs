@@ -21,7 +21,8 @@ use crate::quote::{dollar_quoted, identifier, identifiers, postgres_literal};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Design, Schema, Target};
 
-/// Holds the guards on a shard, and the trigger functions on the coordinator.
+/// Holds the parent tables that `guard` creates on a shard, and the trigger functions on the
+/// coordinator.
 const INTERNAL_SCHEMA: &str = "sharding";
 
 /// A shard's address, as seen from the coordinator.
@@ -61,14 +62,15 @@ fn setup_of(plan: &Plan, endpoints: &[Endpoint]) -> Setup {
     let shards = endpoints.len();
     // Cascades between reference tables run on the coordinator, whose triggers repeat them.
     let foreign_keys = |shard| {
-        let tables = plan.tables.iter().filter(|it| is_stored(it, shard) && !it.is_reference());
+        let tables =
+            plan.tables.iter().filter(|table| is_stored(table, shard) && !table.is_reference());
         tables.flat_map(ddl::foreign_keys).collect()
     };
-    let references = plan.tables.iter().filter(|it| it.is_reference());
+    let references = plan.tables.iter().filter(|table| table.is_reference());
     let sequences = plan.tables.iter().flat_map(ddl::advance_sequences);
     Setup {
-        shards: (0..shards).map(|it| shard(plan, it, shards)).collect(),
-        coordinator: coordinator(plan, endpoints),
+        shards: (0..shards).map(|shard| shard_statements(plan, shard, shards)).collect(),
+        coordinator: coordinator_statements(plan, endpoints),
         views: plan.views.clone(),
         shards_after_load: (0..shards).map(foreign_keys).collect(),
         coordinator_after_load: references.flat_map(ddl::foreign_keys).chain(sequences).collect(),
@@ -80,23 +82,31 @@ fn is_stored(table: &PlannedTable, shard: usize) -> bool {
     shard == 0 || table.is_sharded() || table.is_reference()
 }
 
+/// The statements with which the coordinator and every shard prepare for their tables.
 fn preamble(plan: &Plan) -> Vec<String> {
-    [&[format!("CREATE SCHEMA {INTERNAL_SCHEMA}")], &plan.prerequisites[..]].concat()
+    let mut statements = vec![format!("CREATE SCHEMA {INTERNAL_SCHEMA}")];
+    statements.extend_from_slice(&plan.prerequisites);
+    statements
 }
 
+/// The partition bounds that assign a shard its part of the hash values.
 fn bounds(shard: usize, shards: usize) -> String {
     format!("FOR VALUES WITH (MODULUS {shards}, REMAINDER {shard})")
 }
 
 /// The column definitions on a shard. They use no sequences, which only the coordinator draws from.
 fn stored_columns(table: &PlannedTable) -> Vec<String> {
-    table.columns.iter().map(|it| ddl::column(it, None)).collect()
+    table.columns.iter().map(|column| ddl::column(column, /* sequence */ None)).collect()
 }
 
-fn shard(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
+fn shard_statements(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
     let mut statements = preamble(plan);
-    for table in plan.with_lookups().filter(|it| is_stored(it, shard)) {
-        statements.extend(ddl::create_table(table, stored_columns(table), ""));
+    for table in plan.with_lookups().filter(|table| is_stored(table, shard)) {
+        statements.extend(ddl::create_table(
+            table,
+            stored_columns(table),
+            /* key_options */ "",
+        ));
         if table.is_sharded() {
             statements.extend(guard(table, &bounds(shard, shards)));
         }
@@ -120,13 +130,15 @@ fn guard(table: &PlannedTable, bounds: &str) -> [String; 2] {
     ]
 }
 
-fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
+fn coordinator_statements(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
     let mut statements = vec![String::from("CREATE EXTENSION IF NOT EXISTS postgres_fdw")];
     // postgres_fdw reads an estimate from the first line of EXPLAIN, which a name could split.
-    let use_remote_estimate = plan.tables.iter().all(|it| !it.name.contains('\n'));
+    let use_remote_estimate = plan.tables.iter().all(|table| !table.name.contains('\n'));
     for (shard, endpoint) in endpoints.iter().enumerate() {
         statements.extend(server(shard, endpoint, use_remote_estimate));
     }
+    // These settings push joins and aggregates down to the shards. ALTER DATABASE affects only
+    // later sessions, so each is also set for this one.
     for setting in ["enable_partitionwise_join", "enable_partitionwise_aggregate"] {
         let alter = format!("format('ALTER DATABASE %I SET {setting} = on', current_database())");
         statements.push(format!("DO {}", dollar_quoted(&format!("BEGIN EXECUTE {alter}; END"))));
@@ -140,22 +152,20 @@ fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
         } else if table.is_reference() {
             statements.extend(reference_table(table, endpoints.len()));
         } else {
-            statements.push(foreign_table(
-                &identifier(&table.name),
-                &ddl::body(&ddl::columns(table)),
-                0,
-            ));
+            let body = ddl::body(&ddl::columns(table));
+            statements.push(foreign_table(&identifier(&table.name), &body, /* shard */ 0));
         }
     }
     statements
 }
 
+/// Registers a shard with the coordinator, and creates the schema for its foreign tables.
 fn server(shard: usize, endpoint: &Endpoint, use_remote_estimate: bool) -> [String; 3] {
     let Endpoint { host, port, database, user, password } = endpoint;
-    let [host, database, user] = [host, database, user].map(|it| postgres_literal(it));
+    let [host, database, user] = [host, database, user].map(|value| postgres_literal(value));
     let password = password
         .as_ref()
-        .map(|it| format!(", password {}", postgres_literal(it)))
+        .map(|text| format!(", password {}", postgres_literal(text)))
         .unwrap_or_default();
     [
         format!(
@@ -164,22 +174,26 @@ fn server(shard: usize, endpoint: &Endpoint, use_remote_estimate: bool) -> [Stri
              use_remote_estimate '{use_remote_estimate}')"
         ),
         format!(
-            "CREATE USER MAPPING FOR CURRENT_USER SERVER shard_{shard} OPTIONS (user {user}{password})"
+            "CREATE USER MAPPING FOR CURRENT_USER SERVER shard_{shard} \
+             OPTIONS (user {user}{password})"
         ),
         format!("CREATE SCHEMA shard_{shard}"),
     ]
 }
 
+/// The coordinator's name for the part or copy of a table that a shard holds.
 fn remote_name(table: &PlannedTable, shard: usize) -> String {
     format!("shard_{shard}.{}", identifier(&table.name))
 }
 
 fn foreign_table(name: &str, definition: &str, shard: usize) -> String {
     format!(
-        "CREATE FOREIGN TABLE {name} {definition}\n    SERVER shard_{shard} OPTIONS (schema_name 'public')"
+        "CREATE FOREIGN TABLE {name} {definition}\n    \
+         SERVER shard_{shard} OPTIONS (schema_name 'public')"
     )
 }
 
+/// Creates a sharded table on the coordinator, with one foreign partition for each shard.
 fn partitioned_table(table: &PlannedTable, shards: usize) -> Vec<String> {
     let (name, key) = (identifier(&table.name), identifiers(table.key()));
     let body = ddl::body(&ddl::columns(table));
@@ -192,11 +206,13 @@ fn partitioned_table(table: &PlannedTable, shards: usize) -> Vec<String> {
     statements
 }
 
+/// Creates the coordinator's copy of a reference table, and the means to update the shards' copies.
 fn reference_table(table: &PlannedTable, shards: usize) -> Vec<String> {
     let copies: Vec<_> = (0..shards).map(|shard| remote_name(table, shard)).collect();
     let body = ddl::body(&stored_columns(table));
-    let mut statements = ddl::create_table(table, ddl::columns(table), "");
-    statements.extend(copies.iter().enumerate().map(|(shard, it)| foreign_table(it, &body, shard)));
+    let mut statements = ddl::create_table(table, ddl::columns(table), /* key_options */ "");
+    statements
+        .extend(copies.iter().enumerate().map(|(shard, copy)| foreign_table(copy, &body, shard)));
     statements.extend(triggers::replicate(table, &copies));
     statements
 }

@@ -11,15 +11,19 @@ use crate::quote::{dollar_quoted, identifier, join};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::Column;
 
-/// Each column's name after `qualifier`.
+/// A list of the writable columns, each after `qualifier`, as in `NEW."a", NEW."b"`.
 fn fields(table: &PlannedTable, qualifier: &str) -> String {
-    join(table.writable_columns(), ", ", |it| format!("{qualifier}{}", identifier(&it.name)))
+    join(table.writable_columns(), ", ", |column| {
+        format!("{qualifier}{}", identifier(&column.name))
+    })
 }
 
+/// A statement that inserts the trigger's new row into `destination`.
 fn insert(table: &PlannedTable, destination: &str) -> String {
     format!("INSERT INTO {destination} ({}) VALUES ({});", fields(table, ""), fields(table, "NEW."))
 }
 
+/// A condition that the row `t` agrees with the trigger's old row in these columns.
 fn equals_old<'a>(columns: impl Iterator<Item = &'a Column>) -> String {
     join(columns, " AND ", |column| {
         let operator = if column.not_null { "=" } else { "IS NOT DISTINCT FROM" };
@@ -41,16 +45,19 @@ fn old_row(table: &PlannedTable, destination: &str) -> String {
     format!("{equal} AND t.ctid = (SELECT t.ctid FROM {destination} t WHERE {equal} LIMIT 1)")
 }
 
+/// A PL/pgSQL IF statement.
 fn when(condition: &str, statements: impl IntoIterator<Item = String>) -> String {
-    let statements = join(statements, "", |it| format!("        {it}\n"));
+    let statements = join(statements, "", |statement| format!("        {statement}\n"));
     format!("    IF {condition} THEN\n{statements}    END IF;\n")
 }
 
 /// The triggers that repeat each write to a reference table in its `copies`. Row locks on the
 /// coordinator's copy order concurrent writers alike on every shard.
 pub(super) fn replicate(table: &PlannedTable, copies: &[String]) -> Vec<String> {
-    let assignments =
-        join(table.writable_columns(), ", ", |it| format!("{0} = NEW.{0}", identifier(&it.name)));
+    let assignments = join(table.writable_columns(), ", ", |column| {
+        format!("{0} = NEW.{0}", identifier(&column.name))
+    });
+    // A branch that repeats one kind of write on every copy.
     let on = |operation: &str, statement: &dyn Fn(&String) -> String| {
         when(&format!("TG_OP = '{operation}'"), copies.iter().map(statement))
     };

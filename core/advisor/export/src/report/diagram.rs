@@ -29,6 +29,7 @@ pub(super) struct Group {
 /// A table in the diagram, with the tables that are drawn under it.
 pub(super) struct Node {
     pub table: String,
+    /// The columns of the shard key, separated by commas.
     pub key: String,
     /// Remarks on its backfill, its global indexes and its references across shards.
     pub notes: Vec<String>,
@@ -36,36 +37,49 @@ pub(super) struct Node {
     pub children: Vec<Self>,
 }
 
-type Tables<'a> = BTreeMap<&'a str, &'a TableDesign>;
+/// Identifies a `Group`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct GroupId<'a> {
+    placement: Placement,
+    /// The name of the co-location group; empty for tables without a key.
+    name: &'a str,
+}
 
+/// The tables that have not been drawn yet, by the name of the table to draw them under.
+type Unplaced<'a> = BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>;
+
+/// The graph of the tables and their relations.
 struct Layout<'a> {
-    tables: Tables<'a>,
+    tables: BTreeMap<&'a str, &'a TableDesign>,
+    /// For each table, the other tables to which it refers.
     parents: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
 /// The groups of a design: the sharded ones first, and larger ones before smaller ones.
 pub(super) fn groups(design: &Design, relations: &[Relation]) -> Vec<Group> {
-    let tables: Tables<'_> = design.tables.iter().map(|it| (&*it.table, it)).collect();
+    let tables = design.tables.iter().map(|table| (table.table.as_str(), table)).collect();
     let mut layout = Layout { tables, parents: BTreeMap::new() };
-    for relation in relations.iter().filter(|it| it.table != it.parent) {
+    for relation in relations.iter().filter(|relation| relation.table != relation.parent) {
         let parents = layout.parents.entry(&relation.table).or_default();
-        if !parents.contains(&&*relation.parent) {
+        if !parents.contains(&relation.parent.as_str()) {
             parents.push(&relation.parent);
         }
     }
     let mut members = BTreeMap::<_, Vec<_>>::new();
-    design.tables.iter().for_each(|it| members.entry(group_of(it)).or_default().push(it));
+    for table in &design.tables {
+        members.entry(group_of(table)).or_default().push(table);
+    }
     let mut groups: Vec<_> =
-        members.into_iter().map(|(group, it)| layout.group(group, &it)).collect();
-    groups.sort_by_key(|it| (!it.placement.has_key(), Reverse(it.size)));
+        members.into_iter().map(|(id, tables)| layout.group(id, &tables)).collect();
+    groups.sort_by_key(|group| (!group.placement.has_key(), Reverse(group.size)));
     groups
 }
 
-fn group_of(table: &TableDesign) -> (Placement, &str) {
+fn group_of(table: &TableDesign) -> GroupId<'_> {
     if table.placement.has_key() {
-        (Placement::Sharded, &table.group)
+        GroupId { placement: Placement::Sharded, name: &table.group }
     } else {
-        (table.placement, "")
+        GroupId { placement: table.placement, name: "" }
     }
 }
 
@@ -77,19 +91,27 @@ impl<'a> Layout<'a> {
 
     /// The source of the table's key, or else its most specific parent in the same group.
     fn tree_parent(&self, table: &'a TableDesign) -> Option<&'a str> {
-        let parents = self.parents_of(table).filter(|it| group_of(it) == group_of(table));
-        let closest = parents.max_by_key(|it| self.parents_of(it).count());
-        table.backfill.as_ref().map(|it| &*it.parent).or(closest.map(|it| &*it.table))
+        if let Some(backfill) = &table.backfill {
+            return Some(&backfill.parent);
+        }
+        let parents = self.parents_of(table).filter(|parent| group_of(parent) == group_of(table));
+        let most_specific = parents.max_by_key(|parent| self.parents_of(parent).count())?;
+        Some(&most_specific.table)
     }
 
-    fn group(&self, (placement, name): (Placement, &str), members: &[&'a TableDesign]) -> Group {
-        let mut children = BTreeMap::<_, Vec<_>>::new();
-        members.iter().for_each(|it| children.entry(self.tree_parent(it)).or_default().push(*it));
+    fn group(&self, id: GroupId<'_>, members: &[&'a TableDesign]) -> Group {
+        let mut unplaced = Unplaced::new();
+        for &table in members {
+            unplaced.entry(self.tree_parent(table)).or_default().push(table);
+        }
         // The tables without a parent sort first. Any that remain are in a cycle, or too deep.
         let mut roots = Vec::new();
-        while let Some((_, tables)) = children.pop_first() {
-            roots.extend(tables.into_iter().map(|it| self.node(it, &mut children, 0)));
+        while let Some((_, tables)) = unplaced.pop_first() {
+            for table in tables {
+                roots.push(self.node(table, &mut unplaced, /* depth */ 0));
+            }
         }
+        let GroupId { placement, name } = id;
         let title = match placement {
             Placement::Reference => "Copied to every shard".into(),
             Placement::Unsharded => "Unsharded, on the first shard".into(),
@@ -98,30 +120,32 @@ impl<'a> Layout<'a> {
         Group { title, placement, size: members.len(), roots }
     }
 
-    /// Builds the tree under `table`. `unplaced` holds the remaining tables by their tree parent,
-    /// and removing them from it ensures that each is drawn once, even in a cycle.
-    fn node(
-        &self,
-        table: &'a TableDesign,
-        unplaced: &mut BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>,
-        depth: usize,
-    ) -> Node {
-        let children = if depth < MAX_DEPTH { unplaced.remove(&Some(&*table.table)) } else { None };
-        let backfill = table.backfill.iter().map(|it| format!("backfill from {}", it.parent));
-        let indexes = table.global_indexes.iter().map(|it| format!("global index on {it}"));
-        let remote = self
-            .parents_of(table)
-            .filter(|it| it.placement != Placement::Reference && group_of(it) != group_of(table))
-            .map(|it| format!("refers to {} across shards", it.table));
+    /// Builds the tree under `table`. Removing its children from `unplaced` ensures that each table
+    /// is drawn once, even in a cycle.
+    fn node(&self, table: &'a TableDesign, unplaced: &mut Unplaced<'a>, depth: usize) -> Node {
+        let mut children = Vec::new();
+        if depth < MAX_DEPTH {
+            for child in unplaced.remove(&Some(table.table.as_str())).unwrap_or_default() {
+                children.push(self.node(child, unplaced, depth + 1));
+            }
+        }
         Node {
             table: table.table.clone(),
             key: table.key.join(", "),
-            notes: backfill.chain(indexes).chain(remote).collect(),
-            children: children
-                .into_iter()
-                .flatten()
-                .map(|it| self.node(it, unplaced, depth + 1))
-                .collect(),
+            notes: self.notes(table),
+            children,
         }
+    }
+
+    fn notes(&self, table: &TableDesign) -> Vec<String> {
+        let backfill = table.backfill.iter().map(|path| format!("backfill from {}", path.parent));
+        let indexes = table.global_indexes.iter().map(|column| format!("global index on {column}"));
+        let is_remote = |parent: &&TableDesign| {
+            parent.placement != Placement::Reference && group_of(parent) != group_of(table)
+        };
+        let remote_parents = self.parents_of(table).filter(is_remote);
+        let remote =
+            remote_parents.map(|parent| format!("refers to {} across shards", parent.table));
+        backfill.chain(indexes).chain(remote).collect()
     }
 }

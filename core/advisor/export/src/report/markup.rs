@@ -4,21 +4,22 @@
 //! markup only through `text_element`, which escapes it.
 
 use super::diagram::{Group, Node};
-use super::{Block, Finding, Section};
+use super::{Block, Finding, Headline, Section};
 use crate::quote::single_line;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 
-/// Further items are behind a disclosure button.
+// The number of items that each kind of list shows. Further items are behind a disclosure button.
 const VISIBLE_FINDINGS: usize = 4;
 const VISIBLE_TABLES: usize = 10;
 const VISIBLE_GROUPS: usize = 9;
 
 /// `tag` may be followed by attributes. An empty element is left out.
 fn element(tag: &str, children: impl IntoIterator<Item = String>) -> String {
-    let (name, content) = (tag.split(' ').next().unwrap_or(tag), String::from_iter(children));
+    let name = tag.split(' ').next().unwrap_or(tag);
+    let content = String::from_iter(children);
     if content.is_empty() { content } else { format!("<{tag}>{content}</{name}>") }
 }
 
@@ -38,19 +39,22 @@ fn list<T>(tag: &str, items: &[T], visible: usize, render: fn(&T) -> String) -> 
 }
 
 pub(super) fn render(sections: &[Section]) -> String {
-    let section = |it: &Section| {
-        element("section", [text_element("h2", &it.title), it.blocks.iter().map(block).collect()])
-    };
     element("div class='advice'", sections.iter().map(section))
 }
 
+fn section(section: &Section) -> String {
+    let blocks = section.blocks.iter().map(block).collect();
+    element("section", [text_element("h2", &section.title), blocks])
+}
+
+fn headline(Headline { label, value }: &Headline) -> String {
+    element("div", [text_element("dt", label), text_element("dd", value)])
+}
+
 fn block(block: &Block) -> String {
-    let figure = |(label, value): &(&str, String)| {
-        element("div", [text_element("dt", label), text_element("dd", value)])
-    };
     match block {
         Block::Paragraph(text) => text_element("p", text),
-        Block::Figures(figures) => element("dl class='advice-figures'", figures.iter().map(figure)),
+        Block::Headlines(items) => element("dl class='advice-figures'", items.iter().map(headline)),
         Block::Diagram(groups) => list("div class='advice-diagram'", groups, VISIBLE_GROUPS, group),
         Block::Table(rows) => table(rows),
         Block::Findings(items) => {
@@ -67,25 +71,27 @@ fn group(group: &Group) -> String {
 }
 
 fn node(table: &Node) -> String {
-    let notes = table.notes.iter().map(|it| text_element("small", it)).collect();
+    let notes = table.notes.iter().map(|note| text_element("small", note)).collect();
     let label =
         [text_element("b", &table.table), " ".into(), text_element("code", &table.key), notes];
     element("li", [element("div", label), list("ul", &table.children, VISIBLE_TABLES, node)])
 }
 
 fn table(rows: &[Vec<String>]) -> String {
-    let row = |(y, cells): (usize, &Vec<String>)| {
-        let tag = |x| match (x, y) {
-            (_, 0) => "th scope='col'",
-            (0, _) => "th scope='row'",
+    let render_row = |(row, cells): (usize, &Vec<String>)| {
+        let tag = |column| match (row, column) {
+            (0, _) => "th scope='col'",
+            (_, 0) => "th scope='row'",
             _ => "td",
         };
-        element("tr", cells.iter().enumerate().map(|(x, cell)| text_element(tag(x), cell)))
+        element(
+            "tr",
+            cells.iter().enumerate().map(|(column, cell)| text_element(tag(column), cell)),
+        )
     };
-    element(
-        "div class='advice-table' tabindex='0'",
-        [element("table", rows.iter().enumerate().map(row))],
-    )
+    let table = element("table", rows.iter().enumerate().map(render_row));
+    // A wide table scrolls, and `tabindex` lets the keyboard scroll it.
+    element("div class='advice-table' tabindex='0'", [table])
 }
 
 fn finding(Finding { title, sql, explanation, remedy }: &Finding) -> String {

@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 pub use sections::percent;
 use shardlab_advisor_model::Report;
 
+/// The page's own style sheets, embedded so that the document needs no other file.
 const STYLE: &str = concat!(
     include_str!("../../../../../static/style/tokens.css"),
     include_str!("../../../../../static/style/advice.css"),
@@ -29,12 +30,17 @@ struct Section {
 /// A unit of content within a section. All strings are unescaped.
 enum Block {
     Paragraph(String),
-    /// Pairs of label and value.
-    Figures(Vec<(&'static str, String)>),
+    Headlines(Vec<Headline>),
     Diagram(Vec<diagram::Group>),
     /// The first row and the first column are headings.
     Table(Vec<Vec<String>>),
     Findings(Vec<Finding>),
+}
+
+/// A metric of the recommended design that is shown prominently.
+struct Headline {
+    label: &'static str,
+    value: String,
 }
 
 /// An item in a list of warnings, queries or repairs. Empty fields are not shown.

@@ -2,7 +2,7 @@
 //! diagram becomes an indented tree, and long lists of findings are cut short.
 
 use super::diagram::Node;
-use super::{Block, Section};
+use super::{Block, Finding, Section};
 use crate::quote::single_line;
 use alloc::format;
 use alloc::string::String;
@@ -11,8 +11,11 @@ use alloc::vec::Vec;
 const WIDTH: usize = 100;
 const MAX_FINDINGS: usize = 10;
 
+/// Appends lines to the text of the report.
 #[derive(Default)]
-struct Writer(String);
+struct Writer {
+    output: String,
+}
 
 pub(super) fn render(sections: &[Section]) -> String {
     let mut writer = Writer::default();
@@ -21,19 +24,19 @@ pub(super) fn render(sections: &[Section]) -> String {
         writer.line(&"=".repeat(title.chars().count().min(WIDTH)));
         for block in blocks {
             writer.block(block);
-            if !writer.0.ends_with("\n\n") {
+            if !writer.output.ends_with("\n\n") {
                 writer.line("");
             }
         }
     }
-    writer.0
+    writer.output
 }
 
 impl Writer {
     /// Control characters from the input must not reach the terminal.
     fn line(&mut self, text: &str) {
-        self.0 += single_line(text).trim_end();
-        self.0.push('\n');
+        self.output += single_line(text).trim_end();
+        self.output.push('\n');
     }
 
     /// Writes `text` in wrapped lines. The first starts with `prefix`, and the others are indented
@@ -54,24 +57,30 @@ impl Writer {
     fn block(&mut self, block: &Block) {
         match block {
             Block::Paragraph(text) => self.wrap("", text),
-            // The table of designs has the same figures.
-            Block::Figures(_) => {}
-            Block::Diagram(groups) => groups.iter().for_each(|group| {
-                self.line(&group.title);
-                self.tree(&group.roots, "  ");
-            }),
-            Block::Table(rows) => self.table(rows),
-            Block::Findings(findings) => {
-                for it in findings.iter().take(MAX_FINDINGS) {
-                    let parts = [&it.title, &it.sql, &it.explanation, &it.remedy];
-                    for (index, part) in parts.iter().filter(|it| !it.is_empty()).enumerate() {
-                        self.wrap(if index == 0 { "- " } else { "  " }, part);
-                    }
-                }
-                if let hidden @ 1.. = findings.len().saturating_sub(MAX_FINDINGS) {
-                    self.line(&format!("- {hidden} more, listed by --json and --export"));
+            // The table of designs has the same metrics.
+            Block::Headlines(_) => {}
+            Block::Diagram(groups) => {
+                for group in groups {
+                    self.line(&group.title);
+                    self.tree(&group.roots, "  ");
                 }
             }
+            Block::Table(rows) => self.table(rows),
+            Block::Findings(findings) => self.findings(findings),
+        }
+    }
+
+    fn findings(&mut self, findings: &[Finding]) {
+        for Finding { title, sql, explanation, remedy } in findings.iter().take(MAX_FINDINGS) {
+            let parts =
+                [title, sql, explanation, remedy].into_iter().filter(|part| !part.is_empty());
+            for (index, part) in parts.enumerate() {
+                self.wrap(if index == 0 { "- " } else { "  " }, part);
+            }
+        }
+        let hidden = findings.len().saturating_sub(MAX_FINDINGS);
+        if hidden > 0 {
+            self.line(&format!("- {hidden} more, listed by --json and --export"));
         }
     }
 
@@ -84,11 +93,17 @@ impl Writer {
     }
 
     fn table(&mut self, rows: &[Vec<String>]) {
-        let width =
-            |x: usize| rows.iter().map(|row| row[x].chars().count()).max().unwrap_or(0).min(WIDTH);
+        let column_width = |column: usize| {
+            let widest = rows.iter().map(|row| row[column].chars().count()).max();
+            widest.unwrap_or(0).min(WIDTH)
+        };
         for row in rows {
-            let cells = row.iter().enumerate().map(|(x, cell)| format!("{cell:0$}  ", width(x)));
-            self.line(&cells.collect::<String>());
+            let mut line = String::new();
+            for (column, cell) in row.iter().enumerate() {
+                let width = column_width(column);
+                line += &format!("{cell:width$}  ");
+            }
+            self.line(&line);
         }
     }
 }

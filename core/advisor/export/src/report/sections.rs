@@ -4,7 +4,7 @@
 //! changes, and last the limits of the input. A value that the cost model estimated is marked with
 //! ≈, to tell it from one that was measured in the simulation.
 
-use super::{Block, Finding, Section, diagram};
+use super::{Block, Finding, Headline, Section, diagram};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -14,25 +14,63 @@ use shardlab_base::number::pluralize;
 const MAX_SQL_CHARS: usize = 400;
 const UNKNOWN: &str = "unknown";
 
-/// A label, the metric's value and its format.
-type Metric = (&'static str, fn(&Metrics) -> Option<f64>, fn(f64) -> String);
+/// One of the fields of `Metrics`, and the way to present it.
+struct Metric {
+    label: &'static str,
+    value: fn(&Metrics) -> Option<f64>,
+    format: fn(f64) -> String,
+}
 
-/// The first `HEADLINE_METRICS` are also shown above the diagram.
+/// The rows of the table that compares the designs.
 const METRICS: [Metric; 7] = [
-    ("Single-shard calls", |it| it.single_shard_share, percent),
-    ("Cross-shard transactions", |it| it.cross_shard_share, percent),
-    ("Busiest shard / mean", |it| it.load_skew, ratio),
-    ("Largest tenant", |it| it.largest_tenant_share, percent),
-    ("Fullest shard / mean", |it| it.data_skew, ratio),
-    ("Scattered calls", |it| it.scatter_share, percent),
-    ("Shards per call", |it| it.shards_per_call, ratio),
+    Metric {
+        label: "Single-shard calls",
+        value: |metrics| metrics.single_shard_share,
+        format: percent,
+    },
+    Metric {
+        label: "Cross-shard transactions",
+        value: |metrics| metrics.cross_shard_share,
+        format: percent,
+    },
+    Metric { label: "Busiest shard / mean", value: |metrics| metrics.load_skew, format: ratio },
+    Metric {
+        label: "Largest tenant",
+        value: |metrics| metrics.largest_tenant_share,
+        format: percent,
+    },
+    Metric { label: "Fullest shard / mean", value: |metrics| metrics.data_skew, format: ratio },
+    Metric { label: "Scattered calls", value: |metrics| metrics.scatter_share, format: percent },
+    Metric { label: "Shards per call", value: |metrics| metrics.shards_per_call, format: ratio },
 ];
+/// The number of leading `METRICS` that are also shown above the diagram.
 const HEADLINE_METRICS: usize = 4;
+
+impl Metric {
+    fn measured(&self, candidate: &Candidate) -> Option<String> {
+        (self.value)(&candidate.measured.as_ref()?.metrics).map(self.format)
+    }
+
+    fn estimated(&self, candidate: &Candidate) -> Option<String> {
+        let value = (self.value)(&candidate.estimated)?;
+        Some(format!("≈ {}", (self.format)(value)))
+    }
+
+    /// Shows whichever values are known, as in `97.0 % (≈ 96.5 %)`.
+    fn table_cell(&self, candidate: &Candidate) -> Option<String> {
+        match (self.measured(candidate), self.estimated(candidate)) {
+            (Some(measured), Some(estimated)) => Some(format!("{measured} ({estimated})")),
+            (None, Some(estimated)) => Some(format!("({estimated})")),
+            (measured, None) => measured,
+        }
+    }
+}
 
 /// Formats a share as a percentage. A share that is close to 0 or 1 is not rounded to 0 % or 100 %,
 /// so that a rare case stays visible.
 #[must_use]
 pub fn percent(share: f64) -> String {
+    // A share within 1e-9 of either end differs from it only by rounding errors.
     match share {
         1e-9..0.0005 => "< 0.1 %".into(),
         0.9995..0.999_999_999 => "> 99.9 %".into(),
@@ -54,16 +92,16 @@ pub(super) fn of(report: &Report) -> Vec<Section> {
         title: report.verdict.headline.clone(),
         blocks: vec![Block::Paragraph(report.verdict.explanation.clone())],
     };
-    let warnings = report.warnings.iter().map(|it| Finding {
-        title: format!("{}.{}: {}", it.table, it.column, it.kind),
-        explanation: it.message.clone(),
+    let warnings = report.warnings.iter().map(|warning| Finding {
+        title: format!("{}.{}: {}", warning.table, warning.column, warning.kind),
+        explanation: warning.message.clone(),
         ..Finding::default()
     });
-    let constraints = report.constraints.iter().map(|it| Finding {
-        title: it.table.clone(),
-        sql: it.constraint.clone(),
-        explanation: it.reason.clone(),
-        remedy: it.repair.clone(),
+    let constraints = report.constraints.iter().map(|refused| Finding {
+        title: refused.table.clone(),
+        sql: refused.constraint.clone(),
+        explanation: refused.reason.clone(),
+        remedy: refused.repair.clone(),
     });
     let refusals = format!("Constraints to repair for {}", report.options.target.name());
     let sections = [
@@ -80,6 +118,7 @@ pub(super) fn of(report: &Report) -> Vec<Section> {
     sections.into_iter().flatten().collect()
 }
 
+/// A section with a counted list, or `None` if there is nothing to list.
 fn findings(title: &str, findings: impl Iterator<Item = Finding>) -> Option<Section> {
     let findings: Vec<_> = findings.collect();
     let title = format!("{title} ({})", findings.len());
@@ -100,27 +139,35 @@ fn query(query: &QueryAdvice) -> Finding {
 }
 
 fn inferred_relations(report: &Report) -> impl Iterator<Item = Finding> {
-    report.relations.iter().filter(|it| it.evidence != Evidence::Declared).map(|it| {
-        let source = if it.evidence == Evidence::Join { "a join" } else { "the names" };
-        let (from, to) = (it.columns.join(", "), it.parent_columns.join(", "));
-        remark(&format!(
-            "{} ({from}) refers to {} ({to}), judging by {source}.",
-            it.table, it.parent
-        ))
+    let inferred =
+        report.relations.iter().filter(|relation| relation.evidence != Evidence::Declared);
+    inferred.map(|relation| {
+        let source = if relation.evidence == Evidence::Join { "a join" } else { "the names" };
+        let child = format!("{} ({})", relation.table, relation.columns.join(", "));
+        let parent = format!("{} ({})", relation.parent, relation.parent_columns.join(", "));
+        remark(&format!("{child} refers to {parent}, judging by {source}."))
     })
 }
 
+/// The main metrics of a design, as measured or else as estimated.
+fn headlines(candidate: &Candidate) -> Vec<Headline> {
+    let mut headlines = Vec::new();
+    for metric in &METRICS[..HEADLINE_METRICS] {
+        if let Some(value) = metric.measured(candidate).or_else(|| metric.estimated(candidate)) {
+            headlines.push(Headline { label: metric.label, value });
+        }
+    }
+    headlines.extend(p99(candidate).map(|value| Headline { label: "Simulated p99", value }));
+    headlines
+}
+
 fn design(report: &Report, best: &Candidate) -> Section {
-    let figures = METRICS[..HEADLINE_METRICS].iter().filter_map(|(label, value, format)| {
-        let measured = best.measured.as_ref().and_then(|it| value(&it.metrics)).map(format);
-        Some((*label, measured.or_else(|| Some(format!("≈ {}", format(value(&best.estimated)?))))?))
-    });
     let condition =
         if report.verdict.should_shard == Some(true) { "The design" } else { "If you shard" };
     Section {
         title: format!("{condition}: {}", best.name),
         blocks: vec![
-            Block::Figures(figures.chain(p99(best).map(|it| ("Simulated p99", it))).collect()),
+            Block::Headlines(headlines(best)),
             Block::Paragraph(ranking_caveat(report, best).into()),
             Block::Diagram(diagram::groups(&best.design, &report.relations)),
             Block::Paragraph(report.summary.clone()),
@@ -128,10 +175,10 @@ fn design(report: &Report, best: &Candidate) -> Section {
     }
 }
 
-/// Explains why the design ranks above one with more single-shard calls.
+/// Explains why the design ranks above one with more single-shard calls. Empty if there is none.
 fn ranking_caveat(report: &Report, best: &Candidate) -> &'static str {
-    let share = |it: &Candidate| it.estimated.single_shard_share;
-    if report.candidates.iter().all(|it| share(it) <= share(best)) {
+    let share = |candidate: &Candidate| candidate.estimated.single_shard_share;
+    if report.candidates.iter().all(|candidate| share(candidate) <= share(best)) {
         return "";
     }
     "Another design sends more of today's calls to one shard. The ranking also weighs joins, \
@@ -140,27 +187,26 @@ fn ranking_caveat(report: &Report, best: &Candidate) -> &'static str {
 
 fn comparison(report: &Report, best: &Candidate) -> Section {
     let mut rows = Vec::new();
+    // A row is left out if it is unknown for every design.
     let mut add_row = |label: &str, cell: &dyn Fn(&Candidate) -> Option<String>| {
-        if report.candidates.iter().any(|it| cell(it).is_some()) {
-            let cells = report.candidates.iter().map(|it| cell(it).unwrap_or(UNKNOWN.into()));
-            rows.push([label.into()].into_iter().chain(cells).collect());
+        let cells: Vec<_> = report.candidates.iter().map(cell).collect();
+        if cells.iter().any(Option::is_some) {
+            let mut row = vec![String::from(label)];
+            row.extend(cells.into_iter().map(|text| text.unwrap_or_else(|| UNKNOWN.into())));
+            rows.push(row);
         }
     };
-    add_row("Design", &|it| Some(it.name.clone()));
-    for (label, value, format) in METRICS {
-        add_row(label, &|it| {
-            let measured = it.measured.as_ref().and_then(|it| value(&it.metrics)).map(format);
-            let estimated = value(&it.estimated).map(|it| format!("(≈ {})", format(it)));
-            measured.into_iter().chain(estimated).reduce(|a, b| format!("{a} {b}"))
-        });
+    add_row("Design", &|candidate| Some(candidate.name.clone()));
+    for metric in &METRICS {
+        add_row(metric.label, &|candidate| metric.table_cell(candidate));
     }
     add_row("Simulated p99", &p99);
-    add_row("Calls that failed", &|it| {
-        let run = it.measured.as_ref().filter(|it| it.calls > 0)?;
+    add_row("Calls that failed", &|candidate| {
+        let run = candidate.measured.as_ref().filter(|run| run.calls > 0)?;
         Some(format!("{} of {}", run.failed_calls, run.calls))
     });
-    add_row("Model cost (lower is better)", &|it| Some(ratio(it.cost)));
-    let notes = best.measured.as_ref().map(|it| it.notes.join(" ")).unwrap_or_default();
+    add_row("Model cost (lower is better)", &|candidate| Some(ratio(candidate.cost)));
+    let notes = best.measured.as_ref().map(|run| run.notes.join(" ")).unwrap_or_default();
     let method = format!("{}{notes}", model_error(report));
     Section {
         title: format!("The alternatives on {}", pluralize(report.options.shards, "shard")),
@@ -174,11 +220,19 @@ fn comparison(report: &Report, best: &Candidate) -> Section {
 
 /// A sentence on the largest difference between an estimated share and the measured one.
 fn model_error(report: &Report) -> String {
-    let shares = |it: &Metrics| [it.single_shard_share, it.scatter_share, it.cross_shard_share];
-    let pairs = report.candidates.iter().filter_map(|it| {
-        Some(shares(&it.measured.as_ref()?.metrics).into_iter().zip(shares(&it.estimated)))
-    });
-    match pairs.flatten().filter_map(|(a, b)| Some((a? - b?).abs())).reduce(f64::max) {
+    let shares = |metrics: &Metrics| {
+        [metrics.single_shard_share, metrics.scatter_share, metrics.cross_shard_share]
+    };
+    let mut errors = Vec::new();
+    for candidate in &report.candidates {
+        let Some(run) = &candidate.measured else { continue };
+        for pair in shares(&run.metrics).into_iter().zip(shares(&candidate.estimated)) {
+            if let (Some(measured), Some(estimated)) = pair {
+                errors.push((measured - estimated).abs());
+            }
+        }
+    }
+    match errors.into_iter().reduce(f64::max) {
         None => "These figures are the cost model's estimates. ".into(),
         Some(error) => format!(
             "Figures with ≈ are the cost model's estimates, and the others were measured on the \
@@ -200,7 +254,7 @@ fn coverage(coverage: &Coverage) -> Section {
     let sources = coverage
         .sources
         .iter()
-        .map(|it| remark(&format!("{} ({}): {}", it.name, it.format, it.summary)));
+        .map(|source| remark(&format!("{} ({}): {}", source.name, source.format, source.summary)));
     let warnings = coverage.sources.iter().flat_map(|source| {
         source.warnings.iter().map(|warning| remark(&format!("{}: {warning}", source.name)))
     });
@@ -208,7 +262,7 @@ fn coverage(coverage: &Coverage) -> Section {
         title: "What the input shows, and what it cannot".into(),
         blocks: vec![
             Block::Paragraph(understood),
-            Block::Findings(coverage.blind_spots.iter().map(|it| remark(it)).collect()),
+            Block::Findings(coverage.blind_spots.iter().map(|text| remark(text)).collect()),
             Block::Findings(sources.chain(warnings).collect()),
         ],
     }

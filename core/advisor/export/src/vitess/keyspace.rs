@@ -12,6 +12,7 @@ use alloc::{format, string::String, vec, vec::Vec};
 use serde_json::{Map, Value, json};
 use shardlab_advisor_model::{Column, Index, Kind};
 
+// The names of the two keyspaces.
 pub(super) const SHARDED: &str = "app";
 pub(super) const UNSHARDED: &str = "app_global";
 
@@ -19,15 +20,19 @@ pub(super) const UNSHARDED: &str = "app_global";
 /// tables.
 #[derive(Default)]
 pub(super) struct Keyspace {
+    pub name: &'static str,
     vindexes: Map<String, Value>,
     tables: Map<String, Value>,
     pub statements: Vec<String>,
 }
 
-/// The sharded and the unsharded keyspace, with their names.
-pub(super) fn keyspaces(plan: &Plan) -> [(&'static str, Keyspace); 2] {
-    let (mut sharded, mut unsharded) = (Keyspace::default(), Keyspace::default());
+/// The unsharded and the sharded keyspace. They must be created in this order, because the sharded
+/// one refers to the other's sequences and reference tables.
+pub(super) fn keyspaces(plan: &Plan) -> [Keyspace; 2] {
+    let mut sharded = Keyspace { name: SHARDED, ..Keyspace::default() };
+    let mut unsharded = Keyspace { name: UNSHARDED, ..Keyspace::default() };
     for table in &plan.tables {
+        // The table's VSchema entry in the keyspace that takes its writes.
         let mut entry = json!({});
         for (column, sequence) in &table.sequences {
             unsharded.add_sequence(sequence);
@@ -47,7 +52,7 @@ pub(super) fn keyspaces(plan: &Plan) -> [(&'static str, Keyspace); 2] {
             unsharded.add(table, entry);
         }
     }
-    [(SHARDED, sharded), (UNSHARDED, unsharded)]
+    [unsharded, sharded]
 }
 
 pub(super) fn qualified(keyspace: &str, table: &str) -> String {
@@ -55,8 +60,9 @@ pub(super) fn qualified(keyspace: &str, table: &str) -> String {
 }
 
 impl Keyspace {
-    pub(super) fn vschema(&self, name: &str) -> Value {
-        json!({"sharded": name == SHARDED, "vindexes": self.vindexes, "tables": self.tables})
+    pub(super) fn vschema(&self) -> Value {
+        let is_sharded = self.name == SHARDED;
+        json!({"sharded": is_sharded, "vindexes": self.vindexes, "tables": self.tables})
     }
 
     fn add(&mut self, table: &PlannedTable, entry: Value) {
@@ -66,11 +72,12 @@ impl Keyspace {
 
     fn add_sharded(&mut self, table: &PlannedTable, mut entry: Value) {
         let mut vindexes = vec![self.primary_vindex(table.key())];
-        vindexes.extend(table.lookups.iter().map(|it| self.lookup_vindex(table, it)));
+        vindexes.extend(table.lookups.iter().map(|lookup| self.lookup_vindex(table, lookup)));
         entry["column_vindexes"] = vindexes.into();
         self.add(table, entry);
     }
 
+    /// A Vitess sequence is a table with one row, which the comment marks.
     fn add_sequence(&mut self, name: &str) {
         self.tables.insert(name.into(), json!({"type": "sequence"}));
         self.statements.push(format!(
@@ -80,6 +87,7 @@ impl Keyspace {
         ));
     }
 
+    /// Declares the vindex that hashes `key`, and returns the table's reference to it.
     fn primary_vindex(&mut self, key: &[String]) -> Value {
         if let [column] = key {
             self.vindexes.insert("xxhash".into(), json!({"type": "xxhash"}));
@@ -92,6 +100,8 @@ impl Keyspace {
         json!({"name": name, "columns": key})
     }
 
+    /// Declares a lookup vindex and its table, and returns the reference to it for `owner`, the
+    /// indexed table.
     fn lookup_vindex(&mut self, owner: &PlannedTable, lookup: &Lookup) -> Value {
         let table = lookup_table(&lookup.table);
         let name = format!("{}_vindex", table.name);
@@ -118,7 +128,7 @@ fn lookup_table(generic: &PlannedTable) -> PlannedTable {
         let name = restricted(&format!("from_{}", column.name), MAX_NAME_BYTES, is_word_character);
         table.columns.push(Column { name, ..column.clone() });
     }
-    let columns: Vec<_> = table.columns.iter().map(|it| it.name.clone()).collect();
+    let columns: Vec<_> = table.columns.iter().map(|column| column.name.clone()).collect();
     table.design.key.extend(columns.first().cloned());
     table.indexes.push(Index { columns, is_primary: true, ..Index::default() });
     table.columns.push(Column {

@@ -8,7 +8,7 @@
 
 mod keyspace;
 
-use crate::migration::transfer::{self, as_literal, as_text};
+use crate::migration::transfer::{self, Pipeline, as_literal, as_text};
 use crate::migration::{Deployment, file, shell_file, sql_file};
 use crate::mysql;
 use crate::plan::{Plan, PlannedTable};
@@ -21,6 +21,9 @@ use shardlab_advisor_model::{Column, ExportFile, Kind};
 const VTCTLD: &str = "vtctldclient --server \"$VTCTLD\"";
 const MYSQL: &str =
     "mysql --defaults-file=\"$TARGET\" --binary-mode --default-character-set=utf8mb4";
+
+/// The number of IDs that Vitess reserves from a sequence at a time.
+const SEQUENCE_CACHE: u32 = 1_000;
 
 const VALIDATION: &str = "Not validated on Vitess. The test suite only applies the tables of other \
     schemas to MySQL, and checks that the names in each VSchema resolve.";
@@ -41,13 +44,15 @@ const DIFFERENCES: &[&str] = &[
 pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     let mut files = Vec::new();
     let mut create = format!("{VTCTLD} GenerateShardRanges {shards}  # the shards of {SHARDED}\n");
-    for (name, keyspace) in keyspaces(plan).iter().rev() {
+    // Files are inserted at the front, so that the user sees those of the sharded keyspace first.
+    for keyspace in keyspaces(plan) {
+        let name = keyspace.name;
         let (vschema, tables) = (format!("vschema-{name}.json"), format!("schema-{name}.sql"));
         if !keyspace.statements.is_empty() {
             files.insert(0, sql_file(&tables, "Creates the tables.", &keyspace.statements));
             create += &format!("{VTCTLD} ApplySchema --sql-file {tables} {name}\n");
         }
-        files.insert(0, file(&vschema, &format!("{:#}\n", keyspace.vschema(name))));
+        files.insert(0, file(&vschema, &format!("{:#}\n", keyspace.vschema())));
         create += &format!("{VTCTLD} ApplyVSchema --vschema-file {vschema} {name}\n");
     }
     let mut finish = format!("{MYSQL} < after-load.sql\n");
@@ -72,25 +77,31 @@ fn keyspace_of(table: &PlannedTable) -> &'static str {
 }
 
 fn after_load(plan: &Plan) -> ExportFile {
-    let tables: BTreeMap<_, _> = plan.tables.iter().map(|it| (&it.name, it)).collect();
+    let tables: BTreeMap<_, _> = plan.tables.iter().map(|table| (&table.name, table)).collect();
     let mut statements = Vec::new();
     for keyspace in [UNSHARDED, SHARDED] {
         statements.push(format!("USE {keyspace}"));
-        for table in plan.tables.iter().filter(|it| keyspace_of(it) == keyspace) {
-            statements.extend(
-                table.foreign_keys.iter().map(|it| mysql::add_foreign_key(it, tables[&it.parent])),
-            );
-            statements.extend(table.sequences.iter().map(|(column, sequence)| {
-                format!(
-                    "INSERT INTO {} (id, next_id, cache)\nSELECT 0, coalesce(max({}), 0) + 1, 1000 FROM {}",
-                    qualified(UNSHARDED, sequence),
-                    mysql_identifier(column),
-                    mysql_identifier(&table.name)
-                )
-            }));
+        for table in plan.tables.iter().filter(|table| keyspace_of(table) == keyspace) {
+            for relation in &table.foreign_keys {
+                statements.push(mysql::add_foreign_key(relation, tables[&relation.parent]));
+            }
+            for (column, sequence) in &table.sequences {
+                statements.push(start_sequence(sequence, &table.name, column));
+            }
         }
     }
     sql_file("after-load.sql", "Adds the foreign keys and starts the sequences.", &statements)
+}
+
+/// Makes a sequence continue after the largest value that was copied into its column.
+fn start_sequence(sequence: &str, table: &str, column: &str) -> String {
+    format!(
+        "INSERT INTO {} (id, next_id, cache)\n\
+         SELECT 0, coalesce(max({}), 0) + 1, {SEQUENCE_CACHE} FROM {}",
+        qualified(UNSHARDED, sequence),
+        mysql_identifier(column),
+        mysql_identifier(table)
+    )
 }
 
 fn materialize(plan: &Plan) -> ExportFile {
@@ -98,7 +109,8 @@ fn materialize(plan: &Plan) -> ExportFile {
         let query = format!("select * from {}", mysql_identifier(&table.name));
         json!({"target_table": table.name, "source_expression": query})
     };
-    let settings: Value = plan.tables.iter().filter(|it| it.is_reference()).map(setting).collect();
+    let settings: Value =
+        plan.tables.iter().filter(|table| table.is_reference()).map(setting).collect();
     let command = format!(
         "{VTCTLD} Materialize --workflow reference_tables --target-keyspace {SHARDED} \\\n    \
          create --source-keyspace {UNSHARDED} --table-settings {}",
@@ -109,27 +121,33 @@ fn materialize(plan: &Plan) -> ExportFile {
 
 fn copy_from_postgres(plan: &Plan) -> ExportFile {
     transfer::script(transfer::all_rows(plan).iter().map(|rows| {
-        let read = rows.as_inserts(&mysql_identifier(&rows.table.name), mysql_identifier, value);
-        (read, format!("{MYSQL} {}", keyspace_of(rows.table)))
+        let table = mysql_identifier(&rows.table.name);
+        Pipeline {
+            read: rows.as_inserts(&table, mysql_identifier, mysql_value),
+            write: format!("{MYSQL} {}", keyspace_of(rows.table)),
+        }
     }))
 }
 
 /// An expression that the PostgreSQL source evaluates to the column's MySQL literal.
-fn value(column: &Column) -> String {
+fn mysql_value(column: &Column) -> String {
     let name = identifier(&column.name);
     match column.kind {
         Kind::Integer | Kind::Numeric | Kind::Float | Kind::Boolean => as_text(column),
         Kind::Bytes => format!("'X' || quote_literal(encode({name}, 'hex'))"),
         Kind::Timestamp => format!("quote_literal({name}::timestamp)"),
+        // `chr(92)` is the backslash, which MySQL reads as an escape.
         _ => as_literal(&format!("replace({}, chr(92), repeat(chr(92), 2))", as_text(column))),
     }
 }
 
 fn copy_from_mysql(plan: &Plan) -> ExportFile {
-    const DUMP: &str = "dump() {\n    mysqldump --defaults-file=\"$SOURCE\" --compact --no-create-info \
-        --complete-insert --hex-blob \\\n        --skip-triggers --set-gtid-purged=OFF -- \"$DATABASE\" \"$1\"\n}";
-    let pipelines = join(&plan.tables, "\n", |it| {
-        format!("dump {} | {MYSQL} {}", shell(&it.name), keyspace_of(it))
+    const DUMP: &str = r#"dump() {
+    mysqldump --defaults-file="$SOURCE" --compact --no-create-info --complete-insert --hex-blob \
+        --skip-triggers --set-gtid-purged=OFF -- "$DATABASE" "$1"
+}"#;
+    let pipelines = join(&plan.tables, "\n", |table| {
+        format!("dump {} | {MYSQL} {}", shell(&table.name), keyspace_of(table))
     });
     let purpose =
         "Copies $DATABASE from the MySQL server in the option file $SOURCE. Stop writes first.";
