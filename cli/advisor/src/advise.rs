@@ -1,4 +1,7 @@
 //! `shardlab advise`: recommends a sharding design.
+//!
+//! The command ranks the designs, simulates the finalists and prints the report. It can also write
+//! the export to a directory, and check a saved design against a new query log for use in CI.
 
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
@@ -10,6 +13,7 @@ use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
+/// The arguments of `shardlab advise`.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_long_help = file_commands())]
 pub struct AdviseArgs {
@@ -30,6 +34,7 @@ pub struct AdviseArgs {
     max_scatter: Option<f64>,
 }
 
+/// The output of `--json`. `tables` repeats the recommended design where `--design` reads it.
 #[derive(serde::Serialize)]
 struct JsonReport<'a> {
     tables: &'a [TableDesign],
@@ -37,6 +42,7 @@ struct JsonReport<'a> {
     report: &'a Report,
 }
 
+/// The end of the long help, which lists the commands that produce the input files.
 fn file_commands() -> String {
     COMMANDS
         .map(|(title, command)| format!("{title}:\n  {}", command.replace('\n', "\n  ")))
@@ -83,14 +89,17 @@ fn run(args: &AdviseArgs) -> Result<bool> {
     args.max_scatter.map_or(Ok(true), |limit| is_within(&report, limit))
 }
 
-/// Uses the cost model, which covers every call, whereas the simulation replays a sample.
+/// Whether the calls that scatter or were not understood together stay within `limit`. The check
+/// uses the cost model, which covers every call, whereas the simulation replays a sample.
 fn is_within(report: &Report, limit: f64) -> Result<bool> {
     let coverage = &report.coverage;
-    let scatter =
-        report.candidates[0].estimated.scatter_share.filter(|_| coverage.understood_calls > 0);
-    let scatter = scatter.ok_or("--max-scatter needs a query log or pg_stat_statements")?;
+    let estimate = report.candidates[0].estimated.scatter_share;
+    let scatter_among_understood = estimate
+        .filter(|_| coverage.understood_calls > 0)
+        .ok_or("--max-scatter needs a query log or pg_stat_statements")?;
     let understood = coverage.understood_calls as f64 / coverage.calls as f64;
-    let (scatter, unknown) = (scatter * understood, 1.0 - understood);
+    let scatter = scatter_among_understood * understood;
+    let unknown = 1.0 - understood;
     eprintln!(
         "{:.2} % of the calls scatter and {:.2} % were not understood; the limit is {:.2} %",
         scatter * 100.0,

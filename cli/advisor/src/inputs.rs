@@ -1,8 +1,11 @@
 //! The files and options that `advise` and `verify` share.
+//!
+//! A design that `advise --json` saved is restored by pinning every one of its choices. Options on
+//! the command line then override the saved ones.
 
 use crate::Result;
 use clap::builder::{PossibleValuesParser, RangedU64ValueParser};
-use shardlab_advisor::model::{Input, Options, Pin, Placement, TableDesign, Target};
+use shardlab_advisor::model::{Input, Options, Pin, Placement, Table, TableDesign, Target};
 use shardlab_advisor::{Advisor, input::Reader};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
@@ -11,6 +14,7 @@ use std::path::{Path, PathBuf};
 const CHUNK_BYTES: usize = 1 << 20;
 const MAX_SHARDS: u64 = 256;
 
+/// The input files, and the options that steer the search.
 #[derive(Debug, Clone, clap::Args)]
 pub struct InputArgs {
     /// A schema dump and any of: pg_stat_statements, csvlog, MySQL slow or general log, plain SQL,
@@ -18,7 +22,7 @@ pub struct InputArgs {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// The database that will run the design. The default is postgres.
-    #[arg(long, value_parser = PossibleValuesParser::new(Target::ALL.map(|it| it.1)))]
+    #[arg(long, value_parser = PossibleValuesParser::new(target_keywords()))]
     target: Option<String>,
     /// Number of shards. The default is 4.
     #[arg(long, value_parser = RangedU64ValueParser::<usize>::new().range(2..=MAX_SHARDS))]
@@ -29,10 +33,10 @@ pub struct InputArgs {
     /// Fix a table's placement: `orders=tenant_id`, `stock=w_id,i_id`, `item=reference` or
     /// `jobs=unsharded`. Repeatable.
     #[arg(long, value_name = "TABLE=CHOICE", value_parser = parse_choice)]
-    pin: Vec<(String, Vec<String>)>,
+    pin: Vec<TableChoice>,
     /// Fix a table's global indexes: `users=email,phone`, or `users=` for none. Repeatable.
     #[arg(long, value_name = "TABLE=COLUMNS", value_parser = parse_choice)]
-    pin_indexes: Vec<(String, Vec<String>)>,
+    pin_indexes: Vec<TableChoice>,
     /// Use the design and options that `advise --json` saved in this file.
     #[arg(long, value_name = "FILE")]
     design: Option<PathBuf>,
@@ -46,11 +50,25 @@ struct SavedDesign {
     options: Options,
 }
 
-fn parse_choice(text: &str) -> Result<(String, Vec<String>)> {
-    let (table, columns) = text.split_once('=').ok_or("expected a table name and `=`")?;
-    Ok((table.into(), columns.split_terminator(',').map(|it| it.trim().into()).collect()))
+/// The value of `--pin` or `--pin-indexes`, such as `stock=w_id,i_id`.
+#[derive(Debug, Clone)]
+struct TableChoice {
+    table: String,
+    /// The names of columns, or the keyword of a placement.
+    words: Vec<String>,
 }
 
+fn target_keywords() -> [&'static str; Target::ALL.len()] {
+    Target::ALL.map(|(_, keyword, _)| keyword)
+}
+
+fn parse_choice(text: &str) -> Result<TableChoice> {
+    let (table, list) = text.split_once('=').ok_or("expected a table name and `=`")?;
+    let words = list.split_terminator(',').map(|word| word.trim().into()).collect();
+    Ok(TableChoice { table: table.into(), words })
+}
+
+/// Prefixes an error with the path of the file that caused it.
 pub(crate) fn in_file<T, E: std::fmt::Display>(
     path: &Path,
     result: std::result::Result<T, E>,
@@ -63,9 +81,10 @@ impl InputArgs {
     pub fn advisor(&self) -> Result<Advisor> {
         let options = self.options()?;
         let input = self.read()?;
-        let is_new = |name: &&str| options.pins.iter().all(|pin| pin.table != *name);
+        // A saved design pins all of its tables, so a table without a pin was added since.
+        let is_new = |table: &&Table| options.pins.iter().all(|pin| pin.table != table.name);
         if self.design.is_some()
-            && let Some(table) = input.schema.tables.iter().map(|it| it.name.as_str()).find(is_new)
+            && let Some(Table { name: table, .. }) = input.schema.tables.iter().find(is_new)
         {
             return Err(
                 format!("the saved design lacks table `{table}`; place it with --pin").into()
@@ -99,24 +118,28 @@ impl InputArgs {
 
     fn options(&self) -> Result<Options> {
         let SavedDesign { tables, options: saved } = match &self.design {
-            Some(path) => in_file(path, serde_json::from_slice(&in_file(path, fs::read(path))?))?,
+            Some(path) => {
+                let json = in_file(path, fs::read(path))?;
+                in_file(path, serde_json::from_slice(&json))?
+            }
             None => SavedDesign::default(),
         };
         let mut pins: Vec<Pin> = tables.into_iter().map(pin_all_choices).collect();
-        for (table, choice) in &self.pin {
-            let pin = pin_of(&mut pins, table);
-            pin.placement = [Placement::Reference, Placement::Unsharded]
-                .into_iter()
-                .find(|it| *choice == [it.keyword()]);
-            pin.key = pin.placement.is_none().then(|| choice.clone());
+        for TableChoice { table, words } in &self.pin {
+            let pin = find_or_add_pin(&mut pins, table);
+            let mut keyless = [Placement::Reference, Placement::Unsharded].into_iter();
+            pin.placement = keyless.find(|placement| *words == [placement.keyword()]);
+            pin.key = pin.placement.is_none().then(|| words.clone());
+            // The saved indexes were chosen for the saved key.
             pin.global_indexes = None;
         }
-        for (table, columns) in &self.pin_indexes {
-            pin_of(&mut pins, table).global_indexes = Some(columns.clone());
+        for TableChoice { table, words } in &self.pin_indexes {
+            find_or_add_pin(&mut pins, table).global_indexes = Some(words.clone());
         }
-        let target = Target::ALL.into_iter().find(|it| self.target.as_deref() == Some(it.1));
+        let mut targets = Target::ALL.into_iter().map(|(target, ..)| target);
+        let target = targets.find(|target| self.target.as_deref() == Some(target.keyword()));
         Ok(Options {
-            target: target.map_or(saved.target, |it| it.0),
+            target: target.unwrap_or(saved.target),
             shards: self.shards.unwrap_or(saved.shards),
             growth: self.growth.unwrap_or(saved.growth),
             pins,
@@ -125,14 +148,15 @@ impl InputArgs {
 }
 
 fn pin_all_choices(TableDesign { table, placement, key, global_indexes, .. }: TableDesign) -> Pin {
-    // A pinned key stays valid once its backfill is done.
+    // For a table with a key, the placement stays open. It changes from `Backfill` to `Sharded`
+    // once the user has added the column, and the saved design must remain valid then.
     let (placement, key) =
         if placement.has_key() { (None, Some(key)) } else { (Some(placement), None) };
     Pin { table, placement, key, global_indexes: Some(global_indexes) }
 }
 
-fn pin_of<'a>(pins: &'a mut Vec<Pin>, table: &str) -> &'a mut Pin {
-    let position = pins.iter().position(|it| it.table == table).unwrap_or_else(|| {
+fn find_or_add_pin<'a>(pins: &'a mut Vec<Pin>, table: &str) -> &'a mut Pin {
+    let position = pins.iter().position(|pin| pin.table == table).unwrap_or_else(|| {
         pins.push(Pin { table: table.into(), ..Pin::default() });
         pins.len() - 1
     });

@@ -26,10 +26,13 @@ impl Package {
 
     /// Returns the directory of the programs. If `bin_dir` is given, no other is searched.
     pub fn find(self, bin_dir: Option<&Path>) -> Result<PathBuf> {
-        let candidates = bin_dir.map_or_else(search_path, |it| vec![it.into()]);
-        let is_complete = |dir: &PathBuf| self.programs.iter().all(|it| dir.join(it).is_file());
+        let candidates = bin_dir.map_or_else(search_path, |dir| vec![dir.into()]);
+        let is_complete =
+            |dir: &PathBuf| self.programs.iter().all(|program| dir.join(program).is_file());
         let found = candidates.into_iter().find(is_complete);
-        Ok(std::path::absolute(found.ok_or_else(|| self.missing_message(bin_dir))?)?)
+        let directory = found.ok_or_else(|| self.missing_message(bin_dir))?;
+        // The servers run in another working directory.
+        Ok(std::path::absolute(directory)?)
     }
 
     fn missing_message(self, bin_dir: Option<&Path>) -> String {
@@ -38,19 +41,23 @@ impl Package {
              --bin-dir DIR/bin",
             self.programs.join(" and "),
             bin_dir.map_or("PATH or CONDA_PREFIX".into(), Path::to_string_lossy),
-            self.debian.map(|it| format!("`apt install {it}`, or ")).unwrap_or_default(),
+            self.debian.map(|package| format!("`apt install {package}`, or ")).unwrap_or_default(),
             self.conda,
         )
     }
 }
 
+/// The directories to search: PATH, Debian's PostgreSQL from the newest version down, and the
+/// active conda environment.
 fn search_path() -> Vec<PathBuf> {
-    let versions = fs::read_dir(DEBIAN_POSTGRES_ROOT).into_iter().flatten().flatten();
-    let mut versions: Vec<_> = versions.collect();
-    versions.sort_by_key(|it| it.file_name().to_string_lossy().parse::<u32>().ok());
-    env::split_paths(&env::var_os("PATH").unwrap_or_default())
-        .filter(|it| it.is_absolute())
-        .chain(versions.iter().rev().map(|it| it.path().join("bin")))
-        .chain(env::var_os("CONDA_PREFIX").map(|it| Path::new(&it).join("bin")))
-        .collect()
+    let path = env::var_os("PATH").unwrap_or_default();
+    // A relative entry would run programs from whatever directory the user is in.
+    let mut directories: Vec<_> = env::split_paths(&path).filter(|dir| dir.is_absolute()).collect();
+    if let Ok(entries) = fs::read_dir(DEBIAN_POSTGRES_ROOT) {
+        let mut versions: Vec<_> = entries.flatten().collect();
+        versions.sort_by_key(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
+        directories.extend(versions.iter().rev().map(|entry| entry.path().join("bin")));
+    }
+    directories.extend(env::var_os("CONDA_PREFIX").map(|prefix| Path::new(&prefix).join("bin")));
+    directories
 }

@@ -1,4 +1,6 @@
-//! Real database servers on the local machine, which are removed on drop and on termination signals.
+//! Starts real database servers on the local machine, for `shardlab verify` and the accuracy tests.
+//!
+//! The servers and their files are removed on drop and on termination signals; see `cleanup`.
 
 mod binaries;
 mod cleanup;
@@ -8,6 +10,6 @@ mod process;
 
 pub use self::postgres::Postgres;
 pub use binaries::Package;
-pub use cleanup::Cleanup;
+pub use cleanup::{Acquired, Cleanup};
 pub use mongodb::{MongoClient, MongoDb};
 pub use process::{Directory, Process, free_ports, run};

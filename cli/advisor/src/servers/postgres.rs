@@ -1,5 +1,5 @@
-//! PostgreSQL servers. They trust every client, so they listen only on Unix sockets in a private
-//! directory.
+//! Starts temporary PostgreSQL servers. They trust every client, so they listen only on Unix
+//! sockets in a private directory.
 
 use super::{Directory, Process, run};
 use crate::Result;
@@ -19,17 +19,35 @@ pub struct Postgres {
     processes: Vec<Process>,
     directory: Directory,
     /// The user and group to run as in place of root, which PostgreSQL refuses.
-    account: Option<(u32, u32)>,
+    account: Option<Account>,
+}
+
+/// The IDs of an operating system user and of that user's group.
+#[derive(Clone, Copy, Debug)]
+struct Account {
+    user: u32,
+    group: u32,
+}
+
+impl Account {
+    fn named(name: &str) -> Result<Self> {
+        let id = |option| run(Command::new("id").args([option, name]));
+        Ok(Self { user: id("-u")?.trim().parse()?, group: id("-g")?.trim().parse()? })
+    }
 }
 
 impl Postgres {
     /// Starts `count` servers. Each of `settings` has the form `name=value`.
     pub fn start(bin_dir: &Path, count: usize, settings: &[&str]) -> Result<Self> {
         let directory = Directory::new("postgres")?;
+        // The new directory's owner is the user of this process.
         let is_root = directory.path().metadata()?.uid() == 0;
-        let account =
-            is_root.then(|| account("postgres").or_else(|_| account("nobody"))).transpose()?;
-        chown(directory.path(), account.map(|it| it.0), account.map(|it| it.1))?;
+        let mut account = None;
+        if is_root {
+            let owner = Account::named("postgres").or_else(|_| Account::named("nobody"))?;
+            chown(directory.path(), Some(owner.user), Some(owner.group))?;
+            account = Some(owner);
+        }
         let mut servers = Self { processes: Vec::new(), directory, account };
         servers.create_data_directories(bin_dir, count)?;
         for server in 0..count {
@@ -71,6 +89,7 @@ impl Postgres {
     fn spawn(&self, bin_dir: &Path, server: usize, settings: &[&str]) -> Result<Process> {
         let mut command = self.command(&bin_dir.join("postgres"));
         command.args(["-D", &format!("data{server}"), "-p", &port(server).to_string()]);
+        // An empty list of hosts turns TCP off.
         command.args(["-h", "", "-k"]).arg(self.socket_dir());
         for setting in COMMON_SETTINGS.iter().chain(settings) {
             command.args(["-c", setting]);
@@ -82,7 +101,7 @@ impl Postgres {
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.current_dir(self.directory.path());
-        if let Some((user, group)) = self.account {
+        if let Some(Account { user, group }) = self.account {
             command.uid(user).gid(group);
         }
         command
@@ -91,9 +110,4 @@ impl Postgres {
 
 fn port(server: usize) -> u16 {
     FIRST_PORT + server as u16
-}
-
-fn account(name: &str) -> Result<(u32, u32)> {
-    let id = |option| run(Command::new("id").args([option, name]));
-    Ok((id("-u")?.trim().parse()?, id("-g")?.trim().parse()?))
 }

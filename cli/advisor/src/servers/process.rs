@@ -1,6 +1,7 @@
-//! Child processes, temporary directories and ports.
+//! The resources from which test servers are built: child processes, temporary directories and
+//! ports. Processes and directories are released through `Cleanup`.
 
-use super::Cleanup;
+use super::{Acquired, Cleanup};
 use crate::Result;
 use std::fs::{self, Permissions};
 use std::io::{self, Read, Seek};
@@ -34,8 +35,9 @@ impl Directory {
                 eprintln!("warning: could not remove {}: {error}", path.display());
             }
         };
-        let (path, _cleanup) = Cleanup::acquire(|| Ok(builder.tempdir()?.keep()), remove)?;
-        Ok(Self { path, _cleanup })
+        let Acquired { resource: path, cleanup } =
+            Cleanup::acquire(|| Ok(builder.tempdir()?.keep()), remove)?;
+        Ok(Self { path, _cleanup: cleanup })
     }
 
     #[must_use]
@@ -56,7 +58,7 @@ pub struct Process {
 impl Process {
     /// Starts a process that SIGKILL will stop.
     pub fn spawn(command: &mut Command) -> Result<Self> {
-        Self::spawn_with_stop_signal(command, None)
+        Self::spawn_with_stop_signal(command, /* signal */ None)
     }
 
     /// Starts a process that first gets `signal`, such as `QUIT`, to stop its own children.
@@ -71,21 +73,27 @@ impl Process {
             Ok(child) => Ok(Arc::new(Mutex::new(child))),
             Err(error) => Err(format!("could not start {program}: {error}").into()),
         };
-        let (child, _cleanup) = Cleanup::acquire(spawn, move |child| stop(&child, signal))?;
-        Ok(Self { program, child, log, _cleanup })
+        let Acquired { resource: child, cleanup } =
+            Cleanup::acquire(spawn, move |child| stop(&child, signal))?;
+        Ok(Self { program, child, log, _cleanup: cleanup })
     }
 
     /// Retries `probe` until it succeeds. Fails if the process exits or takes too long.
     pub fn wait_until<T>(&self, mut probe: impl FnMut() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            match (probe(), self.exit_status()?) {
-                (_, Some(status)) => return self.failure(&format!("ended ({status})")),
-                (Ok(value), _) => return Ok(value),
-                (Err(error), _) if started.elapsed() > STARTUP_TIMEOUT => {
+            let outcome = probe();
+            // If the process has ended, even a successful probe must have reached some other
+            // server.
+            if let Some(status) = self.exit_status()? {
+                return self.failure(&format!("ended ({status})"));
+            }
+            match outcome {
+                Ok(value) => return Ok(value),
+                Err(error) if started.elapsed() > STARTUP_TIMEOUT => {
                     return self.failure(&format!("did not become ready ({error})"));
                 }
-                _ => thread::sleep(POLL_INTERVAL),
+                Err(_) => thread::sleep(POLL_INTERVAL),
             }
         }
     }
@@ -101,6 +109,7 @@ impl Process {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
+    /// An error that ends with the last lines of the process's output.
     fn failure<T>(&self, problem: &str) -> Result<T> {
         let output = self.output()?;
         let lines: Vec<&str> = output.lines().collect();
@@ -109,10 +118,12 @@ impl Process {
     }
 }
 
+/// Sends `signal`, if any, and waits for the process to end. Kills it if it does not.
 fn stop(child: &Mutex<Child>, signal: Option<&str>) {
     let mut child = child.lock().unwrap_or_else(PoisonError::into_inner);
     // The ID of a process that has been reaped may already belong to another.
     if let (Some(signal), Ok(None)) = (signal, child.try_wait()) {
+        // The standard library can only send SIGKILL.
         let _ = Command::new("/bin/sh")
             .args(["-c", &format!("kill -{signal} {}", child.id())])
             .output();
@@ -139,7 +150,8 @@ pub fn run(command: &mut Command) -> Result<String> {
 
 /// Distinct loopback ports that were free a moment ago.
 pub fn free_ports(count: usize) -> Result<Vec<u16>> {
+    // Port 0 asks the system to choose. All listeners stay open together, so the ports differ.
     let listeners = (0..count).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
     let listeners = listeners.collect::<io::Result<Vec<_>>>()?;
-    listeners.iter().map(|it| Ok(it.local_addr()?.port())).collect()
+    listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }

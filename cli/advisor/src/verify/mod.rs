@@ -1,4 +1,16 @@
 //! `shardlab verify`: runs a design on real servers and compares them with the simulated cluster.
+//!
+//! The advisor's numbers come from a simulator, and its export is generated text. Either could be
+//! wrong. An `Experiment` therefore applies the export to real servers, loads the simulation's rows
+//! and replays its statements. It compares the rows on each shard, and the shards that each call
+//! touches, with the simulator's *predictions*. It also changes a shard key, to see whether that
+//! *strands* rows on a shard where no query looks for them.
+//!
+//! For example, if the simulator sends `WHERE customer_id = 7` to shard 2, the call passes only if
+//! shard 2 alone sees it on the real cluster. Query results and latency are not compared.
+//!
+//! `postgres` and `mongodb` drive the two targets, `scans` predicts the routing for both, `outcome`
+//! holds the comparison and `text` prints it.
 
 mod mongodb;
 mod outcome;
@@ -31,8 +43,10 @@ use std::rc::Rc;
 /// Each local shard is a server with its own memory and disk space.
 const MAX_LOCAL_SHARDS: usize = 16;
 
+/// A set of shards, by their numbers in the simulator.
 pub type Shards = BTreeSet<usize>;
 
+/// The arguments of `shardlab verify`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct VerifyArgs {
     #[command(flatten)]
@@ -59,7 +73,8 @@ pub struct Servers {
 }
 
 impl Servers {
-    /// The programs to start, or `None` for the user's cluster.
+    /// The directory of the programs to start, or `None` for the user's cluster. Fails if the
+    /// target cannot be verified here.
     fn programs(&self, advisor: &Advisor) -> Result<Option<PathBuf>> {
         let package = match advisor.options.target {
             Target::Postgres => Package::POSTGRES,
@@ -92,6 +107,7 @@ pub fn verify(args: &VerifyArgs) -> Result<bool> {
 
 fn run_command(args: &VerifyArgs) -> Result<bool> {
     let mut advisor = args.inputs.advisor()?;
+    // Missing programs are reported now, instead of after the slow simulation.
     args.servers.programs(&advisor)?;
     if !args.inputs.has_saved_design() {
         // The measurements can change the recommendation, which must be that of `advise`.
@@ -109,6 +125,7 @@ pub struct Experiment<'a> {
     advisor: &'a Advisor,
     design: &'a Design,
     pub dataset: Dataset,
+    /// Holds the rows of `dataset`.
     pub cluster: Cluster,
     /// Lets tests plant a bug in the PostgreSQL export.
     pub edit_export: fn(&mut Setup),
@@ -138,15 +155,21 @@ impl<'a> Experiment<'a> {
         Ok(verification)
     }
 
+    /// Remarks on the limits of this experiment.
     fn notes(&self) -> Vec<String> {
-        let tables = self.cluster.gateway().catalog().tables.values();
-        let inexact = tables.filter(|it| it.sharding.rule == ShardingRule::Hash);
-        let mut notes: Vec<_> = inexact
-            .map(|it| {
-                format!("Note: the simulator lacks the target's hash for the key of {}.", it.name)
-            })
-            .collect();
-        if let omitted @ 1.. = self.design.tables.len() - self.tables().count() {
+        let mut notes = Vec::new();
+        for table in self.cluster.gateway().catalog().tables.values() {
+            // This rule is the simulator's own hash, its fallback if it cannot imitate the
+            // target's.
+            if table.sharding.rule == ShardingRule::Hash {
+                let name = &table.name;
+                notes.push(format!(
+                    "Note: the simulator lacks the target's hash for the key of {name}."
+                ));
+            }
+        }
+        let omitted = self.design.tables.len() - self.tables().count();
+        if omitted > 0 {
             notes.push(format!(
                 "Note: the simulator left out {}, created but not compared.",
                 pluralize(omitted, "table")
@@ -160,7 +183,7 @@ impl<'a> Experiment<'a> {
 
     /// The tables that the simulated cluster has.
     fn tables(&self) -> impl Iterator<Item = &TableDesign> {
-        self.design.tables.iter().filter(|it| self.table(&it.table).is_ok())
+        self.design.tables.iter().filter(|design| self.table(&design.table).is_ok())
     }
 
     fn table(&self, name: &str) -> Result<&Rc<Table>> {
@@ -170,23 +193,30 @@ impl<'a> Experiment<'a> {
 
     /// The simulated rows by shard.
     fn rows(&self, table: &str) -> Vec<Vec<&Row>> {
-        let partitions = self.cluster.shards().iter().map(|it| it.partition(table));
-        partitions.map(|it| it.map_or_else(Vec::new, |it| it.rows().collect())).collect()
+        let shards = self.cluster.shards().iter();
+        shards
+            .map(|shard| match shard.partition(table) {
+                Some(partition) => partition.rows().collect(),
+                None => Vec::new(),
+            })
+            .collect()
     }
 
     fn row_counts(&self, table: &str) -> Vec<u64> {
-        self.rows(table).iter().map(|it| it.len() as u64).collect()
+        self.rows(table).iter().map(|rows| rows.len() as u64).collect()
     }
 
     /// Two rows from different shards, without NULL in their keys.
     fn distant_rows(&self, table: &Table) -> Option<[&Row; 2]> {
-        let has_key = |row: &&Row| table.sharding.columns.iter().all(|it| !row[*it].is_null());
-        let mut rows =
-            self.rows(&table.name).into_iter().filter_map(|it| it.into_iter().find(has_key));
-        Some([rows.next()?, rows.next()?])
+        let has_key =
+            |row: &&Row| table.sharding.columns.iter().all(|column| !row[*column].is_null());
+        let shards = self.rows(&table.name).into_iter();
+        let mut one_per_shard = shards.filter_map(|rows| rows.into_iter().find(has_key));
+        Some([one_per_shard.next()?, one_per_shard.next()?])
     }
 
-    /// Passes each statement and its template to `call`, and groups the outcomes by template.
+    /// Passes the template number and the SQL of each sampled statement to `call`, and groups the
+    /// outcomes by template.
     fn replay(
         &self,
         mut call: impl FnMut(usize, &str) -> Result<outcome::Call>,
@@ -194,7 +224,8 @@ impl<'a> Experiment<'a> {
         progress("Replaying the workload");
         let check = |sql: &str| StatementCheck { sql: sql.into(), ..Default::default() };
         let templates = self.advisor.input.workload.templates.iter();
-        let mut checks: BTreeMap<_, _> = templates.map(|it| check(&it.sql)).enumerate().collect();
+        let mut checks: BTreeMap<_, _> =
+            templates.map(|template| check(&template.sql)).enumerate().collect();
         for Statement { template, sql } in self.dataset.transactions.iter().flatten() {
             checks.entry(*template).or_default().record(call(*template, sql)?);
         }
@@ -202,6 +233,8 @@ impl<'a> Experiment<'a> {
     }
 }
 
+/// A random name, so that a run cannot touch an existing database. `RandomState` supplies the
+/// entropy.
 fn new_database_name() -> String {
     format!("shardlab_verify_{:016x}", RandomState::new().hash_one(std::process::id()))
 }

@@ -1,12 +1,16 @@
-//! Predictions beside observations, and the rule for passing.
+//! The result of `shardlab verify`: predictions beside observations, and the rule for passing.
+//!
+//! These types are also the output of `--json`. The parent module explains the experiment.
 
 use super::Shards;
 use serde::Serialize;
 use shardlab_advisor::model::TableDesign;
 
+/// The comparison of one design on real servers with the simulator's predictions.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Verification {
     pub passed: bool,
+    /// The reasons why the run did not pass.
     pub failures: Vec<String>,
     /// The product and its version, as the server reports it.
     pub engine: String,
@@ -16,6 +20,7 @@ pub struct Verification {
     pub notes: Vec<String>,
 }
 
+/// The placement of one table's rows, as predicted and as observed.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct TableCheck {
     #[serde(flatten)]
@@ -31,7 +36,9 @@ pub struct TableCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeyUpdate {
+    /// The target rejected the update, so the rows stay where queries find them.
     Refused,
+    /// The update succeeded, and a query by the new key finds the rows.
     Moved,
     /// The update succeeded, but a query by the new key misses the rows.
     Stranded,
@@ -49,9 +56,12 @@ pub struct StatementCheck {
     pub first_difference: Option<Difference>,
     pub predicted_shards: u64,
     pub observed_shards: u64,
-    /// With the simulator's own planner, which also uses global indexes and lookup joins.
+    /// The shards that the simulator's own planner touched, which also uses global indexes and
+    /// lookup joins. `None` if that is unknown for any of the calls.
     pub simulator_shards: Option<u64>,
+    /// The calls that the real servers rejected.
     pub refused: Skipped,
+    /// The calls for which there is no prediction.
     pub not_compared: Skipped,
 }
 
@@ -62,17 +72,24 @@ pub struct Difference {
     pub observed: Shards,
 }
 
+/// The calls of a template that could not be compared.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Skipped {
     pub calls: u64,
     pub first_reason: Option<String>,
 }
 
+/// The shards of one request to the real cluster.
+pub(super) struct Request {
+    pub(super) predicted: Shards,
+    pub(super) observed: Shards,
+}
+
 /// The outcome of one statement.
 pub(super) enum Call {
-    /// Pairs of predicted and observed shards, one for each request that the statement became.
     Compared {
-        requests: Vec<(Shards, Shards)>,
+        /// On MongoDB, a statement becomes one request for each table that it reads.
+        requests: Vec<Request>,
         simulator_shards: Option<u64>,
     },
     Refused(String),
@@ -96,9 +113,12 @@ impl StatementCheck {
         let sum = if self.compared == 0 { Some(0) } else { self.simulator_shards };
         self.simulator_shards = sum.zip(simulator_shards).map(|(sum, shards)| sum + shards);
         self.compared += 1;
-        self.predicted_shards += requests.iter().map(|it| it.0.len() as u64).sum::<u64>();
-        self.observed_shards += requests.iter().map(|it| it.1.len() as u64).sum::<u64>();
-        if let Some((predicted, observed)) = requests.into_iter().find(|it| it.0 != it.1) {
+        for request in &requests {
+            self.predicted_shards += request.predicted.len() as u64;
+            self.observed_shards += request.observed.len() as u64;
+        }
+        let mismatch = requests.into_iter().find(|request| request.predicted != request.observed);
+        if let Some(Request { predicted, observed }) = mismatch {
             self.different += 1;
             self.first_difference.get_or_insert(Difference { predicted, observed });
         }
@@ -116,25 +136,29 @@ impl Verification {
         self.statements.iter().map(count).sum()
     }
 
+    /// Decides whether the run passed. A run that compared nothing fails, since it proves nothing.
     pub(super) fn conclude(&mut self) {
         let any_table = |test: fn(&TableCheck) -> bool| self.tables.iter().any(test);
-        let has_sharded_rows = any_table(|it| {
-            it.design.placement.has_key() && it.observed_rows.iter().any(|rows| *rows > 0)
+        let has_sharded_rows = any_table(|table| {
+            table.design.placement.has_key() && table.observed_rows.iter().any(|rows| *rows > 0)
         });
-        let checks = [
-            (any_table(|it| it.predicted_rows != it.observed_rows), "the rows per shard differ"),
-            (self.total(|it| it.different) > 0, "the shards touched differ"),
-            (
-                any_table(|it| it.key_update == Some(KeyUpdate::Stranded)),
-                "a shard key update strands rows",
-            ),
-            (!has_sharded_rows, "no rows of a sharded table were compared"),
-            (
-                self.total(|it| it.observed_shards) == 0,
-                "no statement that reaches a shard was compared",
-            ),
-        ];
-        self.failures = checks.iter().filter(|it| it.0).map(|it| it.1.into()).collect();
+        let mut failures = Vec::new();
+        if any_table(|table| table.predicted_rows != table.observed_rows) {
+            failures.push("the rows per shard differ");
+        }
+        if self.total(|check| check.different) > 0 {
+            failures.push("the shards touched differ");
+        }
+        if any_table(|table| table.key_update == Some(KeyUpdate::Stranded)) {
+            failures.push("a shard key update strands rows");
+        }
+        if !has_sharded_rows {
+            failures.push("no rows of a sharded table were compared");
+        }
+        if self.total(|check| check.observed_shards) == 0 {
+            failures.push("no statement that reaches a shard was compared");
+        }
+        self.failures = failures.into_iter().map(String::from).collect();
         self.passed = self.failures.is_empty();
     }
 }

@@ -1,7 +1,14 @@
 //! Predicts the routing of a target that prunes each table by constants alone.
 //!
 //! Neither postgres_fdw nor mongos has global indexes or routes a join by the rows of its other
-//! side. Each scan of a statement is therefore planned on its own, on a table without indexes.
+//! side, so the simulator's own plan would predict too few shards. Instead, `scans` binds a
+//! statement and collects the conditions on each table that it reads. Each scan is then planned on
+//! its own, on a table without indexes.
+//!
+//! Conditions are collected in two passes. The first takes those that the statement states, and the
+//! second takes the equalities that the optimizer derives. For example, in `orders o JOIN items i
+//! ON i.shop = o.shop WHERE o.shop = 7`, the scan of `orders` gets `shop =
+//! 7` in the first pass, and that of `items` in the second.
 
 use super::Shards;
 use crate::Result;
@@ -21,8 +28,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+/// One reference to a table in a statement, with the conditions by which a target can prune it.
 pub(super) struct Scan {
     pub(super) table: Rc<Table>,
+    /// The plan's IDs for the table's columns, in the table's order.
     pub(super) columns: Vec<ColumnId>,
     /// Conjuncts that refer to this table only.
     pub(super) conditions: Vec<PlanExpr>,
@@ -30,18 +39,19 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Empty for a reference table.
+    /// The shards that may hold matching rows. Empty for a reference table, of which the
+    /// coordinator has its own copy.
     pub(super) fn shards(&self, shard_count: usize) -> Result<Shards> {
         let table = Rc::new(Table { indexes: Vec::new(), ..(*self.table).clone() });
         let node = |operation| LogicalPlan { operation, columns: self.columns.clone() };
-        let plan =
-            node(LogicalOp::Filter(node(LogicalOp::Scan(table)).into(), self.conditions.clone()));
-        let plan = optimize(plan, &self.column_info, Dialect::Postgres);
+        let scan = node(LogicalOp::Scan(table));
+        let filtered = node(LogicalOp::Filter(scan.into(), self.conditions.clone()));
+        let plan = optimize(filtered, &self.column_info, Dialect::Postgres);
         // PostgreSQL skips all partitions if the bounds of any column contradict each other.
         if let LogicalOp::Filter(_, terms) = &plan.operation
             && self.table.sharding.rule.has_key()
             && let conjunction = Expr::And(terms.clone())
-            && terms.iter().any(|it| contradicts(it, &conjunction))
+            && terms.iter().any(|term| contradicts(term, &conjunction))
         {
             return Ok(Shards::new());
         }
@@ -54,24 +64,24 @@ impl Scan {
             Dialect::Postgres,
             /* explain */ false,
         );
-        let shards =
-            planner.build_plan(&plan).map_err(simulator_error)?.stages.into_iter().flat_map(|it| {
-                match it.kind {
-                    StageKind::Remote { shards, any_shard: false, .. } => shards,
-                    _ => Vec::new(),
-                }
-            });
-        Ok(shards.collect())
+        let mut touched = Shards::new();
+        for stage in planner.build_plan(&plan).map_err(simulator_error)?.stages {
+            if let StageKind::Remote { shards, any_shard: false, .. } = stage.kind {
+                touched.extend(shards);
+            }
+        }
+        Ok(touched)
     }
 }
 
+/// Whether no row can satisfy both conditions, judging only by comparisons with constants.
 fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
     match (left, right) {
         (Expr::Or(terms), other) | (other, Expr::Or(terms)) => {
-            terms.iter().all(|it| contradicts(it, other))
+            terms.iter().all(|term| contradicts(term, other))
         }
         (Expr::And(terms), other) | (other, Expr::And(terms)) => {
-            terms.iter().any(|it| contradicts(it, other))
+            terms.iter().any(|term| contradicts(term, other))
         }
         _ => {
             let bounds = [comparisons(left), comparisons(right)].concat();
@@ -80,8 +90,11 @@ fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
     }
 }
 
+/// A comparison of a column with a constant.
 type Bound<'a> = ColumnComparison<'a, ColumnId>;
 
+/// Whether `low` and `high`, taken as the lower and upper bound of one column, leave no value, as
+/// `a > 5` and `a <= 5` do.
 fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
     use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
     match (low.op, high.op) {
@@ -93,6 +106,7 @@ fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
     }
 }
 
+/// The bounds that a condition sets: two for BETWEEN, one for a comparison, and otherwise none.
 fn comparisons(condition: &PlanExpr) -> Vec<Bound<'_>> {
     if let Expr::Between { operands, negated: false } = condition
         && let (Expr::Column(id), Expr::Literal(low), Expr::Literal(high)) = &**operands
@@ -116,11 +130,12 @@ pub(super) fn parse(sql: &str) -> Result<Statement> {
     Ok(statement)
 }
 
+/// The table that an INSERT, UPDATE or DELETE changes; `None` for any other statement.
 pub(super) fn written_table(cluster: &Cluster, statement: &Statement) -> Result<Option<Rc<Table>>> {
     let name = match statement {
-        Statement::Insert(it) => &it.table.text,
-        Statement::Update(it) => &it.table.text,
-        Statement::Delete(it) => &it.table.text,
+        Statement::Insert(insert) => &insert.table.text,
+        Statement::Update(update) => &update.table.text,
+        Statement::Delete(delete) => &delete.table.text,
         _ => return Ok(None),
     };
     let table = cluster.gateway().catalog().tables.get(name).cloned();
@@ -130,7 +145,7 @@ pub(super) fn written_table(cluster: &Cluster, statement: &Statement) -> Result<
 /// The scans with their stated conditions, and the equalities that joins imply. Unlike the
 /// simulator, PostgreSQL carries no IN list across a join and no value into a scalar subquery.
 pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan>> {
-    let (plans, column_info) = bind(cluster, statement)?;
+    let BoundStatement { plans, column_info } = bind(cluster, statement)?;
     let mut scans = BTreeMap::new();
     for plan in plans {
         let stated = push_down_filters(plan.clone(), Vec::new());
@@ -145,14 +160,15 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
             }
         });
         add_conditions(&mut scans, &stated, Pass::Stated);
-        let listed = values_only_in_lists(scans.values().flat_map(|it| &it.conditions));
+        let listed = values_only_in_lists(scans.values().flat_map(|scan| &scan.conditions));
         let optimized = optimize(plan, &column_info, Dialect::Postgres);
         add_conditions(&mut scans, &optimized, Pass::Implied { except: &listed });
     }
     Ok(scans.into_values().collect())
 }
 
-/// The simulator reduces `IN (1, 1)` to an equality, but PostgreSQL keeps the list.
+/// The first values of IN lists that no stated equality has. The simulator reduces `IN (1, 1)` to
+/// an equality, but PostgreSQL keeps the list, so equalities derived from it must not count.
 fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> Vec<Value> {
     let (mut listed, mut equated) = (Vec::new(), Vec::new());
     for condition in conditions {
@@ -162,24 +178,28 @@ fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> V
             _ => {}
         }
     }
-    listed.into_iter().filter(|it| !equated.contains(it)).cloned().collect()
+    listed.into_iter().filter(|value| !equated.contains(value)).cloned().collect()
 }
 
+/// The conditions that one pass over a plan collects.
 #[derive(Clone, Copy)]
 enum Pass<'a> {
+    /// All conditions, from a plan that has only had its filters pushed down.
     Stated,
+    /// Only equalities, from the optimized plan, and none with one of the values in `except`.
     Implied { except: &'a [Value] },
 }
 
-/// `scans` is keyed by the first column of each.
+/// Adds the filters directly above each scan in `plan` to that scan. `scans` is keyed by the ID of
+/// each scan's first column, which is unique within a statement.
 fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass: Pass<'_>) {
     if let LogicalOp::Filter(input, conditions) = &plan.operation
         && let LogicalOp::Scan(_) = input.operation
         && let Some(scan) = scans.get_mut(&input.columns[0])
     {
-        for condition in conditions.iter().filter(|it| !has_subquery(it)) {
+        for condition in conditions.iter().filter(|condition| !has_subquery(condition)) {
             let is_local =
-                ColumnSet::from_expr(condition).iter().all(|it| scan.columns.contains(&it));
+                ColumnSet::from_expr(condition).iter().all(|column| scan.columns.contains(&column));
             let is_known = match (pass, condition.as_column_comparison()) {
                 (Pass::Stated, _) => true,
                 (
@@ -198,18 +218,27 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
 }
 
 fn add_subquery_conditions(scans: &mut BTreeMap<ColumnId, Scan>, expr: &PlanExpr, pass: Pass<'_>) {
-    match (expr, expr.subquery(), pass) {
-        (Expr::ScalarSubquery(_), _, Pass::Implied { .. }) | (_, None, _) => {}
-        (_, Some(query), _) => add_conditions(scans, query, pass),
+    // PostgreSQL carries no value into a scalar subquery.
+    let is_opaque = matches!(expr, Expr::ScalarSubquery(_)) && matches!(pass, Pass::Implied { .. });
+    if !is_opaque && let Some(query) = expr.subquery() {
+        add_conditions(scans, query, pass);
     }
     expr.for_each_child(&mut |child| add_subquery_conditions(scans, child, pass));
 }
 
-fn bind(cluster: &Cluster, statement: &Statement) -> Result<(Vec<LogicalPlan>, Rc<[ColumnInfo]>)> {
+/// The plans of everything that a statement reads, before optimization.
+struct BoundStatement {
+    plans: Vec<LogicalPlan>,
+    /// Describes each column ID in the plans.
+    column_info: Rc<[ColumnInfo]>,
+}
+
+fn bind(cluster: &Cluster, statement: &Statement) -> Result<BoundStatement> {
     let ctes = statement.ctes();
-    if ctes.iter().any(|it| matches!(it.body, CteBody::Write(_))) {
+    if ctes.iter().any(|cte| matches!(cte.body, CteBody::Write(_))) {
         return Err("the routing of a data-modifying WITH query is not predicted".into());
     }
+    // The binder finds the WITH queries of a write in the catalog.
     let mut catalog = Cow::Borrowed(&**cluster.gateway().catalog());
     if !ctes.is_empty() && !matches!(statement, Statement::Query(_)) {
         catalog.to_mut().statement_ctes = ctes.to_vec();
@@ -217,17 +246,16 @@ fn bind(cluster: &Cluster, statement: &Statement) -> Result<(Vec<LogicalPlan>, R
     let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
     let plans = match (statement, written_table(cluster, statement)?) {
         (Statement::Query(query), _) => {
-            binder.bind(&Query { locks: Vec::new(), ..query.clone() }).map(|it| vec![it.plan])
+            // FOR UPDATE does not affect the routing.
+            let unlocked = Query { locks: Vec::new(), ..query.clone() };
+            binder.bind(&unlocked).map(|bound| vec![bound.plan])
         }
         (_, Some(table)) => bind_write(&mut binder, &table, statement),
         _ => return Err("only queries, INSERT, UPDATE and DELETE are replayed".into()),
     };
-    Ok((
-        plans.map_err(|error| {
-            format!("its routing is not predicted: {}", describe_failure(&error))
-        })?,
-        binder.columns.into(),
-    ))
+    let plans = plans
+        .map_err(|error| format!("its routing is not predicted: {}", describe_failure(&error)))?;
+    Ok(BoundStatement { plans, column_info: binder.columns.into() })
 }
 
 /// The plans of everything that a write reads.
@@ -237,8 +265,10 @@ fn bind_write(
     statement: &Statement,
 ) -> SqlResult<Vec<LogicalPlan>> {
     let (alias, from, filter, assignments) = match statement {
-        Statement::Update(it) => (&it.alias, &it.from, &it.filter, &it.assignments[..]),
-        Statement::Delete(it) => (&it.alias, &it.using, &it.filter, &[][..]),
+        Statement::Update(update) => {
+            (&update.alias, &update.from, &update.filter, &update.assignments[..])
+        }
+        Statement::Delete(delete) => (&delete.alias, &delete.using, &delete.filter, &[][..]),
         Statement::Insert(Insert { rows: Some(query), .. }) => {
             return Ok(vec![match &query.first {
                 QueryTerm::Values(rows, _) => {
@@ -250,17 +280,20 @@ fn bind_write(
         _ => return Ok(Vec::new()),
     };
     let DmlTarget { plan, scope } = binder.bind_dml_target(table, alias.as_ref(), from)?;
-    let filter = filter.as_ref().map(|it| binder.bind_predicate(it, &scope)).transpose()?;
-    let values = bind_values(binder, assignments.iter().map(|it| &it.1), &scope);
+    let filter =
+        filter.as_ref().map(|condition| binder.bind_predicate(condition, &scope)).transpose()?;
+    let values = bind_values(binder, assignments.iter().map(|(_, value)| value), &scope);
     Ok(vec![push_down_filters(plan, Vec::from_iter(filter)), values])
 }
 
-/// Keeps the values that have subqueries. DEFAULT does not bind, and has none.
+/// A plan of those values that have subqueries, since only they read tables. A value that does not
+/// bind, such as DEFAULT, has none.
 fn bind_values<'a>(
     binder: &mut Binder<'_>,
     values: impl Iterator<Item = &'a ast::Expr>,
     scope: &Scope<'_>,
 ) -> LogicalPlan {
-    let values = values.filter_map(|it| binder.bind_scalar(it, scope).ok()).filter(has_subquery);
+    let values =
+        values.filter_map(|value| binder.bind_scalar(value, scope).ok()).filter(has_subquery);
     LogicalPlan { operation: LogicalOp::Values(vec![values.collect()]), columns: Vec::new() }
 }

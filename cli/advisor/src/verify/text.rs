@@ -1,4 +1,5 @@
-//! The comparison as text.
+//! Prints a `Verification` for the terminal: a table of rows per shard, a table of shards per call,
+//! the statements that need attention, and a summary.
 
 use super::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
 use shardlab_advisor::export::quote;
@@ -13,18 +14,15 @@ impl Display for Verification {
         write_table(out, header, self.tables.iter().map(table_row))?;
         writeln!(out, "\nShards touched per call")?;
         let header = ["", "calls", "predicted", "observed", "statement"];
-        write_table(
-            out,
-            header,
-            self.statements.iter().filter(|it| it.compared > 0).map(statement_row),
-        )?;
-        self.write_list(out, "First differences", |it| {
-            it.first_difference.as_ref().map(difference)
+        let compared = self.statements.iter().filter(|check| check.compared > 0);
+        write_table(out, header, compared.map(statement_row))?;
+        self.write_list(out, "First differences", |check| {
+            check.first_difference.as_ref().map(difference)
         })?;
-        self.write_list(out, "Refused by the target", |it| skipped(&it.refused))?;
-        self.write_list(out, "Not compared", |it| match it.calls() {
+        self.write_list(out, "Refused by the target", |check| skipped(&check.refused))?;
+        self.write_list(out, "Not compared", |check| match check.calls() {
             0 => Some("the sample has no call of this statement".into()),
-            _ => skipped(&it.not_compared),
+            _ => skipped(&check.not_compared),
         })?;
         self.write_list(
             out,
@@ -32,20 +30,26 @@ impl Display for Verification {
             wider_routing,
         )?;
         writeln!(out)?;
-        self.notes.iter().try_for_each(|it| writeln!(out, "{}", single_line(it)))?;
+        for note in &self.notes {
+            writeln!(out, "{}", single_line(note))?;
+        }
         self.write_summary(out)
     }
 }
 
 impl Verification {
+    /// Lists the statements for which `remark` has something to say. An empty list gets no title.
     fn write_list(
         &self,
         out: &mut Formatter<'_>,
         title: &str,
         remark: fn(&StatementCheck) -> Option<String>,
     ) -> Result {
-        let mut items =
-            self.statements.iter().filter_map(|it| Some((&it.sql, remark(it)?))).peekable();
+        let mut items = self
+            .statements
+            .iter()
+            .filter_map(|check| Some((&check.sql, remark(check)?)))
+            .peekable();
         if items.peek().is_some() {
             writeln!(out, "\n{title}")?;
         }
@@ -55,13 +59,13 @@ impl Verification {
     }
 
     fn write_summary(&self, out: &mut Formatter<'_>) -> Result {
-        let refused = self.total(|it| it.refused.calls);
+        let refused = self.total(|check| check.refused.calls);
         writeln!(
             out,
             "Calls: {} equal, {} different, {refused} refused, {} not compared.",
-            self.total(|it| it.compared - it.different),
-            self.total(|it| it.different),
-            self.total(|it| it.not_compared.calls),
+            self.total(|check| check.compared - check.different),
+            self.total(|check| check.different),
+            self.total(|check| check.not_compared.calls),
         )?;
         if !self.passed {
             return write!(out, "FAILED: {}.", self.failures.join("; "));
@@ -75,7 +79,7 @@ impl Verification {
 fn table_row(check: &TableCheck) -> [String; 6] {
     let counts = |rows: &[u64]| rows.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
     let design = &check.design;
-    let key_update = check.key_update.map_or("", |it| match it {
+    let key_update = check.key_update.map_or("", |update| match update {
         KeyUpdate::Refused => "refused",
         KeyUpdate::Moved => "moves rows",
         KeyUpdate::Stranded => "STRANDS ROWS",
@@ -110,9 +114,10 @@ fn skipped(Skipped { calls, first_reason }: &Skipped) -> Option<String> {
     Some(format!("{calls} {subject}: {}", first_reason.as_ref()?))
 }
 
+/// A remark if the target touched more shards than the simulator's own planner did.
 fn wider_routing(check: &StatementCheck) -> Option<String> {
-    let simulated = check.simulator_shards.filter(|it| *it < check.observed_shards)?;
-    let [real, simulated] = [check.observed_shards, simulated].map(|it| per_call(check, it));
+    let simulated = check.simulator_shards.filter(|shards| *shards < check.observed_shards)?;
+    let [real, simulated] = [check.observed_shards, simulated].map(|total| per_call(check, total));
     Some(format!("{real} shards per call instead of {simulated}"))
 }
 
@@ -129,7 +134,7 @@ fn single_line(text: &str) -> String {
     quote::single_line(text).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Keeps the end too, since the filters decide the routing.
+/// Cuts out the middle of a long statement. The end stays, since its filters decide the routing.
 fn abbreviate(sql: &str) -> String {
     let mut chars: Vec<char> = single_line(sql).chars().collect();
     if chars.len() > SQL_WIDTH {
@@ -144,8 +149,9 @@ fn write_table<const N: usize>(
     rows: impl Iterator<Item = [String; N]>,
 ) -> Result {
     let rows: Vec<_> = std::iter::once(header.map(String::from)).chain(rows).collect();
-    let widths: [usize; N] =
-        std::array::from_fn(|at| rows.iter().map(|row| row[at].chars().count()).fold(0, Ord::max));
+    let widths: [usize; N] = std::array::from_fn(|column| {
+        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)
+    });
     rows.iter().try_for_each(|row| {
         let cells = row.iter().zip(widths).map(|(cell, width)| format!("  {cell:width$}"));
         writeln!(out, "{}", cells.collect::<String>().trim_end())

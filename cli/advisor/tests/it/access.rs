@@ -12,7 +12,7 @@ fn analyzed(schema: &str, statements: &[&str]) -> Analysis {
     let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
     input.workload.templates = statements
         .iter()
-        .map(|it| Template { sql: (*it).into(), calls: 1, ..Template::default() })
+        .map(|sql| Template { sql: (*sql).into(), calls: 1, ..Template::default() })
         .collect();
     analyze(&input)
 }
@@ -46,11 +46,11 @@ fn finds_the_value_of_a_column_in_each_access() {
         ("UPDATE `A` SET `A`.`T` = now() - INTERVAL $2 DAY WHERE `K` = $1 LIMIT $3", &[FIRST]),
         ("select 1 from a where k = \"seven\"", &[Constant]),
     ];
-    let analysis = analyzed(SCHEMA, &cases.iter().map(|it| it.0).collect::<Vec<_>>());
+    let analysis = analyzed(SCHEMA, &cases.iter().map(|case| case.0).collect::<Vec<_>>());
     for ((sql, expected), shape) in cases.iter().zip(analysis.shapes) {
         let shape = shape.expect(sql);
         let bindings: Vec<_> =
-            shape.accesses.iter().map(|it| shape.binding(it, 1).clone()).collect();
+            shape.accesses.iter().map(|access| shape.binding(access, 1).clone()).collect();
         assert_eq!(bindings, *expected, "{sql}");
     }
 }
@@ -81,8 +81,14 @@ fn infers_relations_from_names_and_joins() {
         create table app_users (id int primary key, company_id int, home_address_id int);
         create table note (n_id int primary key, n_user int, n_editor int, n_company_id text);"#;
     let analysis = analyzed(schema, &["select 1 from note join app_users on id = n_editor"]);
-    let relations = analysis.relations.iter().map(|it| {
-        format!("{}({}) {} {:?}", it.table, it.columns.join(" "), it.parent, it.evidence)
+    let relations = analysis.relations.iter().map(|relation| {
+        format!(
+            "{}({}) {} {:?}",
+            relation.table,
+            relation.columns.join(" "),
+            relation.parent,
+            relation.evidence
+        )
     });
     let mut relations: Vec<_> = relations.collect();
     relations.sort();

@@ -20,7 +20,7 @@ fn input(statements: &[(&str, u64)]) -> Input {
 fn report(input: Input, key: Option<&str>) -> Report {
     let pin = Pin {
         table: "t".into(),
-        key: key.map(|it| vec![it.into()]),
+        key: key.map(|column| vec![column.into()]),
         global_indexes: Some(Vec::new()),
         ..Pin::default()
     };
@@ -31,7 +31,7 @@ fn risk_of_inserting(value: fn(u64) -> u64) -> KeyRisk {
     let mut input = input(&[("insert into t (a) values ($1)", 400)]);
     input.workload.is_traced = true;
     input.workload.sample = (0..400)
-        .map(|it| vec![Call { template: 0, arguments: vec![value(it).to_string()] }])
+        .map(|index| vec![Call { template: 0, arguments: vec![value(index).to_string()] }])
         .collect();
     assess(&input, &analyze(&input))[0][0].clone()
 }
@@ -102,9 +102,9 @@ fn refuses_the_workload_of_another_schema() {
 #[test]
 fn distinguishes_serials_periods_and_tenants() {
     let trend = |risk: KeyRisk| (risk.is_monotonic, risk.repeats);
-    assert_eq!(trend(risk_of_inserting(|it| it)), (true, false));
-    assert_eq!(trend(risk_of_inserting(|it| it / 50)), (true, true));
-    assert_eq!(trend(risk_of_inserting(|it| it * it % 101)), (false, false));
+    assert_eq!(trend(risk_of_inserting(|index| index)), (true, false));
+    assert_eq!(trend(risk_of_inserting(|index| index / 50)), (true, true));
+    assert_eq!(trend(risk_of_inserting(|index| index * index % 101)), (false, false));
     let mut loaded = input(&[]);
     loaded.schema.tables[0].columns[0].stats =
         Some(ColumnStats { distinct: 50.0, correlation: Some(1.0), ..ColumnStats::default() });
@@ -113,6 +113,6 @@ fn distinguishes_serials_periods_and_tenants() {
 
 #[test]
 fn distinguishes_a_hot_value_from_noise() {
-    assert_eq!(risk_of_inserting(|it| it % 2 * it).largest_call_share, Some(0.5));
-    assert_eq!(risk_of_inserting(|it| it.max(3)).largest_call_share, None);
+    assert_eq!(risk_of_inserting(|index| index % 2 * index).largest_call_share, Some(0.5));
+    assert_eq!(risk_of_inserting(|index| index.max(3)).largest_call_share, None);
 }

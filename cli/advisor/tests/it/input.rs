@@ -13,19 +13,21 @@ const GZIP: &[u8] = b"\
     \x2b\xca\xcf\x55\xc8\x2f\x4a\x49\x2d\x2a\xb6\xe6\x02\x00\x13\x65\xe7\xea\x16\x00\x00\x00";
 
 fn read(texts: &[&str]) -> Result<Input, String> {
-    read_all(&texts.iter().map(|it| ("upload", it.as_bytes())).collect::<Vec<_>>())
+    read_all(&texts.iter().map(|text| ("upload", text.as_bytes())).collect::<Vec<_>>())
 }
 
 fn transactions(input: &Input) -> Vec<String> {
     let workload = &input.workload;
     let statements = workload.sample.iter().map(|calls| {
-        calls.iter().map(|it| instantiate(&workload.templates[it.template].sql, &it.arguments))
+        calls
+            .iter()
+            .map(|call| instantiate(&workload.templates[call.template].sql, &call.arguments))
     });
-    statements.map(|it| it.collect::<Vec<_>>().join("; ")).collect()
+    statements.map(|parts| parts.collect::<Vec<_>>().join("; ")).collect()
 }
 
 fn calls(input: &Input) -> u64 {
-    input.workload.templates.iter().map(|it| it.calls).sum()
+    input.workload.templates.iter().map(|template| template.calls).sum()
 }
 
 fn csvlog_line(second: u32, session: u32, transaction: u32, message: &str, id: u32) -> String {
@@ -36,7 +38,9 @@ fn csvlog_line(second: u32, session: u32, transaction: u32, message: &str, id: u
 }
 
 fn csvlog(seconds: std::ops::Range<u32>) -> String {
-    seconds.map(|it| csvlog_line(it, 1, it + 1, &format!("execute S_1: {LOOKUP}"), it)).collect()
+    seconds
+        .map(|second| csvlog_line(second, 1, second + 1, &format!("execute S_1: {LOOKUP}"), second))
+        .collect()
 }
 
 #[test]
@@ -48,7 +52,7 @@ fn migrations_are_applied_and_postgres_types_are_kept() {
         alter table a rename to hosts; drop table gone;"])
     .unwrap();
     let [hosts, child] = &input.schema.tables[..] else { panic!("{input:?}") };
-    assert!(hosts.columns.iter().map(|it| &it.sql_type).eq(["bigint", "inet", "mood"]));
+    assert!(hosts.columns.iter().map(|column| &column.sql_type).eq(["bigint", "inet", "mood"]));
     assert_eq!(hosts.columns[2].enum_labels, ["low", "high"]);
     assert_eq!(hosts.indexes.len(), 1);
     let key = &child.foreign_keys[0];
@@ -114,7 +118,7 @@ fn every_log_format_separates_interleaved_transactions() {
 fn a_prepared_statement_is_counted_once_with_its_parameters() {
     let steps = ["parse", "bind", "execute", "execute fetch from"];
     let log = steps
-        .map(|it| csvlog_line(0, 1, 1, &format!("duration: 2.5 ms  {it} S_1: {LOOKUP}"), 7))
+        .map(|step| csvlog_line(0, 1, 1, &format!("duration: 2.5 ms  {step} S_1: {LOOKUP}"), 7))
         .concat();
     let input = read(&[SCHEMA, &log]).unwrap();
     assert_eq!(transactions(&input), [LOOKUP.replace("$1", "'7'")]);
@@ -137,7 +141,7 @@ fn views_of_one_run_count_once_and_rotated_logs_add_up() {
 #[test]
 fn the_sample_of_a_long_log_is_bounded_and_uniform() {
     let log: String =
-        (0..20_000).map(|it| format!("delete from orders where id = {it}\n")).collect();
+        (0..20_000).map(|id| format!("delete from orders where id = {id}\n")).collect();
     let input = read(&[SCHEMA, &log]).unwrap();
     let sample = &input.workload.sample;
     assert_eq!(calls(&input), 20_000);
@@ -162,10 +166,10 @@ fn rows_come_from_insert_copy_and_csv() {
 #[test]
 fn correlation_is_not_distorted_by_repeated_values() {
     let rows: String =
-        (0..600).map(|it| format!("2025-01-0{},{}\n", 1 + it / 200, it % 2)).collect();
+        (0..600).map(|row| format!("2025-01-0{},{}\n", 1 + row / 200, row % 2)).collect();
     let input = read(&[&format!("day,parity\n{rows}")]).unwrap();
     let columns = &input.schema.tables[0].columns;
-    let [day, parity] = [0, 1].map(|it| columns[it].stats.clone().unwrap());
+    let [day, parity] = [0, 1].map(|position| columns[position].stats.clone().unwrap());
     assert_eq!((columns[0].kind, day.distinct, day.correlation), (Kind::Date, 3.0, Some(1.0)));
     assert!(parity.correlation.unwrap().abs() < 0.01);
 }
@@ -213,13 +217,13 @@ fn gzip_is_streamed_and_checked() {
         let mut reader = Reader::default();
         for file in [SCHEMA.as_bytes(), bytes] {
             reader.begin_file("upload");
-            file.chunks(1).try_for_each(|it| reader.push(it))?;
+            file.chunks(1).try_for_each(|byte| reader.push(byte))?;
             reader.end_file()?;
         }
         reader.finish()
     };
     assert_eq!(calls(&read(&GZIP.repeat(2)).unwrap()), 2);
-    assert!((2..GZIP.len()).all(|it| read(&GZIP[..it]).unwrap_err().contains("truncated")));
+    assert!((2..GZIP.len()).all(|length| read(&GZIP[..length]).unwrap_err().contains("truncated")));
     let mut damaged = GZIP.to_vec();
     damaged[GZIP.len() - 6] ^= 1;
     assert!(read(&damaged).unwrap_err().contains("checksum"));
@@ -266,7 +270,7 @@ fn damaged_input_does_not_panic() {
             .zip(["'", "é", "$", "`", "\\", ";", "\"", "/*!", "\n"].iter().cycle())
         {
             let (head, tail) = text.split_at(position);
-            let _ = read(&[SCHEMA, &[head, noise, tail].concat()]).map(|it| redact(&it));
+            let _ = read(&[SCHEMA, &[head, noise, tail].concat()]).map(|input| redact(&input));
         }
     }
 }

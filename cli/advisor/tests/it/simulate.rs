@@ -30,7 +30,7 @@ fn by_shop(input: Input) -> (Advisor, Design) {
     let pin = |(table, key): (&str, Option<&str>)| Pin {
         table: table.into(),
         placement: key.is_none().then_some(Placement::Unsharded),
-        key: key.map(|it| vec![it.into()]),
+        key: key.map(|column| vec![column.into()]),
         global_indexes: Some(Vec::new()),
     };
     let pins = [
@@ -52,11 +52,12 @@ fn rows_satisfy_the_original_constraints() {
     cluster.run(SCHEMA).unwrap();
     let dataset = simulate::dataset(&advisor, &design);
     for name in ["shops", "orders", "lines"] {
-        let at = design.tables.iter().position(|it| it.table == name).unwrap();
-        assert!(dataset.rows[at].len() > 100, "{name}");
-        for row in &dataset.rows[at] {
-            let cells = row.iter().take(advisor.input.schema.tables[at].columns.len());
-            let values = cells.map(|it| it.as_ref().map_or("null".into(), |it| format!("'{it}'")));
+        let position = design.tables.iter().position(|table| table.table == name).unwrap();
+        assert!(dataset.rows[position].len() > 100, "{name}");
+        for row in &dataset.rows[position] {
+            let cells = row.iter().take(advisor.input.schema.tables[position].columns.len());
+            let values =
+                cells.map(|cell| cell.as_ref().map_or("null".into(), |text| format!("'{text}'")));
             cluster
                 .run(&format!("insert into {name} values ({})", Vec::from_iter(values).join(",")))
                 .unwrap();
@@ -95,11 +96,16 @@ fn call_counts_show_fan_out_and_failures_but_no_skew() {
     let failing = "select unknown(id) from orders where shop_id = $1";
     let (advisor, design) = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1), (failing, 1)]));
     let measured = simulate::measure(&advisor, &design);
-    let it = &measured.metrics;
+    let metrics = &measured.metrics;
     assert_eq!(measured.failed_calls * 5, measured.calls);
-    assert_eq!((it.single_shard_share, it.scatter_share), (Some(0.75), Some(0.25)));
+    assert_eq!((metrics.single_shard_share, metrics.scatter_share), (Some(0.75), Some(0.25)));
     assert_eq!(
-        [it.cross_shard_share, it.data_skew, it.load_skew, it.largest_tenant_share],
+        [
+            metrics.cross_shard_share,
+            metrics.data_skew,
+            metrics.load_skew,
+            metrics.largest_tenant_share
+        ],
         [None; 4]
     );
     assert!(measured.p99_ms > Some(0.0), "{:?}", measured.notes);
@@ -109,9 +115,10 @@ fn call_counts_show_fan_out_and_failures_but_no_skew() {
 fn hot_tenant_shows_in_load_and_data() {
     let mut input = input(&[(BY_SHOP, 200)]);
     let call = |shop: u32| vec![Call { template: 0, arguments: vec![shop.to_string()] }];
-    input.workload.sample = (0..200).map(|it| call(if it < 160 { 777_777 } else { it })).collect();
+    input.workload.sample =
+        (0..200).map(|index| call(if index < 160 { 777_777 } else { index })).collect();
     input.workload.is_traced = true;
-    let orders = input.schema.tables.iter_mut().find(|it| it.name == "orders").unwrap();
+    let orders = input.schema.tables.iter_mut().find(|table| table.name == "orders").unwrap();
     let common_values = vec![("777777".into(), 0.5)];
     orders.rows = Some(1_000);
     orders.columns[1].stats =

@@ -44,7 +44,7 @@ const CHILD_URL: &str = "SHARDLAB_TEST_VERIFY_URL";
 
 fn workload() -> Vec<String> {
     (1..=ROUNDS)
-        .flat_map(|round| STATEMENTS.map(|it| it.replace('#', &round.to_string())))
+        .flat_map(|round| STATEMENTS.map(|sql| sql.replace('#', &round.to_string())))
         .collect()
 }
 
@@ -101,8 +101,9 @@ fn created_databases(server: &Postgres) -> u64 {
 
 fn assert_passed(result: &Verification, compared_templates: u64) {
     assert!(result.passed, "{result}");
-    assert_eq!(result.total(|it| it.compared), compared_templates * ROUNDS, "{result}");
-    let refusals = result.tables.iter().filter(|it| it.key_update == Some(KeyUpdate::Refused));
+    assert_eq!(result.total(|check| check.compared), compared_templates * ROUNDS, "{result}");
+    let refusals =
+        result.tables.iter().filter(|table| table.key_update == Some(KeyUpdate::Refused));
     assert_eq!(refusals.count(), 2, "{result}");
 }
 
@@ -142,7 +143,7 @@ fn postgres_routes_as_predicted_and_refuses_upserts() {
     let Some(_) = installed(Package::POSTGRES) else { return };
     let result = experiment(&advisor(Target::Postgres)).run(&Servers::default()).unwrap();
     assert_passed(&result, 14);
-    assert_eq!(result.total(|it| it.refused.calls), ROUNDS, "{result}");
+    assert_eq!(result.total(|check| check.refused.calls), ROUNDS, "{result}");
 }
 
 #[test]
@@ -156,7 +157,10 @@ fn planted_bugs_fail_and_leave_no_database_behind() {
     let mut unguarded = experiment(&advisor);
     unguarded.dataset.transactions.clear();
     unguarded.edit_export = |setup| {
-        setup.shards.iter_mut().for_each(|it| it.retain(|sql| !sql.contains("ATTACH PARTITION")));
+        setup
+            .shards
+            .iter_mut()
+            .for_each(|statements| statements.retain(|sql| !sql.contains("ATTACH PARTITION")));
     };
     let expected =
         ["a shard key update strands rows", "no statement that reaches a shard was compared"];
@@ -182,7 +186,7 @@ fn mongodb_routes_as_predicted_and_detects_a_wrong_hash() {
     let has_pymongo = Command::new("python3")
         .args(["-c", "import pymongo"])
         .output()
-        .is_ok_and(|it| it.status.success());
+        .is_ok_and(|output| output.status.success());
     if !has_pymongo {
         report_skipped("the relay needs pymongo");
     }
@@ -213,11 +217,11 @@ fn interrupt(
 
 fn server_pids(directory: &Path) -> Vec<String> {
     let entries =
-        |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.path());
+        |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
     let locks = entries(directory)
-        .flat_map(|it| entries(&it))
-        .filter(|it| it.extension().is_some_and(|it| it == "lock"));
-    locks.filter_map(|it| Some(fs::read_to_string(it).ok()?.lines().next()?.into())).collect()
+        .flat_map(|path| entries(&path))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "lock"));
+    locks.filter_map(|lock| Some(fs::read_to_string(lock).ok()?.lines().next()?.into())).collect()
 }
 
 #[test]

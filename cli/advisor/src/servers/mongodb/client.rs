@@ -1,4 +1,8 @@
-//! Sends commands to MongoDB: directly as OP_MSG, or through pymongo for authentication and TLS.
+//! A minimal MongoDB client, which sends one command at a time.
+//!
+//! A command and its reply are each one BSON document behind a short header, the OP_MSG format.
+//! That is all that a plain `mongodb://HOST:PORT` needs, so no driver is linked. Any other URL may
+//! need authentication or TLS, and its commands are relayed through pymongo in a child process.
 
 use crate::Result;
 use bson::{Document, doc};
@@ -8,12 +12,17 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+/// The opcode of a command and of its reply.
 const OP_MSG: u32 = 2013;
+/// The kind of section that holds a single document.
+const BODY_SECTION: u8 = 0;
 /// The length, two request IDs, the opcode, the flags, and one byte for the kind of section.
 const HEADER_BYTES: usize = 21;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(300);
-const NEEDS_PYMONGO: &str = "a URL other than mongodb://HOST:PORT needs python3 with pymongo 4.3 or later; run `pip install pymongo`";
+const NEEDS_PYMONGO: &str = "a URL other than mongodb://HOST:PORT needs python3 with pymongo 4.3 \
+    or later; run `pip install pymongo`";
 
+/// A connection to a mongod or a mongos.
 #[derive(Debug)]
 pub enum MongoClient {
     Direct(TcpStream),
@@ -23,8 +32,9 @@ pub enum MongoClient {
 
 impl MongoClient {
     pub fn connect(url: &str) -> Result<Self> {
-        let address = url.strip_prefix("mongodb://").map(|it| it.trim_end_matches('/'));
-        let is_plain = |it: &&str| it.contains(':') && !it.contains(['@', '/', '?', ',']);
+        let address = url.strip_prefix("mongodb://").map(|rest| rest.trim_end_matches('/'));
+        let is_plain =
+            |address: &&str| address.contains(':') && !address.contains(['@', '/', '?', ',']);
         let mut client = match address.filter(is_plain) {
             Some(address) => {
                 let stream = TcpStream::connect(address)
@@ -55,8 +65,9 @@ impl MongoClient {
             Self::Direct(stream) => exchange(stream, &body)?,
             Self::Relayed(child) => relay(child, &body).ok_or(NEEDS_PYMONGO)?,
         };
+        // A failed command has `errmsg` at the top, and a failed write has it in `writeErrors`.
         let write_error =
-            reply.get_array("writeErrors").ok().and_then(|it| it.first()?.as_document());
+            reply.get_array("writeErrors").ok().and_then(|errors| errors.first()?.as_document());
         Ok(match write_error.unwrap_or(&reply).get_str("errmsg") {
             Ok(message) => Err(message.into()),
             Err(_) => Ok(reply),
@@ -74,8 +85,12 @@ impl Drop for MongoClient {
 }
 
 fn exchange(stream: &mut TcpStream, body: &[u8]) -> Result<Document> {
-    let header = [(HEADER_BYTES + body.len()) as u32, 1, 0, OP_MSG, 0].map(u32::to_le_bytes);
-    stream.write_all(&[header.as_flattened(), &[0], body].concat())?;
+    let length = (HEADER_BYTES + body.len()) as u32;
+    // Only one request is in flight, so its ID can be fixed.
+    let (request_id, response_to, flags) = (1, 0, 0);
+    let header = [length, request_id, response_to, OP_MSG, flags].map(u32::to_le_bytes);
+    stream.write_all(&[header.as_flattened(), &[BODY_SECTION], body].concat())?;
+    // The reply's header can be skipped, because a BSON document starts with its own length.
     stream.read_exact(&mut [0; HEADER_BYTES])?;
     Ok(Document::from_reader(stream)?)
 }
@@ -87,7 +102,7 @@ fn spawn_relay(url: &str) -> std::io::Result<Child> {
         .args(["-c", include_str!("relay.py")])
         .env("MONGODB_URL", url)
         .env("PYTHONSAFEPATH", "1");
-    // The relay must survive Ctrl-C to drop the database.
+    // In a process group of its own, the relay survives Ctrl-C and can still drop the database.
     python
         .process_group(0)
         .stdin(Stdio::piped())

@@ -1,4 +1,7 @@
-//! A sharded MongoDB. Its members need TCP, so it listens on loopback ports.
+//! Starts a temporary sharded MongoDB. Its members need TCP, so it listens on loopback ports.
+//!
+//! The config server and each shard are replica sets, which must be initiated before the router,
+//! mongos, can use them. The shards are then added through the router.
 
 mod client;
 
@@ -21,6 +24,7 @@ pub struct MongoDb {
 impl MongoDb {
     pub fn start(bin_dir: &Path, shards: usize) -> Result<Self> {
         let directory = Directory::new("mongodb")?;
+        // The first port is the router's, the second the config server's, and the rest the shards'.
         let ports = free_ports(shards + 2)?;
         let (router_port, members) = (ports[0], &ports[1..]);
         let mut processes = Vec::new();
@@ -55,6 +59,7 @@ fn spawn_member(bin_dir: &Path, directory: &Path, role: &str, port: u16) -> Resu
     std::fs::create_dir(directory.join(&name))?;
     let mut mongod = command(&bin_dir.join("mongod"), directory, port);
     mongod.args([role, "--replSet", &name, "--dbpath", &name]);
+    // The default cache and oplog are sized for a server that has the machine to itself.
     Process::spawn(mongod.args(["--wiredTigerCacheSizeGB", "0.3", "--oplogSize", "64"]))
 }
 
@@ -82,6 +87,7 @@ fn address(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }
 
+/// The notation by which a router finds a replica set: `name/host:port`.
 fn seed_list(port: u16) -> String {
     format!("{}/{}", set_name(port), address(port))
 }

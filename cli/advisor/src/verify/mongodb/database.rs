@@ -1,4 +1,5 @@
-//! A temporary database behind mongos.
+//! Creates the temporary database in which `verify` works behind mongos, and reads from the
+//! cluster's metadata where its documents are.
 
 use crate::Result;
 use crate::servers::{Cleanup, MongoClient};
@@ -8,6 +9,7 @@ use bson::{Document, doc};
 /// Metadata queries fit in one batch of this size.
 const BATCH_SIZE: i32 = 10_000;
 
+/// A new database with a connection to it. The database goes away when this value is dropped.
 pub(super) struct Database {
     pub(super) client: MongoClient,
     pub(super) name: String,
@@ -18,7 +20,8 @@ pub(super) struct Database {
 impl Database {
     /// A database on a temporary cluster disappears with it, so `needs_drop` may be false.
     pub(super) fn create(url: &str, shards: usize, needs_drop: bool) -> Result<Self> {
-        let (mut client, name) = (MongoClient::connect(url)?, new_database_name());
+        let mut client = MongoClient::connect(url)?;
+        let name = new_database_name();
         let reply = client.try_run("admin", doc! { "listShards": 1 })?;
         let reply =
             reply.map_err(|error| format!("could not list the shards; is this mongos? {error}"))?;
@@ -30,7 +33,8 @@ impl Database {
             )
             .into());
         }
-        let (_, _cleanup) = Cleanup::acquire(
+        // MongoDB creates a database with its first write, so only the drop needs to be arranged.
+        let registered = Cleanup::acquire(
             || Ok((url.to_owned(), name.clone())),
             move |(url, name)| {
                 let drop_database =
@@ -40,10 +44,11 @@ impl Database {
                 }
             },
         )?;
-        Ok(Self { client, name, shard_names, _cleanup })
+        Ok(Self { client, name, shard_names, _cleanup: registered.cleanup })
     }
 
-    /// Any write would recreate the database, so no command may overlap or follow the cleanup.
+    /// Runs a command in any database. The inner error is the server's refusal. Any write would
+    /// recreate the temporary database, so no command may overlap or follow the cleanup.
     pub(super) fn run_in(
         &mut self,
         database: &str,
@@ -52,6 +57,7 @@ impl Database {
         Cleanup::postpone(|| self.client.try_run(database, command))
     }
 
+    /// Like `run_in`, for the temporary database.
     pub(super) fn run(
         &mut self,
         command: Document,
@@ -59,19 +65,22 @@ impl Database {
         self.run_in(&self.name.clone(), command)
     }
 
-    /// The shards in the simulator's order. MongoDB assigns each collection's hash ranges at random,
-    /// and keeps an unsharded collection on the database's primary shard.
+    /// The shards in the simulator's order, which is that of their hash ranges. MongoDB assigns
+    /// each collection's ranges at random, and keeps an unsharded collection on the database's
+    /// primary shard. Shards that own nothing come last.
     pub(super) fn shard_order(&mut self, collection: &str) -> Result<Vec<String>> {
         let namespace = format!("{}.{collection}", self.name);
         let tracked = self.find_config("collections", doc! { "_id": namespace })?;
-        let owners = match tracked.first().and_then(|it| it.get("uuid")) {
+        let owners = match tracked.first().and_then(|entry| entry.get("uuid")) {
             Some(uuid) => strings(&self.find_config("chunks", doc! { "uuid": uuid })?, "shard")?,
             None => {
                 strings(&self.find_config("databases", doc! { "_id": &self.name })?, "primary")?
             }
         };
         let mut order = self.shard_names.clone();
-        order.sort_by_key(|shard| owners.iter().position(|it| it == shard).unwrap_or(usize::MAX));
+        order.sort_by_key(|shard| {
+            owners.iter().position(|owner| owner == shard).unwrap_or(usize::MAX)
+        });
         Ok(order)
     }
 
@@ -81,19 +90,24 @@ impl Database {
             doc! { "$collStats": { "count": {} } },
             doc! { "$set": { "count": { "$toLong": "$count" } } },
         ];
-        let stats = first_batch(&self.run(doc! { "aggregate": collection, "pipeline": pipeline, "cursor": { "batchSize": BATCH_SIZE } })??)?;
-        let count = |shard: &String| match stats
-            .iter()
-            .find(|it| it.get_str("shard").is_ok_and(|it| it == shard))
-        {
+        let cursor = doc! { "batchSize": BATCH_SIZE };
+        let command = doc! { "aggregate": collection, "pipeline": pipeline, "cursor": cursor };
+        let stats = first_batch(&self.run(command)??)?;
+        let stats_of = |shard: &str| {
+            stats.iter().find(|entry| entry.get_str("shard").is_ok_and(|name| name == shard))
+        };
+        let count = |shard: &String| match stats_of(shard) {
             Some(stats) => Ok(stats.get_i64("count")? as u64),
             None => Ok(0),
         };
         shards.iter().map(count).collect()
     }
 
+    /// Queries the cluster's metadata. Chunks come in the order of their lower bounds.
     fn find_config(&mut self, collection: &str, filter: Document) -> Result<Vec<Document>> {
-        let find = doc! { "find": collection, "filter": filter, "sort": { "min": 1 }, "batchSize": BATCH_SIZE };
+        let sort = doc! { "min": 1 };
+        let find =
+            doc! { "find": collection, "filter": filter, "sort": sort, "batchSize": BATCH_SIZE };
         first_batch(&self.client.run("config", find)?)
     }
 }
@@ -102,10 +116,16 @@ fn first_batch(reply: &Document) -> Result<Vec<Document>> {
     documents(reply.get_document("cursor")?, "firstBatch")
 }
 
+/// The documents in the array `field`.
 pub(super) fn documents(parent: &Document, field: &str) -> Result<Vec<Document>> {
-    Ok(parent.get_array(field)?.iter().filter_map(|it| it.as_document().cloned()).collect())
+    Ok(parent
+        .get_array(field)?
+        .iter()
+        .filter_map(|element| element.as_document().cloned())
+        .collect())
 }
 
+/// The string `field` of each document.
 pub(super) fn strings(documents: &[Document], field: &str) -> Result<Vec<String>> {
-    documents.iter().map(|it| Ok(it.get_str(field)?.into())).collect()
+    documents.iter().map(|document| Ok(document.get_str(field)?.into())).collect()
 }

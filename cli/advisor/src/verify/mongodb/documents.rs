@@ -1,4 +1,5 @@
-//! Translates rows and filters to BSON.
+//! Translates the simulator's rows and conditions to BSON, so that MongoDB can be given the same
+//! data and queries. For example, `id IN (1, 2)` becomes `{"id": {"$in": [1, 2]}}`.
 
 use crate::verify::scans::Scan;
 use bson::spec::BinarySubtype;
@@ -14,42 +15,52 @@ use shardlab_sql::{Dialect, Value};
 const EPOCH_MILLIS: i64 = 946_684_800_000;
 const MILLIS_PER_DAY: i64 = 86_400_000;
 
+/// A document with the values of `row` at the positions `columns`.
 pub(super) fn document(
     table: &Table,
     row: &[Value],
     columns: impl IntoIterator<Item = usize>,
 ) -> Document {
-    let field =
-        |at: usize| (name(&table.columns[at].name), to_bson(&row[at], table.columns[at].data_type));
+    let field = |position: usize| {
+        let column = &table.columns[position];
+        (name(&column.name), to_bson(&row[position], column.data_type))
+    };
     columns.into_iter().map(field).collect()
 }
 
-/// Uses the BSON types that `mongodb_hash` assumes.
+/// Converts a value to the BSON type that the simulator's imitation of MongoDB's hash assumes.
 #[must_use]
 pub fn to_bson(value: &Value, data_type: Type) -> Bson {
     let text = || value.to_text(Dialect::Postgres);
     let date = |millis: i64| Bson::DateTime(DateTime::from_millis(millis + EPOCH_MILLIS));
     match value {
         Value::Null => Bson::Null,
-        Value::Boolean(it) => Bson::Boolean(*it),
-        Value::Integer(it) => Bson::Int64(*it),
-        Value::Float4(it) => Bson::Double(f64::from(*it)),
-        Value::Real(it) => Bson::Double(*it),
+        Value::Boolean(flag) => Bson::Boolean(*flag),
+        Value::Integer(number) => Bson::Int64(*number),
+        Value::Float4(number) => Bson::Double(f64::from(*number)),
+        Value::Real(number) => Bson::Double(*number),
         Value::Numeric(_) if let Ok(number) = text().parse() => Bson::Decimal128(number),
-        Value::Text(it) if let (Type::Uuid, Ok(uuid)) = (data_type, Uuid::parse_str(it)) => {
+        Value::Text(string)
+            if let (Type::Uuid, Ok(uuid)) = (data_type, Uuid::parse_str(string)) =>
+        {
             uuid.into()
         }
-        Value::Bytes(it) => Binary { subtype: BinarySubtype::Generic, bytes: it.to_vec() }.into(),
+        Value::Bytes(bytes) => {
+            Binary { subtype: BinarySubtype::Generic, bytes: bytes.to_vec() }.into()
+        }
         Value::Date(day) => date(i64::from(*day) * MILLIS_PER_DAY),
         Value::Timestamp(micros) | Value::TimestampTz(micros) => date(micros.div_euclid(1_000)),
         _ => Bson::String(text()),
     }
 }
 
-/// The scan's lookups and ranges. Other conditions are removed from the scan.
+/// A query filter with the scan's equalities and ranges. Other conditions are removed from the
+/// scan, so that the prediction uses only what MongoDB is told.
 pub(super) fn filter(scan: &mut Scan) -> Document {
-    let translated =
-        scan.conditions.iter().filter_map(|it| Some((it.clone(), translate(scan, it)?)));
+    let translated = scan
+        .conditions
+        .iter()
+        .filter_map(|condition| Some((condition.clone(), translate(scan, condition)?)));
     let (conditions, terms): (Vec<_>, Vec<_>) = translated.unzip();
     scan.conditions = conditions;
     if terms.is_empty() {
@@ -59,7 +70,9 @@ pub(super) fn filter(scan: &mut Scan) -> Document {
     }
 }
 
+/// Returns `None` unless the condition consists of comparisons of columns with constants.
 fn translate(scan: &Scan, condition: &PlanExpr) -> Option<Document> {
+    // The scanned column that an operand names, if it is just a column.
     let column = |expr: &PlanExpr| {
         scan.table.columns.get(scan.columns.iter().position(|id| *expr == Expr::Column(*id))?)
     };
@@ -67,17 +80,19 @@ fn translate(scan: &Scan, condition: &PlanExpr) -> Option<Document> {
         |operand: &PlanExpr, value: &Value| Some(to_bson(value, column(operand)?.data_type));
     // Unlike in SQL, a comparison with null can match.
     let constant = |operand: &PlanExpr, expr: &PlanExpr| {
-        convert(operand, expr.literal().filter(|it| !it.is_null())?)
+        convert(operand, expr.literal().filter(|literal| !literal.is_null())?)
     };
+    // Applies query operators, such as `{"$in": […]}`, to the operand's field.
     let test =
         |operand: &PlanExpr, test: Document| Some(doc! { name(&column(operand)?.name): test });
-    let all =
-        |terms: &[PlanExpr]| terms.iter().map(|it| translate(scan, it)).collect::<Option<Vec<_>>>();
+    let translate_all = |terms: &[PlanExpr]| {
+        terms.iter().map(|term| translate(scan, term)).collect::<Option<Vec<_>>>()
+    };
     match condition {
-        Expr::And(terms) => Some(doc! { "$and": all(terms)? }),
-        Expr::Or(terms) => Some(doc! { "$or": all(terms)? }),
+        Expr::And(terms) => Some(doc! { "$and": translate_all(terms)? }),
+        Expr::Or(terms) => Some(doc! { "$or": translate_all(terms)? }),
         Expr::In { operand, list, negated: false } => {
-            let values: Option<Vec<_>> = list.iter().map(|it| constant(operand, it)).collect();
+            let values: Option<Vec<_>> = list.iter().map(|item| constant(operand, item)).collect();
             test(operand, doc! { "$in": values? })
         }
         Expr::InKeys(operands, keys) if let [operand] = &operands[..] => {

@@ -1,11 +1,15 @@
-//! Verifies the MongoDB export. Each table that a statement reads becomes one `find`.
+//! Verifies the MongoDB export. The parent module explains the experiment.
+//!
+//! MongoDB cannot run SQL, so each table that a statement reads becomes one `find` with that
+//! table's equalities and ranges. Explaining the `find` shows which shards executed it. Writes are
+//! not applied, so the documents stay as they were loaded.
 
 mod database;
 mod documents;
 
 pub use documents::to_bson;
 
-use super::outcome::Call;
+use super::outcome::{Call, Request};
 use super::scans::{Scan, parse, scans};
 use super::{Experiment, KeyUpdate, Shards, TableCheck, Verification, progress};
 use crate::Result;
@@ -21,10 +25,20 @@ use std::path::Path;
 
 const DOCUMENTS_PER_INSERT: usize = 500;
 const NOTES: [&str; 2] = [
-    "Each table of a statement is read by one find with its lookups and ranges, and the shards are added up.",
-    "Shards are numbered by hash range for each collection: MongoDB does not co-locate collections.",
+    "Each table of a statement is read by one find with its lookups and ranges, and the shards are \
+     added up.",
+    "Shards are numbered by hash range for each collection: MongoDB does not co-locate \
+     collections.",
 ];
 
+/// The query on one table that stands for a part of a statement.
+struct Find {
+    table: String,
+    filter: Document,
+    predicted: Shards,
+}
+
+/// The database to which the export is applied.
 struct Deployment<'a> {
     experiment: &'a Experiment<'a>,
     database: Database,
@@ -32,26 +46,30 @@ struct Deployment<'a> {
     shard_orders: BTreeMap<String, Vec<String>>,
 }
 
+/// Runs the experiment on a temporary cluster from the directory `programs`, or else on `urls`.
 pub(super) fn run(
     experiment: &Experiment<'_>,
     programs: Option<&Path>,
     urls: &[String],
 ) -> Result<Verification> {
     let shards = experiment.advisor.options.shards;
-    let local = programs.map(|it| MongoDb::start(it, shards)).transpose()?;
+    let local = programs.map(|bin_dir| MongoDb::start(bin_dir, shards)).transpose()?;
     let url = match (&local, urls) {
         (Some(local), _) => local.url(),
         (None, [url]) => url.clone(),
         _ => return Err("give --connect once, with the URL of mongos".into()),
     };
-    let mut database = Database::create(&url, shards, local.is_none())?;
+    let mut database = Database::create(&url, shards, /* needs_drop */ local.is_none())?;
     let build = database.run(doc! { "buildInfo": 1 })??;
     let mut deployment = Deployment { experiment, database, shard_orders: BTreeMap::new() };
     progress("Applying the export and loading the rows");
     deployment.apply_export()?;
     Ok(Verification {
         engine: format!("MongoDB {}, {shards} shards", build.get_str("version")?),
-        tables: experiment.tables().map(|it| deployment.check_table(it)).collect::<Result<_>>()?,
+        tables: experiment
+            .tables()
+            .map(|design| deployment.check_table(design))
+            .collect::<Result<_>>()?,
         statements: experiment.replay(|_, sql| deployment.replay(sql))?,
         notes: NOTES.map(String::from).into(),
         ..Default::default()
@@ -77,9 +95,11 @@ impl Deployment<'_> {
         Ok(())
     }
 
+    /// Loads a table's rows, counts them on each shard, and probes a key update.
     fn check_table(&mut self, design: &TableDesign) -> Result<TableCheck> {
         let (table, collection) = (self.experiment.table(&design.table)?, name(&design.table));
         let mut rows = self.experiment.rows(&table.name);
+        // MongoDB has no reference tables, and stores only the copy of the first shard.
         if table.is_reference() {
             rows[1..].fill(Vec::new());
         }
@@ -97,16 +117,10 @@ impl Deployment<'_> {
         let order = self.database.shard_order(&collection)?;
         let observed_rows = self.database.counts(&collection, &order)?;
         self.shard_orders.insert(table.name.clone(), order);
-        Ok(TableCheck {
-            design: design.clone(),
-            predicted_rows: rows.iter().map(|it| it.len() as u64).collect(),
-            observed_rows,
-            key_update: design
-                .placement
-                .has_key()
-                .then(|| self.probe_key_update(table))
-                .transpose()?,
-        })
+        let predicted_rows = rows.iter().map(|shard_rows| shard_rows.len() as u64).collect();
+        let key_update =
+            if design.placement.has_key() { Some(self.probe_key_update(table)?) } else { None };
+        Ok(TableCheck { design: design.clone(), predicted_rows, observed_rows, key_update })
     }
 
     /// Gives the documents of one key a key from another shard.
@@ -116,6 +130,7 @@ impl Deployment<'_> {
         };
         let [old, new] =
             rows.map(|row| document(table, row, table.sharding.columns.iter().copied()));
+        // The replies give the number of counted or updated documents as `n`.
         let count = doc! { "count": name(&table.name), "query": &new };
         let before = self.database.run(count.clone())??.get_i32("n")?;
         let update = doc! { "q": old, "u": { "$set": new }, "multi": true };
@@ -135,42 +150,47 @@ impl Deployment<'_> {
             Err(reason) => return Ok(Call::NotCompared(reason.to_string())),
         };
         let mut requests = Vec::new();
-        for (table, filter, predicted) in finds {
+        for Find { table, filter, predicted } in finds {
             let find = doc! { "find": name(&table), "filter": filter };
             match self.database.run(doc! { "explain": find, "verbosity": "executionStats" })? {
-                Ok(reply) => requests.push((predicted, self.executing_shards(&table, &reply)?)),
+                Ok(reply) => {
+                    let observed = self.executing_shards(&table, &reply)?;
+                    requests.push(Request { predicted, observed });
+                }
                 Err(reason) => return Ok(Call::Refused(without_values(&reason).into())),
             }
         }
         Ok(Call::Compared { requests, simulator_shards: None })
     }
 
-    /// The table, filter and shards of each `find`.
-    fn predict(&self, sql: &str) -> Result<Vec<(String, Document, Shards)>> {
+    /// The queries that stand for a statement. Fails if their shards cannot be predicted.
+    fn predict(&self, sql: &str) -> Result<Vec<Find>> {
         let scans = scans(&self.experiment.cluster, &parse(sql)?)?;
         if scans.is_empty() {
             return Err("only lookups and ranges are replayed on MongoDB".into());
         }
         let predict = |mut scan: Scan| {
             let filter = filter(&mut scan);
-            let shards = match scan.table.sharding.rule.has_key() {
-                true => scan.shards(self.experiment.advisor.options.shards)?,
-                false => Shards::from([0]),
+            let shards = if scan.table.sharding.rule.has_key() {
+                scan.shards(self.experiment.advisor.options.shards)?
+            } else {
+                Shards::from([0])
             };
             if shards.is_empty() {
                 return Err("mongos sends a filter that cannot match to an arbitrary shard".into());
             }
-            Ok((scan.table.name.clone(), filter, shards))
+            Ok(Find { table: scan.table.name.clone(), filter, predicted: shards })
         };
         scans.into_iter().map(predict).collect()
     }
 
+    /// The shards that an `explain` reply names, by their numbers in the simulator.
     fn executing_shards(&self, table: &str, explain: &Document) -> Result<Shards> {
         let stages = explain.get_document("executionStats")?.get_document("executionStages")?;
         let number =
-            |shard: &String| self.shard_orders.get(table)?.iter().position(|it| it == shard);
-        let shards: Option<_> =
-            strings(&documents(stages, "shards")?, "shardName")?.iter().map(number).collect();
+            |shard: &String| self.shard_orders.get(table)?.iter().position(|known| known == shard);
+        let names = strings(&documents(stages, "shards")?, "shardName")?;
+        let shards: Option<_> = names.iter().map(number).collect();
         Ok(shards.ok_or("the cluster's shards changed during the run")?)
     }
 }

@@ -1,4 +1,5 @@
-//! A temporary database on a PostgreSQL server.
+//! Creates the temporary database in which `verify` works on a PostgreSQL server, and describes the
+//! server's errors without quoting the user's data.
 
 use crate::Result;
 use crate::servers::Cleanup;
@@ -17,8 +18,10 @@ const MIN_VERSION: i32 = 13;
 const SESSION_SETTINGS: &str = "SET statement_timeout = '120s'; SET timezone = 'UTC'; \
     SET standard_conforming_strings = on; SET search_path = public";
 
+/// A new database with a connection to it. The database goes away when this value is dropped.
 pub(super) struct Database {
     pub(super) client: Client,
+    /// The address under which the coordinator reaches this database.
     pub(super) endpoint: Endpoint,
     _cleanup: Cleanup,
 }
@@ -31,7 +34,8 @@ impl Database {
             "SELECT current_user::text, current_setting('server_version_num')::int / 10000",
             &[],
         )?;
-        if identity.try_get::<_, i32>(1)? < MIN_VERSION {
+        let major_version: i32 = identity.try_get(1)?;
+        if major_version < MIN_VERSION {
             return Err(format!("verify needs PostgreSQL {MIN_VERSION} or later").into());
         }
         let endpoint = endpoint(server, identity.try_get(0)?)?;
@@ -40,23 +44,25 @@ impl Database {
             admin.batch_execute(&format!("CREATE DATABASE {name} TEMPLATE template0"))?;
             Ok((server.clone(), name.clone()))
         };
-        let (_, _cleanup) = Cleanup::acquire(create, move |(server, name)| {
+        let created = Cleanup::acquire(create, move |(server, name)| {
             if needs_drop {
                 drop_database(&server, &name);
             }
         })?;
         let mut client = server.clone().dbname(name).connect(NoTls)?;
         // A connection pooler can map any name to an existing database.
-        if client.query_one("SELECT current_database()::text", &[])?.try_get::<_, &str>(0)? != name
-        {
+        let reached: String =
+            client.query_one("SELECT current_database()::text", &[])?.try_get(0)?;
+        if reached != *name {
             return Err("the connection reached another database; connect without a pooler".into());
         }
         client.batch_execute(&format!(
             "REVOKE ALL ON DATABASE {name} FROM PUBLIC; {SESSION_SETTINGS}"
         ))?;
-        Ok(Self { client, endpoint, _cleanup })
+        Ok(Self { client, endpoint, _cleanup: created.cleanup })
     }
 
+    /// The number of rows in `from`, a table with an optional WHERE clause.
     pub(super) fn count(&mut self, from: &str) -> Result<u64> {
         let row = self.client.query_one(&format!("SELECT count(*) FROM {from}"), &[])?;
         Ok(row.try_get::<_, i64>(0)? as u64)
@@ -65,11 +71,12 @@ impl Database {
 
 fn drop_database(server: &Config, name: &str) {
     let sql = format!("DROP DATABASE {name} WITH (FORCE)");
-    if let Err(error) = server.connect(NoTls).and_then(|mut it| it.batch_execute(&sql)) {
+    if let Err(error) = server.connect(NoTls).and_then(|mut client| client.batch_execute(&sql)) {
         eprintln!("warning: could not drop database {name}: {}", describe(&error));
     }
 }
 
+/// The address of a database with a new, random name on `server`.
 fn endpoint(server: &Config, user: String) -> Result<Endpoint> {
     let host = match server.get_hosts() {
         [Host::Tcp(name)] => name.clone(),
@@ -77,11 +84,11 @@ fn endpoint(server: &Config, user: String) -> Result<Endpoint> {
         _ => return Err("each --connect must name exactly one host".into()),
     };
     let port = server.get_ports().first().copied().unwrap_or(DEFAULT_PORT);
-    let password = server.get_password().map(|it| String::from_utf8_lossy(it).into());
+    let password = server.get_password().map(|bytes| String::from_utf8_lossy(bytes).into());
     Ok(Endpoint { host, port, database: new_database_name(), user, password })
 }
 
-/// The coordinator, then the shards.
+/// The settings of the coordinator and then of each shard. A single URL serves for all of them.
 pub(super) fn parse_urls(urls: &[String], shards: usize) -> Result<Vec<Config>> {
     if ![1, shards + 1].contains(&urls.len()) {
         return Err(format!(
@@ -89,7 +96,7 @@ pub(super) fn parse_urls(urls: &[String], shards: usize) -> Result<Vec<Config>> 
         )
         .into());
     }
-    urls.iter().cycle().take(shards + 1).map(|it| parse_url(it)).collect()
+    urls.iter().cycle().take(shards + 1).map(|url| parse_url(url)).collect()
 }
 
 fn parse_url(url: &str) -> Result<Config> {

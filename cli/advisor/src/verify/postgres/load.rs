@@ -1,4 +1,7 @@
-//! Applies the export and loads the rows through the coordinator.
+//! Applies the export to the real PostgreSQL servers, and loads the rows through the coordinator.
+//!
+//! The rows may be generated, and so may violate constraints that the user's real rows satisfy.
+//! Such a constraint is left out with a note, since it does not affect where rows are stored.
 
 use super::{Database, Deployment, describe};
 use crate::Result;
@@ -17,9 +20,18 @@ const DROP_STATEMENTS: &str = "\
     SELECT format('DROP INDEX %s', indexrelid::regclass) \
     FROM pg_index WHERE indrelid = to_regclass($1) AND num_nonnulls(indexprs, indpred) > 0";
 
+/// The number of words by which an error identifies a statement.
+const QUOTED_WORDS: usize = 4;
+
+/// A database with the statements that it must run.
+struct Script<'a> {
+    database: &'a mut Database,
+    statements: &'a [String],
+}
+
 impl Deployment {
     pub(super) fn create_tables(&mut self, setup: &Setup) -> Result<()> {
-        for (database, statements) in self.assign(&setup.shards, &setup.coordinator) {
+        for Script { database, statements } in self.scripts(&setup.shards, &setup.coordinator) {
             for sql in statements {
                 database.client.execute(sql, &[]).map_err(|error| refusal(sql, &error))?;
             }
@@ -58,20 +70,23 @@ impl Deployment {
 
     /// Returns notes on the views and foreign keys that had to be left out.
     pub(super) fn finish_setup(&mut self, setup: &Setup) -> Result<Vec<String>> {
-        let client = &mut self.coordinator.client;
-        let create_view = |sql: &String| {
-            Some(format!("Note: {}", refusal(sql, &client.execute(sql, &[]).err()?)))
-        };
-        let mut notes: Vec<_> = setup.views.iter().filter_map(create_view).collect();
-        for (database, statements) in
-            self.assign(&setup.shards_after_load, &setup.coordinator_after_load)
+        let mut notes = Vec::new();
+        for sql in &setup.views {
+            if let Err(error) = self.coordinator.client.execute(sql, &[]) {
+                notes.push(format!("Note: {}", refusal(sql, &error)));
+            }
+        }
+        for Script { database, statements } in
+            self.scripts(&setup.shards_after_load, &setup.coordinator_after_load)
         {
             for sql in statements {
                 match database.client.execute(sql, &[]) {
                     Ok(_) => {}
                     Err(error) if error.code() == Some(&SqlState::FOREIGN_KEY_VIOLATION) => {
-                        let name =
-                            error.as_db_error().and_then(|it| it.constraint()).unwrap_or_default();
+                        let name = error
+                            .as_db_error()
+                            .and_then(|details| details.constraint())
+                            .unwrap_or_default();
                         notes.push(format!(
                             "Note: the test rows violate foreign key {name}, so it was left out."
                         ));
@@ -80,38 +95,41 @@ impl Deployment {
                 }
             }
         }
+        // Several shards may report the same foreign key.
         notes.sort();
         notes.dedup();
         Ok(notes)
     }
 
-    fn assign<'a>(
+    /// Pairs each database with its statements. The shards come first, because the coordinator's
+    /// foreign tables refer to theirs.
+    fn scripts<'a>(
         &'a mut self,
         shards: &'a [Vec<String>],
         coordinator: &'a [String],
-    ) -> impl Iterator<Item = (&'a mut Database, &'a [String])> {
-        self.shards
-            .iter_mut()
-            .zip(shards.iter().map(Vec::as_slice))
-            .chain([(&mut self.coordinator, coordinator)])
+    ) -> impl Iterator<Item = Script<'a>> {
+        let databases = self.shards.iter_mut().chain([&mut self.coordinator]);
+        let statements = shards.iter().map(Vec::as_slice).chain([coordinator]);
+        databases.zip(statements).map(|(database, statements)| Script { database, statements })
     }
 }
 
 /// Quotes only the first words of the statement, because a user mapping ends in a password.
 fn refusal(sql: &str, error: &postgres::Error) -> String {
-    let start = sql.split_whitespace().take(4).collect::<Vec<_>>().join(" ");
+    let start = sql.split_whitespace().take(QUOTED_WORDS).collect::<Vec<_>>().join(" ");
     format!("PostgreSQL refused the export's `{start} …`: {}", describe(error))
 }
 
 fn copy(database: &mut Database, table: &Table, rows: &[Vec<Cell>]) -> Result<()> {
-    let columns = || table.columns.iter().enumerate().filter(|(_, it)| it.generated.is_none());
-    let names = identifiers(columns().map(|(_, it)| &it.name));
+    let columns =
+        || table.columns.iter().enumerate().filter(|(_, column)| column.generated.is_none());
+    let names = identifiers(columns().map(|(_, column)| &column.name));
     let sql = format!("COPY {} ({names}) FROM STDIN (FORMAT csv)", identifier(&table.name));
     let mut writer = database.client.copy_in(&sql)?;
     for row in rows {
         // CSV quotes a field as SQL quotes an identifier, and an unquoted empty field is NULL.
-        let fields =
-            columns().map(|(at, _)| row[at].as_deref().map(identifier).unwrap_or_default());
+        let fields = columns()
+            .map(|(position, _)| row[position].as_deref().map(identifier).unwrap_or_default());
         writeln!(writer, "{}", fields.collect::<Vec<_>>().join(","))?;
     }
     writer.finish()?;

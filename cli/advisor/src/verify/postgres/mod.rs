@@ -1,4 +1,9 @@
-//! Verifies the postgres_fdw export.
+//! Verifies the postgres_fdw export on a coordinator and its shards.
+//!
+//! `database` creates a database on each server, and `load` applies the export and copies the rows.
+//! This module counts the rows on each shard and probes a key update. `replay` then runs the
+//! statements, for which `predict` gives the expected shards. The parent module explains the
+//! experiment.
 
 mod database;
 mod load;
@@ -20,28 +25,34 @@ use std::path::Path;
 const SERVER_SETTINGS: [&str; 3] =
     ["shared_buffers=32MB", "jit=off", "max_locks_per_transaction=512"];
 
+/// The databases to which the export is applied.
 struct Deployment {
     coordinator: Database,
     shards: Vec<Database>,
 }
 
+/// Runs the experiment on temporary servers from the directory `programs`, or else on `urls`.
 pub(super) fn run(
     experiment: &Experiment<'_>,
     programs: Option<&Path>,
     urls: &[String],
 ) -> Result<Verification> {
     let shards = experiment.advisor.options.shards;
-    let local = programs.map(|it| Postgres::start(it, shards + 1, &SERVER_SETTINGS)).transpose()?;
+    let local = programs
+        .map(|bin_dir| Postgres::start(bin_dir, shards + 1, &SERVER_SETTINGS))
+        .transpose()?;
     let servers = match &local {
-        Some(local) => (0..=shards).map(|it| local.config(it)).collect(),
+        Some(local) => (0..=shards).map(|server| local.config(server)).collect(),
         None => database::parse_urls(urls, shards)?,
     };
-    let verification =
-        Deployment::create(&servers, local.is_none()).and_then(|it| it.verify(experiment));
+    let needs_drop = local.is_none();
+    let verification = Deployment::create(&servers, needs_drop)
+        .and_then(|deployment| deployment.verify(experiment));
     verification.map_err(|error| describe(&*error).into())
 }
 
 impl Deployment {
+    /// The first of `servers` is the coordinator.
     fn create(servers: &[Config], needs_drop: bool) -> Result<Self> {
         let create = |server| Database::create(server, needs_drop);
         Ok(Self {
@@ -55,14 +66,15 @@ impl Deployment {
             self.coordinator.client.query_one("SHOW server_version", &[])?.try_get(0)?;
         let engine =
             format!("PostgreSQL {version} with postgres_fdw, {} shards", self.shards.len());
-        let endpoints: Vec<_> = self.shards.iter().map(|it| it.endpoint.clone()).collect();
+        let endpoints: Vec<_> = self.shards.iter().map(|shard| shard.endpoint.clone()).collect();
         let mut setup = setup(&experiment.advisor.input.schema, experiment.design, &endpoints);
         (experiment.edit_export)(&mut setup);
         progress("Applying the export and loading the rows");
         self.create_tables(&setup)?;
         let mut notes = self.load_rows(experiment)?;
-        // Foreign keys come afterwards, or they would refuse key updates in place of the guard.
-        let tables = experiment.tables().map(|it| self.check_table(experiment, it));
+        // The foreign keys are added after this check. They could otherwise refuse the probe's key
+        // update, and hide whether the export's own partition constraint does.
+        let tables = experiment.tables().map(|design| self.check_table(experiment, design));
         let tables = tables.collect::<Result<_>>()?;
         notes.extend(self.finish_setup(&setup)?);
         let statements = self.replay(experiment)?;
@@ -76,21 +88,20 @@ impl Deployment {
     ) -> Result<TableCheck> {
         let name = identifier(&design.table);
         let count = |shard: &mut Database| {
-            let exists = shard
-                .count(&format!("pg_class WHERE oid = to_regclass({})", postgres_literal(&name)))?
-                > 0;
+            // An unsharded table exists only on the first shard.
+            let catalog_entry =
+                format!("pg_class WHERE oid = to_regclass({})", postgres_literal(&name));
+            let exists = shard.count(&catalog_entry)? > 0;
             if exists { shard.count(&name) } else { Ok(0) }
         };
-        Ok(TableCheck {
-            design: design.clone(),
-            predicted_rows: experiment.row_counts(&design.table),
-            observed_rows: self.shards.iter_mut().map(count).collect::<Result<_>>()?,
-            key_update: design
-                .placement
-                .has_key()
-                .then(|| self.probe_key_update(experiment, &design.table))
-                .transpose()?,
-        })
+        let observed_rows = self.shards.iter_mut().map(count).collect::<Result<_>>()?;
+        let key_update = if design.placement.has_key() {
+            Some(self.probe_key_update(experiment, &design.table)?)
+        } else {
+            None
+        };
+        let predicted_rows = experiment.row_counts(&design.table);
+        Ok(TableCheck { design: design.clone(), predicted_rows, observed_rows, key_update })
     }
 
     /// Gives the rows of one key a key from another shard, and rolls back.
@@ -99,12 +110,13 @@ impl Deployment {
         let Some([old, new]) = experiment.distant_rows(table) else {
             return Ok(KeyUpdate::NotProbed);
         };
+        // Spells a row's key as `a = '1'` for each column, for a SET or a WHERE clause.
         let key = |row: &[Value], separator: &str| {
-            let pair = |at: &usize| {
+            let pair = |column: &usize| {
                 format!(
                     "{} = {}",
-                    identifier(&table.columns[*at].name),
-                    postgres_literal(&row[*at].to_text(Dialect::Postgres))
+                    identifier(&table.columns[*column].name),
+                    postgres_literal(&row[*column].to_text(Dialect::Postgres))
                 )
             };
             table.sharding.columns.iter().map(pair).collect::<Vec<_>>().join(separator)

@@ -1,5 +1,11 @@
-//! Runs a statement on the simulated cluster and predicts the shards that postgres_fdw contacts:
-//! those that it scans, those that receive inserted rows, and those that the export's triggers write.
+//! Runs a statement on the simulated cluster and predicts the shards that postgres_fdw contacts.
+//!
+//! These are the shards that the statement scans, those that hold the rows that it writes, and
+//! those on which the export's triggers maintain a lookup table. The first come from `scans`. The
+//! others depend on the data, so the statement is executed with `RETURNING *` to see its rows.
+//!
+//! For example, an INSERT into `users`, sharded by `id` with a global index on `email`, contacts
+//! the shard of the new `id` and the shard to which the new address hashes.
 
 use crate::Result;
 use crate::verify::scans::{parse, scans, simulator_error, written_table};
@@ -16,16 +22,37 @@ use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Value};
 use std::collections::BTreeSet;
 
+/// The only session of the simulated cluster.
+const SESSION: u32 = 0;
+
+/// The simulator's expectation for one statement.
 #[derive(Default)]
 pub(super) struct Prediction {
     pub(super) shards: Shards,
+    /// The number of shards that the simulator's own planner touched, if it is comparable.
     pub(super) simulator_shards: Option<u64>,
-    /// The table, column and first value of each serial that an INSERT filled.
-    pub(super) serials: Vec<(String, String, i64)>,
+    pub(super) serials: Vec<SerialValue>,
     /// The reason why `shards` cannot be known.
     pub(super) uncertainty: Option<&'static str>,
 }
 
+/// The first value that an INSERT put into a serial column.
+pub(super) struct SerialValue {
+    pub(super) table: String,
+    pub(super) column: String,
+    pub(super) value: i64,
+}
+
+/// An entry of a lookup table.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct LookupEntry {
+    /// The position of the indexed column in its table.
+    column: usize,
+    /// Starts with the indexed value, whose hash places the entry.
+    values: Row,
+}
+
+/// Keeps a simulated cluster in step with the real one while the statements are replayed.
 pub(super) struct Predictor<'a> {
     pub(super) experiment: &'a Experiment<'a>,
     pub(super) cluster: Cluster,
@@ -37,7 +64,8 @@ impl Predictor<'_> {
     }
 
     pub(super) fn predict(&mut self, template: usize, sql: &str) -> Result<Prediction> {
-        let (statement, mut prediction) = (parse(sql)?, Prediction::default());
+        let statement = parse(sql)?;
+        let mut prediction = Prediction::default();
         for scan in scans(&self.cluster, &statement)? {
             prediction.shards.extend(scan.shards(self.shard_count())?);
         }
@@ -65,7 +93,7 @@ impl Predictor<'_> {
             returning.insert(0, SelectItem::Star(None, Span::default()));
         }
         let rows = self.cluster.run_statement(statement).map_err(simulator_error)?.rows;
-        prediction.simulator_shards = Some(self.cluster.footprint(0).statement.len() as u64);
+        prediction.simulator_shards = Some(self.cluster.footprint(SESSION).statement.len() as u64);
         Ok(rows)
     }
 
@@ -79,28 +107,32 @@ impl Predictor<'_> {
         let lookups = self.lookup_columns(table);
         let entries_before = self.updatable_entries(table, &lookups, statement)?;
         let rows = self.execute(statement.clone(), prediction)?;
-        prediction
-            .shards
-            .extend(rows.iter().flat_map(|row| table.shards_holding(row, self.shard_count())));
-        let changed: Vec<(usize, Value)> = if let Statement::Update(_) = statement {
-            let entries = self.updatable_entries(table, &lookups, statement)?;
-            entries
-                .symmetric_difference(&entries_before)
-                .map(|(at, entry)| (*at, entry[0].clone()))
-                .collect()
+        for row in &rows {
+            prediction.shards.extend(table.shards_holding(row, self.shard_count()));
+        }
+
+        // An UPDATE changes the entries that differ afterwards. Any other write adds or removes one
+        // entry in each lookup table for each of its rows.
+        let mut changed: Vec<LookupEntry> = Vec::new();
+        if let Statement::Update(_) = statement {
+            let entries_after = self.updatable_entries(table, &lookups, statement)?;
+            changed.extend(entries_after.symmetric_difference(&entries_before).cloned());
         } else {
-            rows.iter().flat_map(|row| lookups.iter().map(|at| (*at, row[*at].clone()))).collect()
-        };
+            for row in &rows {
+                let entry = |&column: &usize| LookupEntry {
+                    column,
+                    values: Row::from([row[column].clone()]),
+                };
+                changed.extend(lookups.iter().map(entry));
+            }
+        }
         if !changed.is_empty() && prediction.shards.len() < self.shard_count() {
             // The simulator hashes index entries differently, so its count is not comparable.
             prediction.simulator_shards = None;
         }
-        for (column, value) in changed.into_iter().filter(|it| !it.1.is_null()) {
-            let key_type = VendorHash::Postgres.key_type(table.columns[column].data_type);
-            let key_type =
-                key_type.ok_or("the simulator lacks PostgreSQL's hash for a global index")?;
-            let rule = ShardingRule::Vendor(VendorHash::Postgres, [key_type].into());
-            prediction.shards.insert(rule.shard(&[value], self.shard_count()));
+        // A lookup table has no entries for NULL.
+        for entry in changed.iter().filter(|entry| !entry.values[0].is_null()) {
+            prediction.shards.insert(self.shard_of_entry(table, entry)?);
         }
         if let Statement::Insert(insert) = statement {
             prediction.serials = rows.first().map_or_else(Vec::new, |row| self.serials(table, row));
@@ -113,57 +145,77 @@ impl Predictor<'_> {
         Ok(())
     }
 
-    fn lookup_columns(&self, table: &Table) -> Vec<usize> {
-        let names =
-            self.experiment.design.table(&table.name).into_iter().flat_map(|it| &it.global_indexes);
-        names.filter_map(|it| table.column_position(it)).collect()
+    fn shard_of_entry(&self, table: &Table, entry: &LookupEntry) -> Result<usize> {
+        let key_type = VendorHash::Postgres
+            .key_type(table.columns[entry.column].data_type)
+            .ok_or("the simulator lacks PostgreSQL's hash for a global index")?;
+        let rule = ShardingRule::Vendor(VendorHash::Postgres, [key_type].into());
+        Ok(rule.shard(&[entry.values[0].clone()], self.shard_count()))
     }
 
-    /// The entries of the lookup tables that an UPDATE can change, each with its indexed column.
+    /// The positions of the columns that have a global index.
+    fn lookup_columns(&self, table: &Table) -> Vec<usize> {
+        let Some(design) = self.experiment.design.table(&table.name) else { return Vec::new() };
+        design.global_indexes.iter().filter_map(|name| table.column_position(name)).collect()
+    }
+
+    /// The present entries of the lookup tables that an UPDATE can change. Empty for other
+    /// statements. Each entry ends with its number of copies, since a table without a primary key
+    /// may have several.
     fn updatable_entries(
         &mut self,
         table: &Table,
         lookups: &[usize],
         statement: &Statement,
-    ) -> Result<BTreeSet<(usize, Row)>> {
+    ) -> Result<BTreeSet<LookupEntry>> {
         let mut entries = BTreeSet::new();
         let Statement::Update(update) = statement else { return Ok(entries) };
         let declared = self.experiment.advisor.input.schema.table(&table.name);
         let primary_key = declared.map(model::Table::primary_key).unwrap_or_default();
         for lookup in lookups {
-            let names: Vec<_> = [lookup]
-                .into_iter()
-                .chain(&table.sharding.columns)
-                .map(|at| &table.columns[*at].name)
-                .chain(primary_key)
-                .collect();
+            // The columns of the lookup table: the indexed one, the shard key and the primary key.
+            let positions = [lookup].into_iter().chain(&table.sharding.columns);
+            let mut names: Vec<_> =
+                positions.map(|position| &table.columns[*position].name).collect();
+            names.extend(primary_key);
             if update.assignments.iter().any(|(column, _)| names.contains(&&column.text)) {
                 let sql = format!(
                     "SELECT {0}, count(*) FROM {1} GROUP BY {0}",
                     identifiers(names),
                     identifier(&table.name)
                 );
-                entries.extend(self.run(&sql)?.into_iter().map(|entry| (*lookup, entry)));
+                for values in self.run(&sql)? {
+                    entries.insert(LookupEntry { column: *lookup, values });
+                }
             }
         }
         Ok(entries)
     }
 
+    /// The table's columns in the user's schema, which lacks a backfilled key.
     fn declared_columns(&self, table: &Table) -> &[Column] {
-        self.experiment.advisor.input.schema.table(&table.name).map_or(&[], |it| &it.columns)
+        self.experiment
+            .advisor
+            .input
+            .schema
+            .table(&table.name)
+            .map_or(&[], |declared| &declared.columns)
     }
 
-    fn serials(&self, table: &Table, row: &[Value]) -> Vec<(String, String, i64)> {
+    fn serials(&self, table: &Table, row: &[Value]) -> Vec<SerialValue> {
         let serial = |(column, value): (&Column, &Value)| match value {
-            Value::Integer(value @ 1..) if column.is_serial => {
-                Some((table.name.clone(), column.name.clone(), *value))
-            }
+            Value::Integer(value @ 1..) if column.is_serial => Some(SerialValue {
+                table: table.name.clone(),
+                column: column.name.clone(),
+                value: *value,
+            }),
             _ => None,
         };
         self.declared_columns(table).iter().zip(row).filter_map(serial).collect()
     }
 
-    /// Rows that ON CONFLICT DO NOTHING skips also travel to their shards.
+    /// Rows that ON CONFLICT DO NOTHING skips also travel to their shards. RETURNING does not show
+    /// them, so the shards that the simulator touched are added.
     fn predict_skipped_rows(
         &mut self,
         table: &Table,
@@ -171,7 +223,7 @@ impl Predictor<'_> {
         inserted: usize,
         prediction: &mut Prediction,
     ) {
-        let source = insert.rows.as_ref().map(|it| &it.first);
+        let source = insert.rows.as_ref().map(|query| &query.first);
         let is_complete =
             matches!(source, Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
         if insert.default_resolution != ConflictResolution::Ignore
@@ -184,26 +236,31 @@ impl Predictor<'_> {
             prediction.uncertainty =
                 Some("ON CONFLICT skipped rows of a table with a global index");
         }
-        prediction.shards.extend(&self.cluster.footprint(0).statement);
+        prediction.shards.extend(&self.cluster.footprint(SESSION).statement);
     }
 
+    /// Whether an INSERT may leave a shard key or an indexed column to a function such as `now()`,
+    /// whose result differs between the simulator and the server.
     fn has_generated_key(&self, template: usize, table: &Table) -> bool {
         let Some(Ok(shape)) = self.experiment.advisor.analysis.shapes.get(template) else {
             return false;
         };
-        let Some(access) = shape.accesses.iter().find(|it| it.operation == Operation::Insert)
+        let Some(access) =
+            shape.accesses.iter().find(|access| access.operation == Operation::Insert)
         else {
             return false;
         };
-        let is_computed = |at: &usize| {
-            let binding =
-                access.equalities.iter().find(|it| it.0 == *at).map(|it| &shape.classes[it.1]);
-            let can_be_volatile = |it: &Column| {
-                matches!(it.kind, Kind::Uuid | Kind::Text | Kind::Timestamp | Kind::Date)
-                    || it.default.as_ref().is_some_and(|it| it.contains('('))
-            };
-            binding.is_none_or(|it| *it == Binding::Constant)
-                && self.declared_columns(table).get(*at).is_some_and(can_be_volatile)
+        let can_be_volatile = |column: &Column| {
+            matches!(column.kind, Kind::Uuid | Kind::Text | Kind::Timestamp | Kind::Date)
+                || column.default.as_ref().is_some_and(|default| default.contains('('))
+        };
+        // A column that the INSERT omits has no binding. One that it sets to an expression without
+        // parameters counts as a constant.
+        let is_computed = |position: &usize| {
+            let equality = access.equalities.iter().find(|(column, _)| column == position);
+            let binding = equality.map(|(_, class)| &shape.classes[*class]);
+            binding.is_none_or(|binding| *binding == Binding::Constant)
+                && self.declared_columns(table).get(*position).is_some_and(can_be_volatile)
         };
         table.sharding.columns.iter().chain(&self.lookup_columns(table)).any(is_computed)
     }

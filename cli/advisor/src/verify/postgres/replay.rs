@@ -1,16 +1,17 @@
 //! Replays each statement in its own transaction, on the simulator and then on the coordinator.
 //!
 //! postgres_fdw keeps a transaction open on every shard that a statement contacts, also from a
-//! trigger. The shards themselves report it in `pg_stat_activity`.
+//! trigger. Before the commit, each shard is therefore asked whether `pg_stat_activity` shows an
+//! open transaction, and those that do are the observed shards.
 //!
-//! **Invariant:** a statement commits on both sides or on neither. One that the simulator cannot run
-//! is never sent, which keeps administrative functions in a log away from the user's servers.
+//! **Invariant:** a statement commits on both sides or on neither. One that the simulator cannot
+//! run is never sent, which keeps administrative functions in a log away from the user's servers.
 
 use super::Deployment;
 use super::database::describe_refusal;
-use super::predict::{Prediction, Predictor};
+use super::predict::{Prediction, Predictor, SerialValue};
 use crate::Result;
-use crate::verify::outcome::Call;
+use crate::verify::outcome::{Call, Request};
 use crate::verify::{Experiment, Shards, StatementCheck};
 use postgres::Statement;
 use shardlab_advisor::export::fragment::logged_statement;
@@ -18,6 +19,7 @@ use shardlab_advisor::export::quote::identifier;
 
 const NOT_SENT: &str = "it cannot be parsed, or it calls an administrative function";
 
+/// Returns a row for each other session that has a transaction open in this database.
 const OPEN_TRANSACTIONS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() \
     AND backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()";
 
@@ -30,7 +32,8 @@ const RESTART_SEQUENCE: &str = "SELECT setval(seqrelid, $3, false) FROM pg_attri
 
 impl Deployment {
     pub(super) fn replay(&mut self, experiment: &Experiment<'_>) -> Result<Vec<StatementCheck>> {
-        let probes = self.shards.iter_mut().map(|it| Ok(it.client.prepare(OPEN_TRANSACTIONS)?));
+        let probes =
+            self.shards.iter_mut().map(|shard| Ok(shard.client.prepare(OPEN_TRANSACTIONS)?));
         let probes = probes.collect::<Result<Vec<_>>>()?;
         let mut predictor = Predictor { experiment, cluster: experiment.cluster.clone() };
         experiment.replay(|template, sql| {
@@ -54,6 +57,8 @@ impl Deployment {
         })
     }
 
+    /// Runs a statement in the coordinator's open transaction. `probes` holds `OPEN_TRANSACTIONS`
+    /// as prepared on each shard.
     fn observe(
         &mut self,
         sql: &str,
@@ -62,7 +67,7 @@ impl Deployment {
     ) -> std::result::Result<Call, postgres::Error> {
         let client = &mut self.coordinator.client;
         // Both sides must draw the same keys from their sequences.
-        for (table, column, value) in &prediction.serials {
+        for SerialValue { table, column, value } in &prediction.serials {
             client.execute(RESTART_SEQUENCE, &[&identifier(table), column, value])?;
         }
         // The extended protocol accepts only one statement.
@@ -76,12 +81,13 @@ impl Deployment {
                 observed.insert(index);
             }
         }
-        let requests = vec![(prediction.shards, observed)];
+        let requests = vec![Request { predicted: prediction.shards, observed }];
         Ok(Call::Compared { requests, simulator_shards: prediction.simulator_shards })
     }
 }
 
-/// A lost connection or a server's shutdown ends the run instead.
+/// Turns the server's rejection of a statement into its outcome. A lost connection (SQLSTATE class
+/// 08) or a shutdown (57P) ends the run instead.
 fn as_refusal(error: postgres::Error) -> Result<Call> {
     let is_outage = |code: &str| code.starts_with("08") || code.starts_with("57P");
     match error.as_db_error() {

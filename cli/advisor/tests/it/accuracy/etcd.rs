@@ -38,6 +38,12 @@ struct Etcd {
     directory: Directory,
 }
 
+/// The node that leads the cluster, and its Raft term.
+struct Leader {
+    node: usize,
+    term: u64,
+}
+
 impl Etcd {
     fn start(program: PathBuf) -> Result<Self> {
         let mut etcd = Self {
@@ -46,13 +52,14 @@ impl Etcd {
             ports: free_ports(2 * NODES)?,
             directory: Directory::new("etcd")?,
         };
-        etcd.processes = (0..NODES).map(|it| etcd.spawn(it)).collect::<Result<_>>()?;
+        etcd.processes = (0..NODES).map(|node| etcd.spawn(node)).collect::<Result<_>>()?;
         Ok(etcd)
     }
 
     fn spawn(&self, node: usize) -> Result<Process> {
         let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
-        let members: Vec<_> = (0..NODES).map(|it| format!("n{it}={}", url(NODES + it))).collect();
+        let members: Vec<_> =
+            (0..NODES).map(|node| format!("n{node}={}", url(NODES + node))).collect();
         let (client, peer) = (url(node), url(NODES + node));
         let mut command = Command::new(&self.program);
         command.args(["--name", &format!("n{node}"), "--initial-cluster", &members.join(",")]);
@@ -81,15 +88,15 @@ impl Etcd {
         Ok(reply["header"]["raft_term"].as_str().unwrap_or_default().parse()?)
     }
 
-    /// Waits until every node accepts writes. Returns the leader and its term.
-    fn wait_for_leader(&self) -> Result<(usize, u64)> {
+    /// Waits until every node accepts writes.
+    fn wait_for_leader(&self) -> Result<Leader> {
         self.processes[0].wait_until(|| {
             let mut leader = None;
             for node in 0..NODES {
                 let term = self.put(node, SETUP_TIMEOUT)?;
                 let status = self.post(node, "maintenance/status", "{}", SETUP_TIMEOUT)?;
                 if status["leader"] == status["header"]["member_id"] {
-                    leader = Some((node, term));
+                    leader = Some(Leader { node, term });
                 }
             }
             Ok(leader.ok_or("no leader")?)
@@ -97,15 +104,15 @@ impl Etcd {
     }
 
     fn fail_over(&mut self, trial: u64) -> Result<Failover> {
-        let (leader, old_term) = self.wait_for_leader()?;
+        let Leader { node: leader, term: old_term } = self.wait_for_leader()?;
         // Spreads the kills over the heartbeat interval.
         thread::sleep(Duration::from_millis(200 + trial * 100 / REAL_KILLS));
         let killed_at = Instant::now();
         drop(self.processes.remove(leader));
-        let survivors = (0..NODES).filter(|it| *it != leader).cycle();
+        let survivors = (0..NODES).filter(|node| *node != leader).cycle();
         let mut attempts = survivors.take_while(|_| killed_at.elapsed() < MAX_OUTAGE);
         let term = attempts
-            .find_map(|it| self.put(it, ATTEMPT_TIMEOUT).ok())
+            .find_map(|node| self.put(node, ATTEMPT_TIMEOUT).ok())
             .ok_or("etcd did not recover")?;
         let outage_millis = killed_at.elapsed().as_millis() as u64;
         self.processes.insert(leader, self.spawn(leader)?);
@@ -123,7 +130,7 @@ fn simulate(seed: u64) -> Failover {
     let before = run_strict(LABS, &format!("{cluster}\nat 4s c1: put x 0\nend {KILL_MILLIS}ms"));
     let kill = format!("at {KILL_MILLIS}ms crash leader\nat {KILL_MILLIS}ms c1: put x 1");
     let after = run_strict(LABS, &format!("{cluster}\nat 4s c1: put x 0\n{kill}\nend 13s"));
-    let completed = events(&after).into_iter().filter(|it| it.kind == "completed").nth(1);
+    let completed = events(&after).into_iter().filter(|event| event.kind == "completed").nth(1);
     Failover {
         outage_millis: completed.expect("both writes complete").at.0 / 1_000 - KILL_MILLIS,
         terms: (metric(&after, "terms") - metric(&before, "terms")) as u64,
@@ -132,12 +139,15 @@ fn simulate(seed: u64) -> Failover {
 
 /// Prints a row of the table and returns the median outage.
 fn summarize(system: &str, mut failovers: Vec<Failover>) -> u64 {
-    assert!(failovers.iter().all(|it| it.terms > 0), "every kill must cause an election");
-    failovers.sort_by_key(|it| it.outage_millis);
+    assert!(
+        failovers.iter().all(|failover| failover.terms > 0),
+        "every kill must cause an election"
+    );
+    failovers.sort_by_key(|failover| failover.outage_millis);
     let kills = failovers.len();
-    let [p10, median, p90, max] =
-        [10, 50, 90, 100].map(|it| failovers[(kills * it).div_ceil(100) - 1].outage_millis);
-    let repeated = failovers.iter().filter(|it| it.terms > 1).count();
+    let [p10, median, p90, max] = [10, 50, 90, 100]
+        .map(|percentile| failovers[(kills * percentile).div_ceil(100) - 1].outage_millis);
+    let repeated = failovers.iter().filter(|failover| failover.terms > 1).count();
     println!("| {system} | {kills} | {p10} | {median} | {p90} | {max} | {repeated} |");
     median
 }
@@ -159,7 +169,7 @@ fn median_write_outage_is_close() -> Result<()> {
     let predicted = summarize("Simulator", (1..=SIMULATED_KILLS).map(simulate).collect());
     let mut etcd = Etcd::start(bin_dir.join("etcd"))?;
     let observed =
-        summarize("etcd", (0..REAL_KILLS).map(|it| etcd.fail_over(it)).collect::<Result<_>>()?);
+        summarize("etcd", (0..REAL_KILLS).map(|kill| etcd.fail_over(kill)).collect::<Result<_>>()?);
     assert!(predicted.abs_diff(observed) * 100 <= observed * MEDIAN_TOLERANCE_PERCENT);
     Ok(())
 }

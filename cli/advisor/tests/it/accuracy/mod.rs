@@ -49,7 +49,7 @@ fn print_header(columns: &[&str]) {
 }
 
 fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
-    items.into_iter().map(|it| it.to_string()).collect::<Vec<_>>().join(", ")
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
 fn insert_series(table: &str, expressions: &str, rows: usize) -> String {
@@ -75,11 +75,15 @@ impl Simulator {
     /// The shards that EXPLAIN ANALYZE reports a response from, as in `actual: 2 rows, 2 from s1`.
     fn shards_touched(&mut self, query: &str) -> BTreeSet<usize> {
         let plan = text_rows(&self.run(&format!("explain analyze {query}")));
-        let responses = list(plan.iter().filter_map(|it| Some(it.split_once("actual:")?.1)));
-        (0..SHARDS).filter(|it| responses.contains(&format!("from s{it}"))).collect()
+        let responses = list(plan.iter().filter_map(|line| Some(line.split_once("actual:")?.1)));
+        (0..SHARDS).filter(|shard| responses.contains(&format!("from s{shard}"))).collect()
     }
 }
 
 fn text_rows(reply: &Reply) -> Vec<String> {
-    reply.rows.iter().map(|row| list(row.iter().map(|it| it.to_text(Dialect::Postgres)))).collect()
+    reply
+        .rows
+        .iter()
+        .map(|row| list(row.iter().map(|value| value.to_text(Dialect::Postgres))))
+        .collect()
 }

@@ -45,7 +45,10 @@ impl Comparison {
         let in_order = bson!([{ "$match": { "uuid": uuid } }, { "$sort": { "min": 1 } }]);
         let chunks = self.aggregate("config", "chunks", in_order)?;
         assert_eq!(chunks.len(), SHARDS, "expected one initial chunk per shard, as in MongoDB 8");
-        Ok(chunks.iter().position(|it| it.get_str("shard").ok() == Some(shard)).ok_or(shard)?)
+        Ok(chunks
+            .iter()
+            .position(|chunk| chunk.get_str("shard").ok() == Some(shard))
+            .ok_or(shard)?)
     }
 
     /// Returns the predicted hashes, in the order of `_id`.
@@ -63,7 +66,7 @@ impl Comparison {
         let name = format!("{DATABASE}.{table}");
         self.client.run("admin", doc! { "shardCollection": name, "key": { "k": "hashed" } })?;
         self.client.run(DATABASE, doc! { "insert": table, "documents": rows, "ordered": false })?;
-        Ok(keys.rows.iter().map(|it| mongodb_hash(&it[0], data_type)).collect())
+        Ok(keys.rows.iter().map(|row| mongodb_hash(&row[0], data_type)).collect())
     }
 
     fn compare_placement(&mut self, table: &str, key_type: &str, value: &str) -> Result<()> {
@@ -73,7 +76,7 @@ impl Comparison {
         let equal = hashed
             .iter()
             .zip(hashes)
-            .filter(|(it, hash)| it.get_i64("hash").ok() == Some(*hash))
+            .filter(|(document, hash)| document.get_i64("hash").ok() == Some(*hash))
             .count();
         let to_long = doc! { "$set": { "count": { "$toLong": "$count" } } };
         let pipeline = bson!([{ "$collStats": { "count": {} } }, to_long]);
@@ -116,7 +119,7 @@ fn hashes_placement_and_routing_match() -> Result<()> {
         Comparison { simulator: Simulator::new(), client: MongoClient::connect(&servers.url())? };
     print_header(&["Key type", "Equal hashes", "Simulator", "MongoDB"]);
     // BSON has only one string type.
-    let key_types = KEY_TYPES.iter().filter(|it| !it.0.contains("char"));
+    let key_types = KEY_TYPES.iter().filter(|key_type| !key_type.0.contains("char"));
     for (index, (key_type, value)) in key_types.enumerate() {
         comparison.compare_placement(&format!("t{index}"), key_type, value)?;
     }

@@ -127,13 +127,13 @@ impl Comparison {
     }
 
     fn run_on_shards(&mut self, sql: &str) -> Result<()> {
-        Ok(self.shards.iter_mut().try_for_each(|it| it.batch_execute(sql))?)
+        Ok(self.shards.iter_mut().try_for_each(|shard| shard.batch_execute(sql))?)
     }
 
     fn count_on_shards(&mut self, query: &str) -> Result<Vec<u64>> {
         self.shards
             .iter_mut()
-            .map(|it| Ok(it.query_one(query, &[])?.get::<_, i64>(0) as u64))
+            .map(|shard| Ok(shard.query_one(query, &[])?.get::<_, i64>(0) as u64))
             .collect()
     }
 
@@ -154,7 +154,8 @@ impl Comparison {
         ];
         for (index, key) in KEY_TYPES.chunks(1).chain(composite).enumerate() {
             let (table, names) = (format!("t{index}"), &["a", "b", "c"][..key.len()]);
-            let columns = names.iter().zip(key).map(|(name, it)| format!("{name} {}", it.0));
+            let columns =
+                names.iter().zip(key).map(|(name, key_type)| format!("{name} {}", key_type.0));
             self.create(&table, &list(columns), &list(names))?;
             let values = key.iter().map(|(key_type, value)| format!("({value})::{key_type}"));
             self.run_on_both(&insert_series(&table, &list(values), ROWS))?;
@@ -162,7 +163,7 @@ impl Comparison {
             let observed = self.count_on_shards(&format!("select count(*) from {table}"))?;
             println!(
                 "| {} | {} | {} |",
-                list(key.iter().map(|it| it.0)),
+                list(key.iter().map(|key_type| key_type.0)),
                 list(&predicted),
                 list(&observed)
             );
@@ -186,7 +187,7 @@ impl Comparison {
         let answer: Vec<_> =
             self.coordinator.simple_query(query)?.iter().filter_map(text_row).collect();
         let calls = self.fetch_statistic("calls")?;
-        let shards: BTreeSet<_> = (0..SHARDS).filter(|it| calls[*it] > 0).collect();
+        let shards: BTreeSet<_> = (0..SHARDS).filter(|shard| calls[*shard] > 0).collect();
         let rows: u64 = self.fetch_statistic("rows")?.iter().sum();
         let (reply, predicted_shards) =
             (self.simulator.run(query), self.simulator.shards_touched(query));
@@ -211,7 +212,7 @@ impl Comparison {
 
 fn text_row(message: &SimpleQueryMessage) -> Option<String> {
     let SimpleQueryMessage::Row(row) = message else { return None };
-    Some(list((0..row.len()).map(|it| row.get(it).unwrap_or("NULL"))))
+    Some(list((0..row.len()).map(|column| row.get(column).unwrap_or("NULL"))))
 }
 
 #[test]

@@ -56,7 +56,8 @@ impl Server {
     /// The server refuses other servers' keys, so loading does not depend on the simulator's hash.
     fn offer_all_keys(&self) -> Result<()> {
         let mut stream = TcpStream::connect(self.address())?;
-        let commands: Vec<_> = (0..ROWS).map(|it| format!("set {KEY_PREFIX}{it} 1\r\n")).collect();
+        let commands: Vec<_> =
+            (0..ROWS).map(|key| format!("set {KEY_PREFIX}{key} 1\r\n")).collect();
         write!(stream, "{}quit\r\n", commands.concat())?;
         io::copy(&mut stream, &mut io::sink())?;
         Ok(())
@@ -66,16 +67,16 @@ impl Server {
     fn slot_ranges(&self) -> Result<Vec<String>> {
         const FIELDS_BEFORE_SLOTS: usize = 8;
         let nodes = self.cli("cluster nodes")?;
-        let own = nodes.lines().find(|it| it.contains("myself")).unwrap_or_default();
+        let own = nodes.lines().find(|line| line.contains("myself")).unwrap_or_default();
         Ok(own.split_whitespace().skip(FIELDS_BEFORE_SLOTS).map(String::from).collect())
     }
 }
 
 fn wait_for_agreement(servers: &[Server]) -> Result<()> {
-    servers.iter().try_for_each(|it| {
-        it.wait_for("cluster info", &format!("cluster_known_nodes:{}", servers.len()))?;
-        it.wait_for("cluster info", "cluster_state:ok")?;
-        it.wait_for(&format!("--cluster check {}", it.address()), "All nodes agree")
+    servers.iter().try_for_each(|server| {
+        server.wait_for("cluster info", &format!("cluster_known_nodes:{}", servers.len()))?;
+        server.wait_for("cluster info", "cluster_state:ok")?;
+        server.wait_for(&format!("--cluster check {}", server.address()), "All nodes agree")
     })
 }
 
@@ -150,7 +151,7 @@ fn every_slot_and_key_has_the_predicted_owner() -> Result<()> {
         add_server(&mut servers, &bin_dir)?;
         map.join(&spec(node));
         let (predicted, observed) = (Owners::predict(&map), Owners::observe(&servers)?);
-        let moves = [&predicted, &observed].map(|it| before.describe_moves(it)).join(" | ");
+        let moves = [&predicted, &observed].map(|layout| before.describe_moves(layout)).join(" | ");
         println!("| {node} to {} | {moves} | {} |", node + 1, list(servers[node].slot_ranges()?));
         assert!(predicted == observed && observed != before);
         before = observed;

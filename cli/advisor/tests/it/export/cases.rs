@@ -12,6 +12,7 @@ pub(super) const ROWS: usize = 18;
 /// The entries of the two global indexes.
 pub(super) const LOOKUP_ROWS: usize = 4;
 
+/// A schema with the design for which it is exported.
 pub(super) struct Case {
     pub name: String,
     pub schema: Schema,
@@ -26,7 +27,7 @@ impl Case {
     }
 
     pub(super) fn file(&self, target: Target, name: &str) -> String {
-        self.export(target).files.into_iter().find(|it| it.name == name).unwrap().text
+        self.export(target).files.into_iter().find(|file| file.name == name).unwrap().text
     }
 }
 
@@ -34,7 +35,11 @@ impl Case {
 pub(super) fn with_names(sql: &str, suffix: &str) -> String {
     let parts = sql.split(['<', '>']).enumerate();
     parts
-        .map(|(at, it)| if at % 2 == 1 { identifier(&format!("{it}{suffix}")) } else { it.into() })
+        .map(
+            |(index, part)| {
+                if index % 2 == 1 { identifier(&format!("{part}{suffix}")) } else { part.into() }
+            },
+        )
         .collect()
 }
 
@@ -42,8 +47,9 @@ pub(super) fn fixture(suffix: &'static str) -> Case {
     let sql = with_names(include_str!("fixtures/schema.sql"), suffix);
     let mut schema = read_all(&[("schema.sql", sql.as_bytes())]).unwrap().schema;
     // Puts `crops` before its parent.
-    schema.tables.sort_by_key(|it| it.name.clone());
-    let names = |list: &str| list.split_whitespace().map(|it| format!("{it}{suffix}")).collect();
+    schema.tables.sort_by_key(|table| table.name.clone());
+    let names =
+        |list: &str| list.split_whitespace().map(|name| format!("{name}{suffix}")).collect();
     let tables = schema.tables.iter().map(|table| {
         let (placement, key, group, indexes) = match table.name.strip_suffix(suffix).unwrap() {
             "plans" | "banners" => (Placement::Reference, "", "", ""),
@@ -70,10 +76,11 @@ pub(super) fn fixture(suffix: &'static str) -> Case {
 /// The hostile fixture, then the advice for every schema of the corpus.
 pub(super) fn all(target: Target) -> impl Iterator<Item = Case> {
     let entries = corpora::find_or_skip("schemas").map(|corpus| fs::read_dir(corpus).unwrap());
-    let mut paths: Vec<_> = entries.into_iter().flatten().map(|it| it.unwrap().path()).collect();
+    let mut paths: Vec<_> =
+        entries.into_iter().flatten().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     let schemas =
-        paths.into_iter().flat_map(|it| [it.join("schema.sql"), it.join("schema-mysql.sql")]);
+        paths.into_iter().flat_map(|path| [path.join("schema.sql"), path.join("schema-mysql.sql")]);
     [fixture(HOSTILE)].into_iter().chain(schemas.filter_map(move |path| {
         let input = read_all(&[("schema.sql", &fs::read(&path).ok()?)]).unwrap();
         let advisor = Advisor::new(input, Options { target, ..Options::default() }).unwrap();

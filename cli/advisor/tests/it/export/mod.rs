@@ -21,8 +21,8 @@ fn repair(target: Target, table: &str, constraint: &str) -> Option<String> {
         refused_constraints(&case.schema, &case.design, &Options { target, ..Options::default() });
     refused
         .into_iter()
-        .find(|it| it.table == table && it.constraint.contains(constraint))
-        .map(|it| it.repair)
+        .find(|entry| entry.table == table && entry.constraint.contains(constraint))
+        .map(|entry| entry.repair)
 }
 
 #[test]
@@ -90,10 +90,10 @@ fn parents_are_backfilled_first() {
 fn hostile_names_do_not_change_the_structure_of_a_runbook() {
     let cases = ["", HOSTILE].map(fixture);
     let cells = |text: &str| {
-        text.lines().map(|it| it.replace(r"\|", "").matches('|').count()).collect::<Vec<_>>()
+        text.lines().map(|line| line.replace(r"\|", "").matches('|').count()).collect::<Vec<_>>()
     };
     for (target, ..) in Target::ALL {
-        let [plain, hostile] = cases.each_ref().map(|it| it.file(target, "runbook.md"));
+        let [plain, hostile] = cases.each_ref().map(|case| case.file(target, "runbook.md"));
         assert_eq!(cells(&plain), cells(&hostile));
         assert_eq!(rehearsal::commands(&plain), rehearsal::commands(&hostile));
         assert!(!hostile.contains("<b>"));

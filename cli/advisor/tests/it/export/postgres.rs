@@ -37,7 +37,7 @@ impl Coordinator {
 
     fn rows(&mut self, query: &str) -> Vec<String> {
         let sql = with_names(&format!("SELECT r::text FROM ({query}) r ORDER BY 1"), HOSTILE);
-        self.0.query(&sql, &[]).expect(query).iter().map(|it| it.get(0)).collect()
+        self.0.query(&sql, &[]).expect(query).iter().map(|row| row.get(0)).collect()
     }
 
     fn lookup_rows(&mut self, owner: &str) -> Vec<String> {
@@ -53,7 +53,7 @@ impl Coordinator {
 fn stays_consistent_under_writes() {
     let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };
     let output = migrate(&rehearsal, &fixture(HOSTILE)).unwrap();
-    assert!(output.lines().any(|it| it.contains("is not in posts") && it.ends_with("|2")));
+    assert!(output.lines().any(|line| line.contains("is not in posts") && line.ends_with("|2")));
     let db = &mut Coordinator(rehearsal.connect("target"));
     assert_eq!(db.rows("TABLE <crops>"), ["(1,a#b,1)", "(2,c,3)"]);
     db.refuses("UPDATE <crops> SET <author> = 4 - <author>", &SqlState::CHECK_VIOLATION);

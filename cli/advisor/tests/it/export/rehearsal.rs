@@ -22,7 +22,7 @@ pub(super) fn commands(runbook: &str) -> Vec<&str> {
     runbook
         .split("```sh\n")
         .skip(1)
-        .flat_map(|it| it.lines().take_while(|it| *it != "```"))
+        .flat_map(|block| block.lines().take_while(|line| *line != "```"))
         .collect()
 }
 
@@ -80,7 +80,8 @@ impl Rehearsal {
                 concat!(include_str!("fixtures/schema.sql"), include_str!("fixtures/rows.sql"));
             self.connect("source").batch_execute(&with_names(sql, suffix))?;
         } else {
-            commands.retain(|it| !it.contains("$SOURCE") && !it.contains("copy-data"));
+            commands
+                .retain(|command| !command.contains("$SOURCE") && !command.contains("copy-data"));
         }
         let mut bash = Command::new("bash");
         bash.args(["-euc", &[before, &commands.join("\n"), after].join("\n")])

@@ -105,7 +105,7 @@ fn mongodb_accepts_the_commands_and_documents() {
         }
         let mut inserted = 0;
         for (collection, row) in
-            rehearsal.run(case, PRINT, "")?.lines().filter_map(|it| it.split_once('\t'))
+            rehearsal.run(case, PRINT, "")?.lines().filter_map(|line| line.split_once('\t'))
         {
             let row: Value = serde_json::from_str(row)?;
             let insert = format!(r#"{{"insert": {}, "documents": [{row}]}}"#, json!(collection));

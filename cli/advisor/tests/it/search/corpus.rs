@@ -27,14 +27,15 @@ struct Score {
 
 fn read(case: &Path, names: &[&str]) -> Input {
     let files: Vec<_> =
-        names.iter().filter_map(|&it| Some((it, fs::read(case.join(it)).ok()?))).collect();
-    read_all(&files.iter().map(|it| (it.0, &it.1[..])).collect::<Vec<_>>()).unwrap()
+        names.iter().filter_map(|&name| Some((name, fs::read(case.join(name)).ok()?))).collect();
+    read_all(&files.iter().map(|file| (file.0, &file.1[..])).collect::<Vec<_>>()).unwrap()
 }
 
 /// `truth` is a row of `truth.csv`: table, alternative keys, placement and basis.
 fn matches(design: &Design, truth: &[&str]) -> bool {
     let table = design.table(truth[0]).unwrap();
-    table.placement.keyword() == truth[2] && truth[1].split('|').any(|it| it == table.key.join(","))
+    table.placement.keyword() == truth[2]
+        && truth[1].split('|').any(|key| key == table.key.join(","))
 }
 
 fn score(files: &[&str]) {
@@ -46,7 +47,8 @@ fn score(files: &[&str]) {
     let (mut published, mut inferred) = <(Score, Score)>::default();
     for case in CASES {
         let advisor = advise(read(&corpus.join(case), files));
-        let baseline = advisor.ranking.candidates.iter().find(|it| it.is_baseline).unwrap();
+        let baseline =
+            advisor.ranking.candidates.iter().find(|candidate| candidate.is_baseline).unwrap();
         for line in fs::read_to_string(corpus.join(case).join("truth.csv")).unwrap().lines().skip(1)
         {
             let truth: Vec<&str> = line.split(',').collect();

@@ -27,13 +27,13 @@ fn best(advisor: &Advisor) -> &Design {
 
 /// Words such as `item=reference`, `ads=+company_id` (a backfill) and `users=id/email` (an index).
 fn outline(design: &Design) -> Vec<String> {
-    let words = design.tables.iter().map(|it| {
-        let choice = match it.placement {
-            Placement::Sharded => it.key.join(","),
-            Placement::Backfill => format!("+{}", it.key[0]),
+    let words = design.tables.iter().map(|table| {
+        let choice = match table.placement {
+            Placement::Sharded => table.key.join(","),
+            Placement::Backfill => format!("+{}", table.key[0]),
             other => other.keyword().into(),
         };
-        format!("{}={}", it.table, [&[choice], &it.global_indexes[..]].concat().join("/"))
+        format!("{}={}", table.table, [&[choice], &table.global_indexes[..]].concat().join("/"))
     });
     words.collect()
 }
@@ -42,6 +42,10 @@ fn outline(design: &Design) -> Vec<String> {
 fn assert_advice(advisor: &Advisor, expected: &str) {
     let found = outline(best(advisor));
     for word in expected.split_whitespace() {
-        assert!(found.iter().any(|it| it == word), "expected {word}, found {}", found.join(" "));
+        assert!(
+            found.iter().any(|choice| choice == word),
+            "expected {word}, found {}",
+            found.join(" ")
+        );
     }
 }

@@ -30,10 +30,10 @@ fn pins_hold_and_a_backfill_binds_its_parents() {
 #[test]
 fn a_fully_pinned_design_is_kept() {
     for candidate in pinned(vec![]).unwrap().ranking.candidates {
-        let pins = candidate.design.tables.iter().map(|it| Pin {
-            key: it.placement.has_key().then(|| it.key.clone()),
-            global_indexes: Some(it.global_indexes.clone()),
-            ..placed(&it.table, it.placement)
+        let pins = candidate.design.tables.iter().map(|table| Pin {
+            key: table.placement.has_key().then(|| table.key.clone()),
+            global_indexes: Some(table.global_indexes.clone()),
+            ..placed(&table.table, table.placement)
         });
         let advisor = pinned(pins.collect()).unwrap();
         assert_eq!(*best(&advisor), candidate.design);

@@ -26,15 +26,16 @@ fn statement(at: usize, variant: usize) -> String {
 fn ranks_within(tables: usize, limit: Duration) {
     let tenants = "create table tenants (id serial primary key);".to_string();
     let schema: String = [tenants].into_iter().chain((0..tables).map(table)).collect();
-    let texts: Vec<_> =
-        (0..2000).map(|it| statement(it % tables, it % tables + it / tables)).collect();
+    let texts: Vec<_> = (0..2000)
+        .map(|number| statement(number % tables, number % tables + number / tables))
+        .collect();
     let statements: Vec<_> =
         texts.iter().zip(10..).map(|(sql, rank)| (1_000_000 / rank, &**sql)).collect();
     let start = Instant::now();
     let advisor = advise(input(&schema, &statements));
     println!("{tables} tables: {:?}", start.elapsed());
     assert!(start.elapsed() < limit);
-    let by_tenant = best(&advisor).tables.iter().filter(|it| it.group == "tenants").count();
+    let by_tenant = best(&advisor).tables.iter().filter(|table| table.group == "tenants").count();
     assert!(by_tenant * 5 >= tables * 4, "{by_tenant}");
 }
 
