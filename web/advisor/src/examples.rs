@@ -5,7 +5,9 @@ use wasm_bindgen::JsCast;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{File, Response};
 
+/// A set of synthetic input files that the user can try.
 pub(crate) struct Example {
+    /// The folder in `static/advisor`, which is also the example's path in the URL.
     directory: &'static str,
     pub(crate) title: &'static str,
     description: &'static str,
@@ -38,13 +40,17 @@ pub(crate) fn find(path: &str) -> Option<&'static Example> {
 }
 
 impl Example {
+    /// Downloads the files. Returns `None` if any request fails.
     pub(crate) async fn fetch(&self) -> Option<Vec<File>> {
         let mut files = Vec::new();
         for name in self.files {
             let request = window().fetch_with_str(&format!("./advisor/{}/{name}", self.directory));
             let response: Response = JsFuture::from(request).await.ok()?.unchecked_into();
-            let body = Some(response).filter(Response::ok)?.array_buffer().ok()?;
-            files.push(crate::files::create(name, &JsFuture::from(body).await.ok()?)?);
+            if !response.ok() {
+                return None;
+            }
+            let contents = JsFuture::from(response.array_buffer().ok()?).await.ok()?;
+            files.push(crate::files::create(name, &contents)?);
         }
         Some(files)
     }
@@ -53,7 +59,8 @@ impl Example {
 pub(crate) fn links() -> AnyView {
     let link = |example: &'static Example| {
         view! {
-            <a class="card" href=crate::route(example.directory).to_fragment() data-role="advisor-example">
+            <a class="card" href=crate::route(example.directory).to_fragment()
+                data-role="advisor-example">
                 <strong>{example.title}</strong>
                 <span>{example.description}</span>
             </a>

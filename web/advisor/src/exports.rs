@@ -1,4 +1,4 @@
-//! Previews and downloads the exported files.
+//! The section of the page that lists the exported files, each with a preview and a download.
 
 use leptos::prelude::*;
 use shardlab_layout::unit;
@@ -10,12 +10,15 @@ const MAX_PREVIEW_CHARS: f64 = 50_000.0;
 
 pub(crate) fn section(state: State) -> AnyView {
     let names = move || -> Vec<String> {
-        state.with_answer(|answer| answer.export.files.iter().map(|it| it.name.clone()).collect())
+        state.with_answer(|answer| {
+            answer.export.files.iter().map(|file| file.name.clone()).collect()
+        })
     };
     view! {
         <section class="advisor-section" data-role="advisor-export">
-            <h2 id="advisor-export" tabindex="-1">"Export for "{move || state.with_answer(|it| it.options.target.name())}</h2>
-            <p>{move || state.with_answer(|it| it.export.validation.clone())}</p>
+            <h2 id="advisor-export" tabindex="-1">"Export for "
+                {move || state.with_answer(|answer| answer.options.target.name())}</h2>
+            <p>{move || state.with_answer(|answer| answer.export.validation.clone())}</p>
             <ul class="advisor-exports">
                 <For each=names key=String::clone children=move |name| row(state, name) />
             </ul>
@@ -27,10 +30,12 @@ pub(crate) fn section(state: State) -> AnyView {
 }
 
 fn row(state: State, name: String) -> AnyView {
+    // The page already shows the report, and its markup would make a poor preview.
     let is_report = name.ends_with(".html");
     let [preview_label, download_label, region_label] =
         ["Preview", "Download", "Contents of"].map(|prefix| format!("{prefix} {name}"));
     let name = StoredValue::new(name);
+    // A row outlives the answer from which it was made, so it looks its file up by name.
     let text = Memo::new(move |_| {
         state.with_answer(|answer| {
             let file = answer.export.files.iter().find(|file| file.name == name.get_value());
@@ -38,15 +43,19 @@ fn row(state: State, name: String) -> AnyView {
         })
     });
     let is_open = RwSignal::new(false);
+    let download =
+        move || download_text(&name.get_value(), "application/octet-stream", &text.get());
     view! {
         <li>
             <code>{name.get_value()}</code>
             <span class="muted">{move || unit::bytes(text.read().len() as f64)}</span>
-            <button type="button" class="button small plain" data-role="advisor-preview" hidden=is_report
+            <button type="button" class="button small plain" data-role="advisor-preview"
+                hidden=is_report
                 aria-label=preview_label aria-expanded=move || is_open.get().to_string()
                 on:click=move |_| is_open.update(|open| *open = !*open)>"Preview"</button>
-            <button type="button" class="button small" aria-label=download_label disabled=move || state.is_stale()
-                on:click=move |_| download_text(&name.get_value(), "application/octet-stream", &text.get())>"Download"</button>
+            <button type="button" class="button small" aria-label=download_label
+                disabled=move || state.is_stale()
+                on:click=move |_| download()>"Download"</button>
             <pre tabindex="0" role="region" aria-label=region_label hidden=move || !is_open.get()>
                 {move || is_open.get().then(|| unit::truncate(text.get(), MAX_PREVIEW_CHARS))}
             </pre>

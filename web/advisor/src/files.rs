@@ -1,4 +1,5 @@
-//! Adds, lists and removes input files.
+//! The panel in which the user adds, pastes and removes input files. It also shows how each file
+//! was read, and the commands that produce the files.
 
 use leptos::prelude::*;
 use shardlab_advisor_model::COMMANDS;
@@ -10,17 +11,18 @@ use web_sys::{Event, File, FileList, HtmlInputElement};
 use crate::examples;
 use crate::state::State;
 
+/// Adds the files of a drop or of the file picker.
 pub(crate) fn add(state: State, list: Option<FileList>) {
     let Some(list) = list else { return };
     state.add_files((0..list.length()).filter_map(|index| list.get(index)).collect());
 }
 
-/// `contents` is a string or a buffer.
+/// Makes a file in memory. `contents` is a string or a buffer.
 pub(crate) fn create(name: &str, contents: &JsValue) -> Option<File> {
     File::new_with_blob_sequence(&js_sys::Array::of1(contents), name).ok()
 }
 
-/// Folds into one line when there is an answer.
+/// The whole panel, which folds into one line once there is an answer.
 pub(crate) fn panel(state: State) -> AnyView {
     let needs_input = Memo::new(move |_| !state.has_answer());
     view! {
@@ -36,7 +38,7 @@ pub(crate) fn panel(state: State) -> AnyView {
     .into_any()
 }
 
-/// A share link has sources but no files.
+/// The names to list. A share link has no files, but records the names of those it was made from.
 fn names(state: State) -> Vec<String> {
     match state.files.read().as_slice() {
         [] => state.sources.read().iter().map(|source| source.name.clone()).collect(),
@@ -57,6 +59,7 @@ fn drop_zone(state: State) -> AnyView {
     let on_change = move |event: Event| {
         let input = event_target::<HtmlInputElement>(&event);
         add(state, input.files());
+        // Otherwise, choosing the same file again would raise no event.
         input.set_value("");
     };
     let pasted = RwSignal::new(String::new());
@@ -71,14 +74,17 @@ fn drop_zone(state: State) -> AnyView {
         <div class="advisor-drop">
             <h2>"Drop your files here"</h2>
             <p>"A PostgreSQL or MySQL schema is enough to start. Query logs, statistics, table \
-                sizes and CSV rows improve the answer. "<strong>"Nothing leaves your browser."</strong></p>
+                sizes and CSV rows improve the answer. "
+                <strong>"Nothing leaves your browser."</strong></p>
             <textarea class="field pasted mono" rows="3" spellcheck="false" data-role="advisor-text"
-                aria-label="Pasted text" placeholder="Or paste CREATE TABLE statements, queries or a log"
+                aria-label="Pasted text"
+                placeholder="Or paste CREATE TABLE statements, queries or a log"
                 bind:value=pasted></textarea>
             <div class="button-row">
                 <label class="button main">
                     "Choose files"
-                    <input class="visually-hidden" type="file" multiple data-role="advisor-file" on:change=on_change />
+                    <input class="visually-hidden" type="file" multiple data-role="advisor-file"
+                        on:change=on_change />
                 </label>
                 <Button label="Add pasted text" data_role="advisor-paste" on_press=add_pasted
                     disabled=Signal::derive(move || pasted.read().trim().is_empty()) />
@@ -93,7 +99,8 @@ fn list(state: State) -> AnyView {
         <ul class="advisor-files" aria-label="Files">
             {move || names(state).into_iter().map(|name| row(state, name)).collect_view()}
         </ul>
-        <Button label="Remove all" class="small" data_role="advisor-clear" on_press=move |()| state.start_over() />
+        <Button label="Remove all" class="small" data_role="advisor-clear"
+            on_press=move |()| state.start_over() />
     }
     .into_any()
 }
@@ -114,7 +121,8 @@ fn row(state: State, name: String) -> AnyView {
         <li>
             <code>{title}</code>
             {description}
-            <button type="button" class="button small plain" aria-label=label hidden=state.files.read().is_empty()
+            <button type="button" class="button small plain" aria-label=label
+                hidden=state.files.read().is_empty()
                 on:click=move |_| state.remove_file(&name)>"Remove"</button>
         </li>
     }
@@ -129,15 +137,18 @@ fn commands() -> AnyView {
             <li>
                 <p>{title}</p>
                 <pre>{command}</pre>
-                <button type="button" class="button small plain" aria-label=move || format!("{}: {title}", verb())
-                    on:click=move |_| copied.set(copy_to_clipboard(command).then_some(command))>{verb}</button>
+                <button type="button" class="button small plain"
+                    aria-label=move || format!("{}: {title}", verb())
+                    on:click=move |_| copied.set(copy_to_clipboard(command).then_some(command))>
+                    {verb}</button>
             </li>
         }
     });
     view! {
         <section class="advisor-section">
             <h2>"How to get the files"</h2>
-            <p>"Replace mydb with the name of your database. Formats are recognised by content. Any file may be gzipped."</p>
+            <p>"Replace mydb with the name of your database. Formats are recognised by content. \
+                Any file may be gzipped."</p>
             <ul class="advisor-commands">{rows.collect_view()}</ul>
         </section>
     }

@@ -1,4 +1,9 @@
-//! The advisor's page. The engine runs only in a web worker; see [`protocol`].
+//! The advisor's page, on which the user drops files and gets a sharding design.
+//!
+//! The engine runs only in a web worker; see [`protocol`]. `state` holds the files and the answer,
+//! and each other module renders one section of the page. The *answer* is the worker's latest
+//! report with its export. It is *stale* while it belongs to other options than the current ones.
+//! `shardlab_advisor_model` defines the terms of a design, such as *pin* and *backfill*.
 
 mod examples;
 mod exports;
@@ -32,7 +37,8 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     };
     let has_answer = move || state.has_answer();
     view! {
-        <div class="gallery-page" on:dragover=|event: DragEvent| event.prevent_default() on:drop=on_drop>
+        <div class="gallery-page" on:dragover=|event: DragEvent| event.prevent_default()
+            on:drop=on_drop>
             <SiteHeader />
             <main class="advisor" class:answered=has_answer class:stale=move || state.is_stale()>
                 <h1>"How should you shard your database?"</h1>
@@ -61,6 +67,7 @@ fn answer(state: State) -> AnyView {
     .into_any()
 }
 
+/// The URL state of an example or a share link, or of the user's own files if `path` is empty.
 fn route(path: &str) -> UrlState {
     let encoded_scenario = format!("{ADVISOR_ROUTE}/{path}").trim_end_matches('/').to_owned();
     UrlState { encoded_scenario, ..UrlState::default() }

@@ -1,4 +1,5 @@
-//! Pins the placement, key and global indexes of one table.
+//! The form that opens under a table in the list of pins. It lets the user fix the table's
+//! placement, key and global indexes, and each change starts a new search.
 
 use leptos::prelude::*;
 use shardlab_advisor_model::{KeyCandidate, Pin, Placement};
@@ -16,6 +17,7 @@ const PLACEMENTS: [(Placement, &str); 3] = [
 const KEY_HEADERS: [&str; 5] =
     ["Key", "Calls that give it", "Distinct values", "Most common value", "Drawbacks"];
 
+/// The editor of one table. It holds only signals, so every event handler can have a copy.
 #[derive(Clone, Copy)]
 pub(crate) struct PinEditor {
     pub(crate) state: State,
@@ -44,6 +46,7 @@ impl PinEditor {
         self.state.change_options(|options| options.pins.retain(|pin| pin.table != table));
     }
 
+    /// The table's present pin, or one that fixes nothing.
     fn pin(self) -> Pin {
         let table = self.table.read().design.table.clone();
         self.state.pin_of(&table).unwrap_or_else(|| Pin { table, ..Pin::default() })
@@ -56,7 +59,8 @@ impl PinEditor {
         });
     }
 
-    /// Leaves the placement open, because the key decides whether a backfill is needed.
+    /// Pins the key but leaves the placement open, because the key decides whether a backfill is
+    /// needed.
     fn pin_key(self, key: Vec<String>) {
         self.set_pin(Pin { placement: None, key: Some(key), ..self.pin() });
     }
@@ -64,6 +68,7 @@ impl PinEditor {
     fn placement_button(self, placement: Placement, label: &'static str) -> AnyView {
         let is_current = Signal::derive(move || {
             let current = self.table.read().design.placement;
+            // The button for sharding also stands for a backfill.
             current == placement || (current.has_key() && placement.has_key())
         });
         let on_press = move |()| {
@@ -74,16 +79,25 @@ impl PinEditor {
             });
         };
         let role = format!("advisor-{}", placement.keyword());
-        view! { <Button label=label class="small" data_role=role pressed=is_current on_press=on_press /> }.into_any()
+        view! {
+            <Button label=label class="small" data_role=role pressed=is_current on_press=on_press />
+        }
+        .into_any()
     }
 
+    /// Compares the possible keys. A row's metrics are part of its identity, so that it is drawn
+    /// again when they change.
     fn key_table(self) -> AnyView {
+        let row_identity =
+            |candidate: &KeyCandidate| (candidate.key.clone(), metric_cells(candidate));
         view! {
             <div class="compare-scroll">
                 <table class="advisor-table advisor-keys">
-                    <thead><tr>{KEY_HEADERS.map(|title| view! { <th scope="col">{title}</th> })}</tr></thead>
+                    <thead><tr>
+                        {KEY_HEADERS.map(|title| view! { <th scope="col">{title}</th> })}
+                    </tr></thead>
                     <tbody>
-                        <For each=move || self.table.get().keys key=|it| (it.key.clone(), figures(it))
+                        <For each=move || self.table.get().keys key=row_identity
                             children=move |candidate| self.key_row(candidate) />
                     </tbody>
                 </table>
@@ -93,7 +107,7 @@ impl PinEditor {
     }
 
     fn key_row(self, candidate: KeyCandidate) -> AnyView {
-        let cells = figures(&candidate).map(|text| view! { <td>{text}</td> });
+        let cells = metric_cells(&candidate).map(|text| view! { <td>{text}</td> });
         let label = format!("Pin {}", candidate.key.join(", "));
         let key = StoredValue::new(candidate.key);
         let is_current = Signal::derive(move || self.table.read().design.key == key.get_value());
@@ -109,17 +123,21 @@ impl PinEditor {
         .into_any()
     }
 
+    /// A field for a key that is not among the suggested ones.
     fn other_key(self) -> AnyView {
         let text = RwSignal::new(String::new());
         let on_submit = move |event: leptos::ev::SubmitEvent| {
             event.prevent_default();
-            self.pin_key(text.get().split_terminator(',').map(|it| it.trim().to_owned()).collect());
+            self.pin_key(
+                text.get().split_terminator(',').map(|name| name.trim().to_owned()).collect(),
+            );
         };
         view! {
             <form class="advisor-form" on:submit=on_submit>
                 <label>
                     "Another key"
-                    <input class="field" required spellcheck="false" autocapitalize="off" placeholder="column, column"
+                    <input class="field" required spellcheck="false" autocapitalize="off"
+                        placeholder="column, column"
                         data-role="advisor-other-key" bind:value=text />
                 </label>
                 <button type="submit" class="button">"Pin key"</button>
@@ -128,6 +146,7 @@ impl PinEditor {
         .into_any()
     }
 
+    /// The pinned indexes, or else those of the recommended design.
     fn global_indexes(self) -> Vec<String> {
         self.pin().global_indexes.unwrap_or_else(|| self.table.read().design.global_indexes.clone())
     }
@@ -153,7 +172,7 @@ impl PinEditor {
 }
 
 /// The cells after the key, in the order of `KEY_HEADERS`.
-fn figures(candidate: &KeyCandidate) -> [String; 4] {
+fn metric_cells(candidate: &KeyCandidate) -> [String; 4] {
     let mut drawbacks = candidate.risks.clone();
     drawbacks.extend(candidate.needs_backfill.then(|| "needs a backfill".to_owned()));
     [
@@ -162,5 +181,5 @@ fn figures(candidate: &KeyCandidate) -> [String; 4] {
         candidate.largest_value_share.map(unit::percent),
         Some(drawbacks.join(", ")),
     ]
-    .map(|figure| figure.unwrap_or_else(|| "unknown".to_owned()))
+    .map(|cell| cell.unwrap_or_else(|| "unknown".to_owned()))
 }

@@ -1,4 +1,5 @@
-//! The design as a list of tables, each of which can be pinned.
+//! The section of the page that lists the design table by table. Each row can open a `PinEditor`. A
+//! schema may have thousands of tables, so the list has a filter and grows on request.
 
 use leptos::prelude::*;
 use shardlab_advisor_model::{Placement, TableDesign};
@@ -8,6 +9,7 @@ use shardlab_ui::widgets::button::Button;
 use crate::pin_editor::PinEditor;
 use crate::state::State;
 
+/// The number of rows at first. Each press of "Show more tables" doubles it.
 const PAGE_ROWS: usize = 20;
 
 pub(crate) fn section(state: State) -> AnyView {
@@ -26,11 +28,14 @@ pub(crate) fn section(state: State) -> AnyView {
     view! {
         <section class="advisor-section">
             <h2 id="advisor-pins" tabindex="-1">"Pin your own choices"</h2>
-            <p>"Fix a table’s placement, key or global indexes. The advisor searches again for the rest."</p>
+            <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
+                for the rest."</p>
             <div class="advisor-form">
-                <input class="field" type="search" aria-label="Filter tables" placeholder="Filter by table or key"
+                <input class="field" type="search" aria-label="Filter tables"
+                    placeholder="Filter by table or key"
                     data-role="advisor-filter" bind:value=filter />
-                <Button label="Unpin all" disabled=Signal::derive(move || state.options.read().pins.is_empty())
+                <Button label="Unpin all"
+                    disabled=Signal::derive(move || state.options.read().pins.is_empty())
                     on_press=move |()| state.change_options(|options| options.pins.clear()) />
             </div>
             <table class="advisor-table advisor-pins">
@@ -40,23 +45,28 @@ pub(crate) fn section(state: State) -> AnyView {
                     <th scope="col">"Design"</th>
                     <th scope="col"><span class="visually-hidden">"Actions"</span></th>
                 </tr></thead>
-                <For each=visible key=|position| *position children=move |position| row(state, position) />
+                <For each=visible key=|position| *position
+                    children=move |position| row(state, position) />
             </table>
             <Show when=has_more>
-                <Button label="Show more tables" class="small" on_press=move |()| *limit.write() *= 2 />
+                <Button label="Show more tables" class="small"
+                    on_press=move |()| *limit.write() *= 2 />
             </Show>
         </section>
     }
     .into_any()
 }
 
-/// Positions in `Answer::tables`.
+/// The positions in `Answer::tables` of the tables whose name or design contains `filter`, which is
+/// in lower case.
 fn matching_tables(state: State, filter: &str) -> Vec<usize> {
     let is_match = |design: &TableDesign| {
         format!("{} {}", design.table, describe(design)).to_lowercase().contains(filter)
     };
     state.with_answer(|answer| {
-        (0..answer.tables.len()).filter(|it| is_match(&answer.tables[*it].design)).collect()
+        (0..answer.tables.len())
+            .filter(|position| is_match(&answer.tables[*position].design))
+            .collect()
     })
 }
 
@@ -81,18 +91,22 @@ fn row(state: State, position: usize) -> AnyView {
     });
     let editor = PinEditor { state, table };
     let name = move || table.read().design.table.clone();
-    let is_free = move || state.pin_of(&name()).is_none();
+    let is_unpinned = move || state.pin_of(&name()).is_none();
     let is_open = RwSignal::new(false);
     view! {
         <tbody>
             <tr>
                 <th scope="row"><code>{name}</code></th>
-                <td>{move || describe(&table.read().design)}" "<span class="state moved" hidden=is_free>"Pinned"</span></td>
+                <td>{move || describe(&table.read().design)}" "<span class="state moved"
+                    hidden=is_unpinned>"Pinned"</span></td>
                 <td>
-                    <button type="button" class="button small plain" data-role="advisor-unpin" hidden=is_free
-                        aria-label=move || format!("Unpin {}", name()) on:click=move |_| editor.unpin()>"Unpin"</button>
+                    <button type="button" class="button small plain" data-role="advisor-unpin"
+                        hidden=is_unpinned
+                        aria-label=move || format!("Unpin {}", name())
+                        on:click=move |_| editor.unpin()>"Unpin"</button>
                     <button type="button" class="button small" data-role="advisor-change"
-                        aria-label=move || format!("Change {}", name()) aria-expanded=move || is_open.get().to_string()
+                        aria-label=move || format!("Change {}", name())
+                        aria-expanded=move || is_open.get().to_string()
                         on:click=move |_| is_open.update(|open| *open = !*open)>"Change"</button>
                 </td>
             </tr>

@@ -1,4 +1,7 @@
 //! Messages between the advisor's page and its web worker.
+//!
+//! The page starts an [`AdviseJob`], and the worker sends a series of [`AdviseResponse`]s as its
+//! results improve. A [`ShareJob`] has a single response.
 
 use serde::{Deserialize, Serialize};
 use shardlab_advisor_model::{Export, KeyCandidate, Options, Source, TableDesign};
@@ -8,6 +11,7 @@ use shardlab_worker::{Bytes, Encoded, Job, Request};
 #[derive(Clone, Serialize, Deserialize)]
 pub struct FileHandle(#[serde(with = "serde_wasm_bindgen::preserve")] pub web_sys::File);
 
+/// The place from which a job takes its input.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Origin {
     Files(Vec<FileHandle>),
@@ -32,6 +36,7 @@ impl Job for AdviseJob {
     }
 }
 
+/// A message from a running [`AdviseJob`]. The last one is `Failed` or `Done`.
 #[derive(Serialize, Deserialize)]
 pub enum AdviseResponse {
     Progress(Progress),
@@ -49,12 +54,15 @@ pub enum AdviseResponse {
     Done,
 }
 
+/// The step that a job is working on.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Progress {
     pub label: String,
+    /// The share of the work that is done, from 0 to 1.
     pub fraction: f64,
 }
 
+/// The reason why a job gave up, in words for the user.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Failure {
     /// The name of the file at fault, if there is one.
@@ -68,8 +76,10 @@ impl From<String> for Failure {
     }
 }
 
+/// A report and its export, in the form in which the page shows them.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Answer {
+    /// The options for which this answer was computed.
     pub options: Options,
     /// From `export::report::body`, which escapes all input.
     pub html: String,
@@ -83,6 +93,7 @@ pub struct Answer {
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct TableChoices {
     pub design: TableDesign,
+    /// The columns that the user may choose for a global index.
     pub columns: Vec<String>,
     pub keys: Vec<KeyCandidate>,
 }
@@ -92,6 +103,7 @@ pub struct TableChoices {
 pub struct ShareJob {
     pub input: Bytes,
     pub options: Options,
+    /// Whether the user has chosen to share sampled rows and literal values.
     pub includes_values: bool,
 }
 
@@ -103,8 +115,10 @@ impl Job for ShareJob {
     }
 }
 
+/// The result of a [`ShareJob`].
 #[derive(Clone, Serialize, Deserialize)]
 pub struct ShareLink {
+    /// The part of the URL after the advisor's route.
     pub encoded: String,
     /// Whether the samples were reduced to fit.
     pub is_thinned: bool,

@@ -1,4 +1,5 @@
-//! Creates share links, only on request.
+//! The section of the page that creates a share link. A link contains the user's schema, so it is
+//! made only on request, and has rows and literal values only if the user opts in.
 
 use leptos::prelude::*;
 use shardlab_layout::unit;
@@ -33,7 +34,11 @@ pub(crate) fn section(state: State) -> AnyView {
             link.set(Some(response));
         });
     };
-    let result = move || match worker.error().map(|it| Err(it.to_string())).or_else(|| link.get()) {
+    let outcome = move || match worker.error() {
+        Some(error) => Some(Err(error.to_string())),
+        None => link.get(),
+    };
+    let result = move || match outcome() {
         Some(Ok(link)) => link_field(&link),
         Some(Err(error)) => view! { <p class="advisor-error">{error}</p> }.into_any(),
         None => worker.is_running().then_some("Creating the link …").into_any(),
@@ -41,10 +46,12 @@ pub(crate) fn section(state: State) -> AnyView {
     view! {
         <section class="advisor-section">
             <h2 id="advisor-share" tabindex="-1">"Share"</h2>
-            <p>"The link itself contains the schema, the query templates, statistics and your choices. \
-                Rows and literal values are left out, so the recipient’s figures can differ."</p>
+            <p>"The link itself contains the schema, the query templates, statistics and your \
+                choices. Rows and literal values are left out, so the recipient’s figures can \
+                differ."</p>
             <label class="advisor-check">
-                <input type="checkbox" data-role="advisor-include-values" bind:checked=includes_values />
+                <input type="checkbox" data-role="advisor-include-values"
+                    bind:checked=includes_values />
                 "Include sampled rows and literal values"
             </label>
             <div><Button label="Create link" data_role="advisor-share" on_press=create /></div>
@@ -62,9 +69,11 @@ fn link_field(link: &ShareLink) -> AnyView {
     let value = address.clone();
     view! {
         <div class="advisor-form">
-            <input class="field" readonly aria-label="Share link" data-role="advisor-share-link" prop:value=value />
+            <input class="field" readonly aria-label="Share link" data-role="advisor-share-link"
+                prop:value=value />
             <Button label=label on_press=move |()| is_copied.set(copy_to_clipboard(&address)) />
-            <p class="muted">{length}" characters."{link.is_thinned.then_some(" The samples were reduced to fit.")}</p>
+            <p class="muted">{length}" characters."
+                {link.is_thinned.then_some(" The samples were reduced to fit.")}</p>
         </div>
     }
     .into_any()

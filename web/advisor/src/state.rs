@@ -1,4 +1,8 @@
 //! The user's files and choices, and the job that turns them into an answer.
+//!
+//! Every change starts a new job in the worker, in place of the current one. The first job reads
+//! the files and returns the parsed input. Later jobs start from that input, so changing an option
+//! does not read a large log again. The old answer stays on the page until a new one arrives.
 
 use leptos::prelude::*;
 use shardlab_advisor_model::{Options, Pin, Source};
@@ -17,15 +21,20 @@ thread_local! {
     };
 }
 
+/// The signals that all sections of the page share. Copies refer to the same signals.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct State {
     /// The route's second segment: an example, a share link, or empty for the user's own files.
     pub(crate) path: RwSignal<String>,
     pub(crate) files: RwSignal<Vec<File>, LocalStorage>,
+    /// The worker's description of each file that it has read.
     pub(crate) sources: RwSignal<Vec<Source>>,
+    /// The input in the worker's encoding; `None` until the files have been read.
     pub(crate) parsed: RwSignal<Option<Bytes>, LocalStorage>,
     pub(crate) options: RwSignal<Options>,
     pub(crate) answer: RwSignal<Option<Answer>>,
+    /// The recommended design as an encoded scenario for the playground, or the reason why there is
+    /// none. `None` until the worker has sent either.
     pub(crate) scenario: RwSignal<Option<Result<String, String>>>,
     pub(crate) failure: RwSignal<Option<Failure>>,
     /// Remains set if the job stops before its end.
@@ -48,6 +57,7 @@ impl State {
         let Some(example) = examples::find(&path) else { return self.run() };
         wasm_bindgen_futures::spawn_local(async move {
             match example.fetch().await {
+                // The user has moved on during the download.
                 _ if self.path.get_untracked() != path => {}
                 Some(files) => {
                     self.files.set(files);
@@ -118,10 +128,12 @@ impl State {
         self.with_answer(|answer| answer.options != *self.options.read())
     }
 
+    /// Reads the answer, or returns a default if there is none yet.
     pub(crate) fn with_answer<T: Default>(self, read: impl FnOnce(&Answer) -> T) -> T {
         self.answer.read().as_ref().map(read).unwrap_or_default()
     }
 
+    /// The cheapest source of the input; `None` if there is nothing to read.
     fn origin(self) -> Option<Origin> {
         let (files, path) = (self.files.get_untracked(), self.path.get_untracked());
         match self.parsed.get_untracked() {
@@ -140,6 +152,7 @@ impl State {
                 self.options.set(options);
             }
             AdviseResponse::Answer(answer) => {
+                // The scenario belongs to the answer that is being replaced.
                 if untrack(|| self.is_stale()) {
                     self.scenario.set(None);
                 }
@@ -181,6 +194,7 @@ impl State {
         self.options.set(Options::default());
     }
 
+    /// Returns from an example or a link to the user's own files, also in the address bar.
     fn leave_path(self) {
         self.path.set(String::new());
         url::replace(&crate::route(""));

@@ -1,4 +1,5 @@
-//! Progress and errors, in a bar that stays in view.
+//! The bar that stays in view to show a job's progress or error, with buttons to cancel the job or
+//! to undo the change that made it fail.
 
 use leptos::prelude::*;
 use shardlab_ui::widgets::button::Button;
@@ -13,6 +14,7 @@ pub(crate) fn bar(state: State) -> AnyView {
     let toggle = move |()| {
         if untrack(|| state.worker.is_running()) { state.worker.stop() } else { state.run() }
     };
+    // The answer on show has the last options that worked. Without one, the defaults apply.
     let undo = move |()| {
         let previous = untrack(|| state.with_answer(|answer| answer.options.clone()));
         state.change_options(|options| *options = previous);
@@ -26,10 +28,12 @@ pub(crate) fn bar(state: State) -> AnyView {
             <p role="alert" class="advisor-error">{move || error(state)}</p>
             <Show when=is_unfinished>
                 <progress aria-label="Progress" max="1" value=fraction></progress>
-                <Button label=Signal::derive(verb) class="small" data_role="advisor-cancel" on_press=toggle />
+                <Button label=Signal::derive(verb) class="small" data_role="advisor-cancel"
+                    on_press=toggle />
             </Show>
             <Show when=move || has_failed() && state.parsed.read().is_some()>
-                <Button label=Signal::derive(undo_label) class="small" data_role="advisor-undo" on_press=undo />
+                <Button label=Signal::derive(undo_label) class="small" data_role="advisor-undo"
+                    on_press=undo />
             </Show>
         </div>
     }

@@ -1,4 +1,5 @@
-//! The options and actions above the answer.
+//! The toolbar above the answer: the fields for the target, the shards and the growth, and the
+//! buttons that lead to the other sections and to the playground.
 
 use leptos::prelude::*;
 use shardlab_advisor_model::Target;
@@ -24,13 +25,17 @@ pub(crate) fn toolbar(state: State) -> AnyView {
             {target_field(state)}
             <label>
                 "Shards"
-                <input class="field" type="number" required min="2" max="256" data-role="advisor-shards"
-                    prop:value=move || state.options.read().shards.to_string() on:change=set_shards />
+                <input class="field" type="number" required min="2" max="256"
+                    data-role="advisor-shards"
+                    prop:value=move || state.options.read().shards.to_string()
+                    on:change=set_shards />
             </label>
             <label title="The expected multiple of the present data and traffic">
                 "Growth (×)"
-                <input class="field" type="number" required min="1" max="10000" step="any" data-role="advisor-growth"
-                    prop:value=move || state.options.read().growth.to_string() on:change=set_growth />
+                <input class="field" type="number" required min="1" max="10000" step="any"
+                    data-role="advisor-growth"
+                    prop:value=move || state.options.read().growth.to_string()
+                    on:change=set_growth />
             </label>
             <Show when=move || state.has_answer()>{actions(state)}</Show>
         </div>
@@ -38,7 +43,7 @@ pub(crate) fn toolbar(state: State) -> AnyView {
     .into_any()
 }
 
-/// The browser explains an invalid value beside its field.
+/// The value of a number field. If it is invalid, the browser says why beside the field.
 fn valid_number(event: &Event) -> Option<f64> {
     let input = event_target::<HtmlInputElement>(event);
     input.report_validity().then(|| input.value_as_number())
@@ -47,30 +52,26 @@ fn valid_number(event: &Event) -> Option<f64> {
 fn target_field(state: State) -> AnyView {
     let on_change = move |event: Event| {
         let chosen = event_target_value(&event);
-        if let Some((target, ..)) = Target::ALL.into_iter().find(|it| it.1 == chosen) {
+        if let Some((target, ..)) =
+            Target::ALL.into_iter().find(|(_, keyword, _)| *keyword == chosen)
+        {
             state.change_options(|options| options.target = target);
         }
     };
     let choices = Target::ALL.map(|(target, keyword, name)| {
-        view! { <option value=keyword prop:selected=move || state.options.read().target == target>{name}</option> }
+        let is_selected = move || state.options.read().target == target;
+        view! { <option value=keyword prop:selected=is_selected>{name}</option> }
     });
     view! {
-        <label>"Target"<select class="field" data-role="advisor-target" on:change=on_change>{choices}</select></label>
+        <label>"Target"<select class="field" data-role="advisor-target" on:change=on_change>
+            {choices}</select></label>
     }
     .into_any()
 }
 
 fn actions(state: State) -> AnyView {
     let link = move || state.scenario.get()?.ok().filter(|_| !state.is_stale());
-    let playground = move || {
-        match link() {
-        Some(link) => view! {
-            <a class="button main" data-role="advisor-playground" href=format!("#{link}")>"Open in playground"</a>
-        }
-        .into_any(),
-        None => view! { <button type="button" class="button" disabled>"Open in playground"</button> }.into_any(),
-    }
-    };
+    let playground = move || playground_button(link());
     let obstacle = move || {
         let reason = state.scenario.get()?.err()?;
         Some(view! { <p class="muted">"The playground cannot run this design: "{reason}</p> })
@@ -87,7 +88,24 @@ fn actions(state: State) -> AnyView {
     .into_any()
 }
 
-/// A link to an anchor would replace the route, which is in the fragment too.
+/// Opens an encoded scenario, and is disabled without one.
+fn playground_button(scenario: Option<String>) -> AnyView {
+    let Some(scenario) = scenario else {
+        return view! {
+            <button type="button" class="button" disabled>"Open in playground"</button>
+        }
+        .into_any();
+    };
+    view! {
+        <a class="button main" data-role="advisor-playground" href=format!("#{scenario}")>
+            "Open in playground"
+        </a>
+    }
+    .into_any()
+}
+
+/// Scrolls to a heading and focuses it. A link to an anchor would replace the route, which is in
+/// the URL's fragment too.
 fn go_to(id: &str) {
     if let Some(heading) = document().get_element_by_id(id) {
         heading.scroll_into_view();

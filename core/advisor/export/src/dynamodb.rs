@@ -24,7 +24,8 @@ const DIFFERENCES: &[&str] = &[
     "Every table is partitioned on its own, into as many partitions as DynamoDB chooses. There \
      are no reference tables, no co-location and no joins.",
     "A key of several columns becomes the attribute `PK` or `SK`; `create-tables.sh` lists its \
-     columns. Join them with `#`, pad integers to 19 digits, and write `%` as `%25` and `#` as `%23`.",
+     columns. Join them with `#`, pad integers to 19 digits, and write `%` as `%25` and `#` as \
+     `%23`.",
     "A key cannot be an empty string, and an item is limited to 400 KB.",
     "One partition serves at most 3,000 read units and 1,000 write units a second.",
     "Global secondary indexes are eventually consistent. Other indexes are not exported.",

@@ -160,7 +160,8 @@ fn application(plan: &Plan, deployment: &Deployment) -> String {
 fn preflight() -> String {
     format!(
         "{}\n\nGive every row a shard key: NULL keys are refused or gather on one shard. Rows that \
-         are \"not in\" their parent refer to another key's rows, which rules out that foreign key.",
+         are \"not in\" their parent refer to another key's rows, which rules out that foreign \
+         key.",
         on_source("preflight.sql")
     )
 }

@@ -23,7 +23,8 @@ const DIFFERENCES: &[&str] = &[
     "Collections are balanced independently, so equal keys need not share a shard. Embed child \
      rows in their parent if they must change together cheaply.",
     "There are no reference collections. They and the unsharded ones stay on the primary shard.",
-    "Changing a shard key needs a transaction or a retryable write, with the whole key in the filter.",
+    "Changing a shard key needs a transaction or a retryable write, with the whole key in the \
+     filter.",
     "MongoDB generates `_id`; the primary key becomes a unique index.",
     "NULL becomes a missing field, and a UUID binary data. Timestamps keep milliseconds.",
 ];
