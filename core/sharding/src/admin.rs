@@ -1,5 +1,6 @@
-//! Scenario commands: `pause-move`, `resume-move`, `cancel-move`, `throttle-moves`, `drain` and
-//! `undrain`.
+//! The scenario commands with which an operator steers migrations: `pause-move`, `resume-move`,
+//! `cancel-move`, `throttle-moves`, `drain` and `undrain`. A lab parses them with [`parse`], and
+//! converts each to a controller command when it is due.
 
 use super::configuration::{Configuration, ShardId};
 use super::controller::ControllerCommand;
@@ -8,7 +9,8 @@ use shardlab_base::NodeId;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_storage::Key;
 
-/// `Pause`, `Resume` and `Cancel` act on the migration of a shard, given by name, index or key.
+/// An operator's command as written in a scenario. `Pause`, `Resume` and `Cancel` act on the
+/// migration of a shard, which is given by name, index or key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShardAdminCommand {
     Pause(Rc<str>),
@@ -37,6 +39,7 @@ pub fn resolve_shard(target: &str, initial_config: &Configuration) -> ShardId {
     parse_shard(target).or_else(by_index).unwrap_or_else(|| initial_config.shard(&Key::new(target)))
 }
 
+/// Parses the arguments of the command `keyword`.
 pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ShardAdminCommand> {
     if keyword == "throttle-moves" {
         if reader.accept("off") {
@@ -81,11 +84,13 @@ impl ShardAdminCommand {
             }
         };
         let is_range_sharded = initial_config.regions.is_some();
-        Some(match is_range_sharded && parse_shard(target).is_none() {
+        Some(if is_range_sharded && parse_shard(target).is_none() {
             // Splits and merges change a key's shard, so the controller looks it up when it applies
-            // the command, replacing the placeholder `ShardId(0)`.
-            true => ControllerCommand::ForKey(target.clone(), Rc::new(constructor(ShardId(0)))),
-            false => constructor(resolve_shard(target, initial_config)),
+            // the command.
+            let placeholder = ShardId(0);
+            ControllerCommand::ForKey(target.clone(), Rc::new(constructor(placeholder)))
+        } else {
+            constructor(resolve_shard(target, initial_config))
         })
     }
 

@@ -1,30 +1,33 @@
-//! The replicated state machine. The controller and the data groups share one command type so that
-//! one Raft host can run both.
+//! The state machine that Raft replicates: its commands, their results and the function that
+//! applies them.
 //!
-//! The controller assigns shards to data groups in configurations numbered by *epoch*. A migration
-//! copies a shard from a *source* group to a *target* group. `tagged!` implements `Hash` with fixed
-//! variant numbers, which keeps trace hashes stable.
+//! The controller and the data groups share one command type, so that one Raft host can run both.
+//! [`ShardsApp`] only dispatches each command to the controller, the group's store or the lab's
+//! service. A new leader may propose a command again, so a duplicate has no effect.
+//!
+//! The [crate documentation](crate) defines epochs, sources and targets.
 
 use crate::chunk::{InstalledShard, MigrationChunk};
 use crate::configuration::{Configuration, ShardId};
 use crate::controller::{Controller, ControllerCommand, ControllerError};
 use crate::service::{SerializableService, Service};
-use crate::store::{ConfigTransition, GroupBootstrap, GroupStore, InstallResult, OutgoingShard};
+use crate::store::{
+    ConfigTransition, DeletedShard, GroupBootstrap, GroupStore, InstallResult, OutgoingShard,
+};
 use alloc::rc::Rc;
 use core::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::{App, Index, Payload};
 
+/// An entry in the log of the controller or of a data group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub enum ShardCommand<S: Service> {
+    /// Gives the controller its first configuration.
     InitController(Rc<Configuration>),
     /// A controller command and its unique ID.
-    Controller {
-        id: u64,
-        command: Rc<ControllerCommand>,
-    },
+    Controller { id: u64, command: Rc<ControllerCommand> },
     /// Gives a data group its first configuration and its preloaded shards.
     Bootstrap(Rc<GroupBootstrap<S>>),
     /// Advances a group to the next configuration.
@@ -32,20 +35,12 @@ pub enum ShardCommand<S: Service> {
     /// Adds a chunk to the target's copy of a migrating shard.
     Install(Rc<MigrationChunk<S>>),
     /// Deletes the source's copy of a migrated shard, identified by shard and epoch.
-    Release {
-        shard: ShardId,
-        epoch: u32,
-    },
+    Release { shard: ShardId, epoch: u32 },
     /// Commits the target to never accepting a cancelled migration.
-    AbortIncoming {
-        shard: ShardId,
-        epoch: u32,
-    },
+    AbortIncoming { shard: ShardId, epoch: u32 },
     /// Lets the source retain the shard once the target has aborted.
-    AbortOutgoing {
-        shard: ShardId,
-        epoch: u32,
-    },
+    AbortOutgoing { shard: ShardId, epoch: u32 },
+    /// A command of the lab, such as a client's write.
     Service(S::Command),
 }
 
@@ -61,12 +56,14 @@ tagged!(ShardCommand<S> where S: Service {
     8 Service(payload),
 });
 
+/// The effect of applying a [`ShardCommand`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum ApplyResult<S: Service> {
     /// The command was a duplicate or stale.
     NoOp,
     /// The controller created this configuration.
     Configured(Rc<Configuration>),
+    /// The controller refused this command.
     Rejected(Rc<ControllerCommand>, ControllerError),
     Bootstrapped(Rc<GroupBootstrap<S>>),
     Adopted(Rc<ConfigTransition>),
@@ -80,6 +77,7 @@ pub enum ApplyResult<S: Service> {
         outgoing: Rc<OutgoingShard<S>>,
         was_serving: bool,
     },
+    /// The target will never accept the shard of a cancelled migration.
     IncomingAborted {
         shard: ShardId,
         epoch: u32,
@@ -111,6 +109,7 @@ tagged!(ApplyResult<S> where S: Service {
     11 Service(payload),
 });
 
+/// The replicated state of one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct ReplicaState<S: Service> {
@@ -120,6 +119,7 @@ pub struct ReplicaState<S: Service> {
     pub store: GroupStore<S>,
 }
 
+/// The Raft application for the service `S`. It has no state of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShardsApp<S>(PhantomData<S>);
 
@@ -144,12 +144,31 @@ impl<S: Service> Payload for ShardsApp<S> {
 
     fn state_bytes(state: &Rc<ReplicaState<S>>) -> u64 {
         // Epochs start at 1, so these are all the configurations.
-        let configurations = state.controller.configs_after(0).iter().map(|it| it.bytes());
+        let configurations = state.controller.configs_after(0).iter().map(|config| config.bytes());
         state.store.bytes() + configurations.sum::<u64>()
     }
 
     fn state_digest(state: &Rc<ReplicaState<S>>) -> u64 {
         StableHasher::of(&(state.store.digest(), state.controller.configs_after(0).len()))
+    }
+}
+
+fn execute_controller_command<S: Service>(
+    controller: &mut Controller,
+    id: u64,
+    command: &Rc<ControllerCommand>,
+) -> ApplyResult<S> {
+    match controller.execute(id, command) {
+        Ok(next) => ApplyResult::Configured(next),
+        // These errors are routine, so they are not reported as rejections. The command must wait
+        // until a joining group has a leader, has already run, or was planned for an outdated
+        // configuration.
+        Err(
+            ControllerError::GroupNotReady
+            | ControllerError::Duplicate
+            | ControllerError::StaleEpoch,
+        ) => ApplyResult::NoOp,
+        Err(error) => ApplyResult::Rejected(command.clone(), error),
     }
 }
 
@@ -168,17 +187,6 @@ impl<S: Service> App for ShardsApp<S> {
         (): &(),
     ) -> ApplyResult<S> {
         let ReplicaState { controller, store } = Rc::make_mut(state);
-        let to_controller_result = |command: &Rc<ControllerCommand>, result| match result {
-            Ok(next) => ApplyResult::Configured(next),
-            // These are not reported as rejections. In order: the command must wait until a joining
-            // group has a leader; it has already run; it was planned for an outdated configuration.
-            Err(
-                ControllerError::GroupNotReady
-                | ControllerError::Duplicate
-                | ControllerError::StaleEpoch,
-            ) => ApplyResult::NoOp,
-            Err(error) => ApplyResult::Rejected(command.clone(), error),
-        };
         match command {
             ShardCommand::InitController(initial_config) => {
                 match controller.bootstrap(initial_config) {
@@ -187,12 +195,16 @@ impl<S: Service> App for ShardsApp<S> {
                 }
             }
             ShardCommand::Controller { id, command } => {
-                to_controller_result(command, controller.execute(*id, command))
+                execute_controller_command(controller, *id, command)
             }
-            ShardCommand::Bootstrap(bootstrap) => match store.init(bootstrap) {
-                true => ApplyResult::Bootstrapped(bootstrap.clone()),
-                false => ApplyResult::NoOp,
-            },
+            ShardCommand::Bootstrap(bootstrap) => {
+                let is_first = store.init(bootstrap);
+                if is_first {
+                    ApplyResult::Bootstrapped(bootstrap.clone())
+                } else {
+                    ApplyResult::NoOp
+                }
+            }
             ShardCommand::Service(command) => S::apply(Rc::make_mut(state), index, command),
             ShardCommand::Adopt(next) => match store.adopt(next) {
                 Some(transition) => ApplyResult::Adopted(Rc::new(transition)),
@@ -209,13 +221,16 @@ impl<S: Service> App for ShardsApp<S> {
                 None => ApplyResult::NoOp,
             },
             ShardCommand::Release { shard, epoch } => match store.delete_outgoing(*shard, *epoch) {
-                Some((outgoing, was_serving)) => ApplyResult::Released { outgoing, was_serving },
+                Some(DeletedShard { outgoing, was_serving }) => {
+                    ApplyResult::Released { outgoing, was_serving }
+                }
                 None => ApplyResult::NoOp,
             },
             ShardCommand::AbortIncoming { shard, epoch } => {
-                match store.abort_incoming(*shard, *epoch) {
-                    true => ApplyResult::IncomingAborted { shard: *shard, epoch: *epoch },
-                    false => ApplyResult::NoOp,
+                if store.abort_incoming(*shard, *epoch) {
+                    ApplyResult::IncomingAborted { shard: *shard, epoch: *epoch }
+                } else {
+                    ApplyResult::NoOp
                 }
             }
             ShardCommand::AbortOutgoing { shard, epoch } => {

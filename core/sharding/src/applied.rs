@@ -1,9 +1,11 @@
-//! Deduplicates traced log entries, which every replica applies, and applies again after a restart.
+//! Lets metrics and checkers count each log entry once. The trace reports an entry whenever a
+//! replica applies it, which every replica does, and does again after a restart.
 
 use alloc::collections::BTreeMap;
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 
+/// The highest log index that the trace has shown for each group.
 #[derive(Clone, Debug, Default)]
 pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
 

@@ -1,7 +1,9 @@
-//! Planted bugs in the migration protocol, which invariant checkers must catch.
+//! Planted bugs: deliberate errors in the migration protocol, which a scenario can switch on to
+//! show that the invariant checkers catch them.
 
 use serde::{Deserialize, Serialize};
 
+/// The planted bugs that are switched on. The default is the correct protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ProtocolBugs {
     /// The target serves a shard before its data arrives.

@@ -1,14 +1,17 @@
-//! Builds a cluster from a scenario, and turns its statements into controller commands.
+//! Builds a cluster from a scenario, and turns the scenario's statements into controller commands.
+//! The labs call this module from their `Setup` implementations.
 //!
-//! Groups are named g1, g2, ... A joining node *founds* a new group with a replica on that node.
+//! A scenario names groups g1, g2 and so on, and may use those names in `join`, `leave` and `move`.
+//! If it names a new node instead, as in `join n9`, that node *founds* a new group with a replica
+//! on it. The [crate documentation](crate) defines the other terms.
 
 use crate::admin::{ShardAdminCommand, parse_shard, resolve_shard};
 use crate::bugs::ProtocolBugs;
 use crate::cause::SplitCause;
-use crate::configuration::{CONTROLLER, Configuration, ReplicaGroup, ShardId};
-use crate::controller::{ControllerCommand, GroupSelector};
+use crate::configuration::{CONTROLLER, Configuration, DEFAULT_CAPACITY, ReplicaGroup, ShardId};
+use crate::controller::{ControllerCommand, GroupSelector, IssuedCommand};
 use crate::service::Service;
-use crate::topology::FailureDomains;
+use crate::topology::{FailureDomain, FailureDomains};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -23,6 +26,7 @@ use shardlab_sim::PowerState;
 /// long that takes.
 pub const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
 
+/// The nodes and the assignment of shards with which a cluster starts.
 #[derive(Clone, Debug)]
 pub struct ClusterLayout {
     pub initial_config: Rc<Configuration>,
@@ -32,6 +36,7 @@ pub struct ClusterLayout {
     pub round_trip: Duration,
 }
 
+/// The settings of one node, which do not change during a run.
 #[derive(Clone, Debug)]
 pub struct ServerConfig<S: Service> {
     pub host: host::Config,
@@ -40,6 +45,7 @@ pub struct ServerConfig<S: Service> {
     pub preloaded_shards: BTreeMap<ShardId, Rc<S::Shard>>,
     /// The state with which each data group starts.
     pub initial_state: S::State,
+    /// How often the node asks the controller for new configurations, and retries lost messages.
     pub poll_interval: Duration,
     /// Send a checksum with each migration's final chunk.
     pub verify_checksums: bool,
@@ -54,7 +60,8 @@ impl<S: Service> ServerConfig<S> {
     /// The default settings for `node`. Replaces `host.groups` with the node's initial groups.
     #[must_use]
     pub fn new(layout: &ClusterLayout, node: NodeId, host: host::Config) -> Self {
-        let data_groups = layout.initial_config.groups.iter().map(|it| (it.id, &it.machines));
+        let data_groups =
+            layout.initial_config.groups.iter().map(|group| (group.id, &group.machines));
         let groups = [(CONTROLLER, &layout.controllers)]
             .into_iter()
             .chain(data_groups)
@@ -78,6 +85,7 @@ impl<S: Service> ServerConfig<S> {
 /// A name `gN` with a larger N is not parsed as a group, and so is treated as a node name.
 const MAX_GROUP_ID: u32 = 1_000_000;
 
+/// Parses a group name such as `g2`.
 pub fn parse_group(name: &str) -> Option<GroupId> {
     let number = name.strip_prefix('g')?.parse().ok()?;
     (1..=MAX_GROUP_ID).contains(&number).then_some(GroupId(number))
@@ -87,16 +95,16 @@ pub fn parse_group_or_controller(name: &str) -> Option<GroupId> {
     if name == "controller" { Some(CONTROLLER) } else { parse_group(name) }
 }
 
+/// The geographic region and rack of each storage node for which the scenario declares any.
 pub fn failure_domains<L: Lab>(builder: &Builder<'_, L>) -> FailureDomains {
-    let zone = |node: NodeId| {
+    let declared_domain = |node: NodeId| {
         let short_name = builder.short_name(node);
         let location = builder.location(&short_name, &builder.full_name(&short_name));
-        // (0, 0) is the default region and rack, which `FailureDomains` omits.
-        Some((node, (location.region, location.rack))).filter(|(_, zone)| *zone != (0, 0))
+        let domain = FailureDomain { region: location.region, rack: location.rack };
+        (domain != FailureDomain::default()).then_some((node, domain))
     };
-    FailureDomains(Rc::new(
-        builder.nodes_with_role(Role::Storage).into_iter().filter_map(zone).collect(),
-    ))
+    let nodes = builder.nodes_with_role(Role::Storage);
+    FailureDomains(Rc::new(nodes.into_iter().filter_map(declared_domain).collect()))
 }
 
 /// Places replicas round-robin, or across failure domains if any are declared.
@@ -111,18 +119,18 @@ pub fn place_groups(
     for number in 1..=count {
         let slots = (number - 1) * replicas..number * replicas;
         let replica_count =
-            |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
+            |machine| groups.iter().filter(|group| group.machines.contains(&machine)).count();
         let preferred_node = None;
-        let machines = match failure_domains.0.is_empty() {
-            true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
-            false => failure_domains
+        let machines = if failure_domains.is_empty() {
+            slots.map(|slot| machines[slot as usize % machines.len()]).collect()
+        } else {
+            failure_domains
                 .place_replicas(slots.len(), machines, preferred_node, &replica_count)
-                .into(),
+                .into()
         };
-        // Capacity is a relative weight in percent.
         groups.push(ReplicaGroup {
             id: GroupId(number),
-            capacity: 100,
+            capacity: DEFAULT_CAPACITY,
             machines,
             founding_node: None,
         });
@@ -227,23 +235,20 @@ impl ClusterLayout {
         node
     }
 
-    /// The command to submit to `node`, and its ID. Every controller gets it, because the leader is
-    /// unknown here.
+    /// The command to submit to `node`; `None` unless it is a controller. Every controller gets the
+    /// command, because the leader is unknown here.
     pub fn admin_command<L: Lab>(
         &self,
         command: &ShardAdminCommand,
         cluster: &ClusterView<'_, L>,
         node: NodeId,
-    ) -> Option<(u64, Rc<ControllerCommand>)> {
+    ) -> Option<IssuedCommand> {
         let resolve_node = |name: &str| {
             let is_storage = |node: &NodeId| {
-                cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Storage)
+                cluster.node_table().get(*node).is_some_and(|entry| entry.role == Role::Storage)
             };
-            cluster
-                .node_table()
-                .resolve(name)
-                .into_iter()
-                .find(|it| cluster.contains(*it) && is_storage(it))
+            let named_nodes = cluster.node_table().resolve(name);
+            named_nodes.into_iter().find(|node| cluster.contains(*node) && is_storage(node))
         };
         let controller_command =
             command.to_controller_command(&self.initial_config, &resolve_node)?;
@@ -252,6 +257,8 @@ impl ClusterLayout {
         let earlier_controllers = self.controllers.iter().filter(|other| **other < node).count();
         let command_id =
             u64::from(cluster.next_request_id().0).saturating_sub(earlier_controllers as u64);
-        self.controllers.contains(&node).then(|| (command_id, Rc::new(controller_command)))
+        self.controllers
+            .contains(&node)
+            .then(|| IssuedCommand { id: command_id, command: Rc::new(controller_command) })
     }
 }

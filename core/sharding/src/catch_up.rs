@@ -1,5 +1,14 @@
-//! The default migration strategy, iterative pre-copy: sends the shard and then deltas while the
-//! source serves it, and cuts over once the lag is small.
+//! The default migration strategy, iterative pre-copy, as used for live migration of virtual
+//! machines.
+//!
+//! Stopping a shard while it is copied would make it unavailable for a time proportional to its
+//! size. The source therefore keeps serving while it sends the shard, and then sends the writes
+//! made meanwhile, in rounds that get shorter. It stops serving (the cutover) once little remains.
+//!
+//! For example, if the first round takes 10 s and clients write 10 MB in that time, a second round
+//! of 0.1 s leaves 100 kB, and a third leaves 1 kB. Only that kilobyte is sent during the outage.
+//!
+//! The [crate documentation](crate) defines cursors and handoffs.
 
 use crate::service::Service;
 use alloc::rc::Rc;
@@ -15,6 +24,7 @@ const CUTOVER_LAG_BYTES: u64 = 2 << 10;
 /// Forces a cutover, since clients may write as fast as the copy proceeds.
 const MAX_ROUNDS: u32 = 8;
 
+/// The contents of the next chunk, as chosen by a migration strategy.
 #[derive(Clone, Debug)]
 pub struct CopyStep<S: Service> {
     pub batch: S::Batch,
@@ -22,6 +32,7 @@ pub struct CopyStep<S: Service> {
     pub end: S::Cursor,
     /// Metadata that the target needs before it can serve, such as deduplication entries and locks.
     pub handoff: Option<Rc<S::Handoff>>,
+    /// The target has the whole shard after this step.
     pub is_final: bool,
 }
 
@@ -32,7 +43,8 @@ impl<S: Service> CopyStep<S> {
         Self { batch, end, handoff: is_final.then(|| Rc::new(S::handoff(data))), is_final }
     }
 
-    /// Reads the next batch from the shard.
+    /// Reads the next batch from the shard; `None` if the cursor is ahead of this replica.
+    /// `stopped` means that the source no longer serves the shard.
     pub fn scan(
         data: &S::Shard,
         cursor: &S::Cursor,

@@ -1,9 +1,12 @@
-//! Reasons for automatic changes, which configurations record for display.
+//! The reasons for which a balancer splits a region or moves data. A configuration records its
+//! reason only so that the timeline can explain the change.
 
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 
+/// The spread of load over the groups or nodes that a balancer compared, in the unit that it
+/// balances, such as operations per second.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -13,8 +16,10 @@ pub struct LoadStats {
     pub min: u64,
 }
 
+/// The reason for moving a replica or a leader to another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveCause {
+    /// The nodes' load was this uneven.
     Load(LoadStats),
     NodeDown,
     NodeDraining,
@@ -35,6 +40,7 @@ impl Hash for MoveCause {
     }
 }
 
+/// The reason for splitting a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SplitCause {
     Manual,

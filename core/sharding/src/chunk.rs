@@ -1,10 +1,15 @@
-//! The chunks in which a migration copies a shard from a *source* group to a *target* group.
+//! The chunks in which a migration copies a shard from its source group to its target group.
 //!
-//! The target replicates the copy's cursor through its log and the source derives the next chunk
-//! from it alone, so leader changes lose nothing and duplicate chunks are harmless.
+//! A copy must survive lost and duplicated messages, and a change of leader on either side. Each
+//! chunk therefore names the cursors at which it starts and ends. The target replicates its cursor
+//! through its log, and the source derives the next chunk from that cursor alone.
+//!
+//! For example, a chunk from key `a` to key `k` moves the cursor to `k`. A duplicate of it no
+//! longer starts at the cursor and is ignored, and a new source leader that learns the cursor
+//! continues at `k`. The [crate documentation](crate) defines the terms.
 
 use crate::catch_up::CopyStep;
-use crate::configuration::ShardId;
+use crate::configuration::{MigrationId, ShardId};
 use crate::service::{SerializableService, Service};
 use crate::store::OutgoingShard;
 use alloc::rc::Rc;
@@ -13,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_raft::host::GroupId;
 
+/// One part of a migrating shard. It is both a message to the target and an entry in its log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct MigrationChunk<S: Service> {
@@ -45,6 +51,11 @@ impl<S: Service> MigrationChunk<S> {
         Self { shard, epoch, from, to, start, end, handoff, is_final, total_items, checksum, batch }
     }
 
+    #[must_use]
+    pub fn migration(&self) -> MigrationId {
+        MigrationId { shard: self.shard, epoch: self.epoch }
+    }
+
     /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
@@ -70,6 +81,7 @@ impl<S: Service> Hash for MigrationChunk<S> {
     }
 }
 
+/// Compares hashes, so that a service's batches and handoffs need not implement `PartialEq`.
 impl<S: Service> PartialEq for MigrationChunk<S> {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)

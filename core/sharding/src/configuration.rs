@@ -1,7 +1,8 @@
 //! Configurations: the assignment of shards to groups and of groups to nodes.
 //!
-//! The controller, itself a Raft group, publishes the configurations. Under range sharding, a shard
-//! is called a *region*.
+//! The controller publishes a new [`Configuration`] for every change, and servers and clients route
+//! by the latest one that they know. The [crate documentation](crate) defines epochs, regions and
+//! capacities.
 
 use super::cause::{LoadStats, MoveCause, SplitCause};
 use super::region_table::RegionTable;
@@ -23,15 +24,20 @@ pub const CONTROLLER: GroupId = GroupId(0);
 /// Maximum number of configurations in one reply from the controller.
 pub const CONFIG_BATCH_SIZE: usize = 50;
 
+/// Includes regions that were merged away, because their IDs are never reused.
 pub const MAX_SHARDS: u64 = 1_000;
 
+/// The capacity of a group of ordinary size, in percent.
+pub const DEFAULT_CAPACITY: u32 = 100;
+
+/// A shard's index in [`Configuration::owners`].
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct ShardId(pub u16);
 
 impl ShardId {
-    /// Divides the hash space into `count` equal ranges.
+    /// The shard of `key` if the 64-bit hash space is divided into `count` equal ranges.
     #[must_use]
     pub fn for_key(key: &Key, count: usize) -> Self {
         Self(((u128::from(key.position()) * count as u128) >> 64) as u16)
@@ -43,6 +49,24 @@ impl ShardId {
     }
 }
 
+/// Identifies a migration. A shard can move many times, but at most once per configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct MigrationId {
+    pub shard: ShardId,
+    /// The epoch of the configuration that assigns the shard to the target.
+    pub epoch: u32,
+}
+
+/// A shard whose owner differs between two configurations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShardMove {
+    pub shard: ShardId,
+    /// `None` if the shard had no owner, and likewise for `to`.
+    pub from: Option<GroupId>,
+    pub to: Option<GroupId>,
+}
+
+/// A Raft group that can own shards, and the nodes on which it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReplicaGroup {
     pub id: GroupId,
@@ -110,8 +134,6 @@ pub enum ConfigChange {
     AddShard(ShardId, GroupId),
 }
 
-// Implements `Hash` with fixed, arbitrary variant tags, which keeps trace hashes stable.
-
 tagged!(ConfigChange {
     0 Initial,
     1 Join(payload),
@@ -133,6 +155,7 @@ tagged!(ConfigChange {
     17 AddShard(a, b),
 });
 
+/// One version of the cluster's layout. It never changes once the controller has published it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configuration {
     /// Consecutive configuration number, starting at 1.
@@ -218,35 +241,38 @@ impl Configuration {
         }
     }
 
+    /// The owners after moving shards so that each of `groups` has a share that matches its
+    /// capacity.
     #[must_use]
     pub fn rebalanced_owners(&self, groups: &[ReplicaGroup]) -> Rc<[Option<GroupId>]> {
         let shards: Vec<ShardId> = self.shards().collect();
-        let owners: Vec<Option<GroupId>> = shards.iter().map(|it| self.owner(*it)).collect();
+        let owners: Vec<Option<GroupId>> = shards.iter().map(|shard| self.owner(*shard)).collect();
         let mut new_owners = self.owners.to_vec();
-        for (shard, owner) in shards.iter().zip(rebalance(&owners, &Self::group_capacities(groups)))
-        {
+        let rebalanced = rebalance(&owners, &Self::group_capacities(groups));
+        for (shard, owner) in shards.iter().zip(rebalanced) {
             new_owners[shard.index()] = owner;
         }
         new_owners.into()
     }
 
-    /// Ownership changes in `next`, as (shard, source, target).
-    pub fn moves(&self, next: &Self) -> Vec<(ShardId, Option<GroupId>, Option<GroupId>)> {
-        let change = |shard| (shard, self.owner(shard), next.owner(shard));
+    /// The shards whose owner changes in `next`. A region that `next` merges away does not move.
+    pub fn moves(&self, next: &Self) -> Vec<ShardMove> {
         let survives = |shard: &ShardId| next.regions.is_none() || next.owner(*shard).is_some();
-        self.shards().filter(survives).map(change).filter(|(_, from, to)| from != to).collect()
+        let owners = |shard| ShardMove { shard, from: self.owner(shard), to: next.owner(shard) };
+        let surviving = self.shards().filter(survives);
+        surviving.map(owners).filter(|change| change.from != change.to).collect()
     }
 
     #[must_use]
     pub fn group_capacities(groups: &[ReplicaGroup]) -> Vec<Member<GroupId>> {
-        groups.iter().map(|it| Member { group: it.id, capacity: it.capacity }).collect()
+        groups.iter().map(|group| Member { group: group.id, capacity: group.capacity }).collect()
     }
 
     /// Simulated size in a message: 8 bytes for the header and for each group, and 4 per listed ID.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let groups: u64 = self.groups.iter().map(|it| 8 + 4 * it.machines.len() as u64).sum();
-        let regions = self.regions.as_ref().map_or(0, |it| it.bytes());
+        let groups: u64 = self.groups.iter().map(|group| 8 + 4 * group.machines.len() as u64).sum();
+        let regions = self.regions.as_ref().map_or(0, |table| table.bytes());
         8 + 4 * self.owners.len() as u64 + groups + regions + self.topology.bytes()
     }
 }

@@ -1,21 +1,25 @@
-//! The shard controller's state machine: the history of *configurations* (versions of the
-//! shard-to-group assignment) and the commands that extend it.
+//! The controller's state machine: the history of configurations, and the commands that extend it.
 //!
-//! Shards are assigned to replica (Raft) groups. A group joins in two steps. `Join` assigns it
-//! nothing, so it can create replicas and elect a leader; `Ready` assigns its share. Otherwise
-//! shards would be unavailable while the group starts. Shards destined for groups that are still
-//! joining stay with their present owners, so concurrent joins move no shard twice.
+//! Every node must learn the same sequence of shard assignments, although the commands that ask for
+//! them may be delayed or duplicated. The controller is therefore a Raft group. Each command in its
+//! log either yields the next configuration or is rejected.
 //!
-//! A leaving group gives its shards to ready groups, since joining ones may never become ready;
-//! some shards then move again. A group that never becomes ready leaves the assignment uneven until
+//! A group joins in two steps, because shards would otherwise be unavailable while it starts. For
+//! example, if g1 owns all ten shards, `Join` adds g2 in epoch 2 but gives it nothing. Once g2 has
+//! elected a leader, it sends `Ready`, and epoch 3 assigns it five shards. Shards destined for
+//! groups that are still joining stay with their present owners, so concurrent joins move no shard
+//! twice.
+//!
+//! A leaving group gives its shards to ready groups, since joining ones may never become ready.
+//! Some shards then move again. A group that never becomes ready leaves the assignment uneven until
 //! it is removed.
 //!
-//! A joining group has zero capacity until it is ready. Configurations are numbered by *epoch*,
-//! starting at 1. A *region* is a shard that covers a key range.
+//! Duplicates are recognized by their IDs. The IDs of an *operator's* commands also follow the
+//! order of issue, so a `Pause` that arrives after a later `Resume` is rejected. *Automatic*
+//! commands come from a balancer, which wraps them in `IfEpoch` so that an outdated plan has no
+//! effect.
 //!
-//! *Operator* commands come from the user; *automatic* ones come from the balancer, which wraps
-//! them in `IfEpoch`. "Machine" and "node" are synonyms. `tagged!` implements `Hash` with fixed
-//! variant tags.
+//! The [crate documentation](crate) defines the other terms.
 
 mod regions;
 #[cfg(test)]
@@ -35,8 +39,10 @@ use shardlab_raft::host::GroupId;
 
 /// Includes groups that have left.
 pub const MAX_GROUPS: usize = 200;
+/// Bounds the controller's memory, since the history is never truncated.
 const MAX_CONFIGURATIONS: usize = 10_000;
 
+/// The way in which a command names a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupSelector {
     Group(GroupId),
@@ -57,6 +63,7 @@ pub enum ControllerCommand {
         replicas: u32,
         /// Candidate nodes.
         machines: Rc<[NodeId]>,
+        /// The failure domains of those nodes.
         zones: FailureDomains,
     },
     /// Reports that a joining group has a leader and has adopted this epoch. The epoch keeps a
@@ -133,6 +140,21 @@ tagged!(ControllerCommand {
     19 AddShard(payload),
 });
 
+/// A command with the unique ID by which the controller recognizes its duplicates.
+#[derive(Clone, Debug)]
+pub struct IssuedCommand {
+    pub id: u64,
+    pub command: Rc<ControllerCommand>,
+}
+
+/// The constraints on the nodes of a new group.
+#[derive(Clone, Copy)]
+struct ReplicaPlacement<'a> {
+    replicas: u32,
+    candidates: &'a [NodeId],
+    failure_domains: &'a FailureDomains,
+}
+
 /// The object that a command acts on. Of two commands on one subject, the later issued wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum CommandSubject {
@@ -144,6 +166,8 @@ enum CommandSubject {
     Machine(NodeId),
 }
 
+/// The reason why a command produced no configuration. See [`ControllerError::message`] for the
+/// meaning of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum ControllerError {
@@ -188,8 +212,10 @@ impl ControllerError {
     }
 }
 
+/// The replicated state of the controller group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Controller {
+    /// The configuration of epoch `n` is at index `n - 1`.
     configurations: Vec<Rc<Configuration>>,
     /// IDs of executed or rejected commands.
     processed_command_ids: Vec<u64>,
@@ -199,7 +225,31 @@ pub struct Controller {
     groups: BTreeMap<GroupId, ReplicaGroup>,
 }
 
+impl Configuration {
+    /// The next epoch, in which nothing has changed yet.
+    fn successor(&self, reason: ConfigChange) -> Self {
+        Self { epoch: self.epoch + 1, reason, ..self.clone() }
+    }
+
+    fn with_owner(self, shard: ShardId, owner: Option<GroupId>) -> Self {
+        let mut owners = self.owners.to_vec();
+        owners[shard.index()] = owner;
+        Self { owners: owners.into(), ..self }
+    }
+
+    fn mark_for_drain(&self, node: NodeId, drained: bool) -> Result<Self, ControllerError> {
+        if self.topology.is_marked_for_drain(node) == drained {
+            return Err(ControllerError::Unchanged);
+        }
+        let others = self.topology.marked_for_drain.iter().copied().filter(|other| *other != node);
+        let mut next = self.successor(ConfigChange::Drain { node, drained });
+        next.topology.marked_for_drain = others.chain(drained.then_some(node)).collect();
+        Ok(next)
+    }
+}
+
 impl Controller {
+    /// Publishes epoch 1.
     pub fn bootstrap(
         &mut self,
         initial_config: &Rc<Configuration>,
@@ -299,121 +349,80 @@ impl Controller {
             }
             self.latest_by_subject.insert(subject, command_id);
         }
-        let (mut regions, mut topology) =
-            (latest_config.regions.clone(), latest_config.topology.clone());
-        let (reason, groups, owners) = match command {
+        let next = Rc::new(self.next_config(&latest_config, command)?);
+        self.configurations.push(next.clone());
+        Ok(next)
+    }
+
+    /// The configuration that results from applying `command` to `latest`.
+    fn next_config(
+        &mut self,
+        latest: &Configuration,
+        command: &ControllerCommand,
+    ) -> Result<Configuration, ControllerError> {
+        match command {
             ControllerCommand::Join { selector, capacity, replicas, machines, zones } => {
-                let group = self.register_group(
-                    &latest_config,
-                    *selector,
-                    *capacity,
-                    (*replicas, machines, zones),
-                )?;
-                topology.failure_domains = zones.clone();
-                let id = group.id;
-                let mut groups = latest_config.groups.to_vec();
+                let placement = ReplicaPlacement {
+                    replicas: *replicas,
+                    candidates: machines,
+                    failure_domains: zones,
+                };
+                let group = self.register_group(latest, *selector, *capacity, placement)?;
+                let mut next = latest.successor(ConfigChange::Join(group.id));
+                let mut groups = latest.groups.to_vec();
                 groups.push(ReplicaGroup { capacity: 0, ..group });
-                (ConfigChange::Join(id), groups.into(), latest_config.owners.clone())
+                next.groups = groups.into();
+                next.topology.failure_domains = zones.clone();
+                Ok(next)
             }
             ControllerCommand::Ready(id, adopted_epoch) => {
-                let mut later_configs = self.configs_after(*adopted_epoch).iter();
-                if later_configs.any(|config| config.reason == ConfigChange::Join(*id)) {
-                    return Err(ControllerError::StaleEpoch);
-                }
-                let capacity = self.groups.get(id).map_or(0, |group| group.capacity);
-                let mut groups = latest_config.groups.to_vec();
-                let is_pending = |group: &&mut ReplicaGroup| group.id == *id && group.capacity == 0;
-                groups
-                    .iter_mut()
-                    .find(is_pending)
-                    .ok_or(ControllerError::AlreadyMember)?
-                    .capacity = capacity;
-                let owners = self.rebalance_ready(&latest_config, &groups);
-                (ConfigChange::Ready(*id), groups.into(), owners)
+                self.activate_group(latest, *id, *adopted_epoch)
             }
-            ControllerCommand::Leave(selector) => {
-                let id =
-                    self.resolve_group(*selector).filter(|id| latest_config.group(*id).is_some());
-                let id = id.ok_or(ControllerError::UnknownGroup)?;
-                let rest = latest_config.groups.iter().filter(|group| group.id != id);
-                let groups: Vec<ReplicaGroup> = rest.cloned().collect();
-                if groups.iter().all(|group| group.capacity == 0) {
-                    return Err(ControllerError::LastGroup);
-                }
-                let owners = latest_config.rebalanced_owners(&groups);
-                (ConfigChange::Leave(id), groups.into(), owners)
-            }
+            ControllerCommand::Leave(selector) => self.remove_group(latest, *selector),
             ControllerCommand::Move(shard, to) => {
-                latest_config.group(*to).ok_or(ControllerError::UnknownGroup)?;
-                if latest_config.owner(*shard).is_none_or(|owner| owner == *to) {
+                latest.group(*to).ok_or(ControllerError::UnknownGroup)?;
+                if latest.owner(*shard).is_none_or(|owner| owner == *to) {
                     return Err(ControllerError::InvalidShard);
                 }
-                let mut owners = latest_config.owners.to_vec();
-                owners[shard.index()] = Some(*to);
-                (ConfigChange::Move(*shard, *to), latest_config.groups.clone(), owners.into())
+                Ok(latest.successor(ConfigChange::Move(*shard, *to)).with_owner(*shard, Some(*to)))
             }
             ControllerCommand::AddShard(shard) => {
-                let owner = latest_config.place_new_shard(*shard)?;
-                let owners = latest_config.owners.iter().copied().chain([Some(owner)]).collect();
-                (ConfigChange::AddShard(*shard, owner), latest_config.groups.clone(), owners)
+                let owner = latest.place_new_shard(*shard)?;
+                let owners = latest.owners.iter().copied().chain([Some(owner)]).collect();
+                Ok(Configuration {
+                    owners,
+                    ..latest.successor(ConfigChange::AddShard(*shard, owner))
+                })
             }
             ControllerCommand::Cancel(shard) => {
-                let previous_owner =
-                    self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
-                latest_config
-                    .group(previous_owner)
-                    .filter(|it| it.capacity > 0)
-                    .ok_or(ControllerError::UnknownGroup)?;
-                let mut owners = latest_config.owners.to_vec();
-                owners[shard.index()] = Some(previous_owner);
-                (
-                    ConfigChange::Cancel(*shard, previous_owner),
-                    latest_config.groups.clone(),
-                    owners.into(),
-                )
+                let source = self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
+                if latest.group(source).is_none_or(|group| group.capacity == 0) {
+                    return Err(ControllerError::UnknownGroup);
+                }
+                let next = latest.successor(ConfigChange::Cancel(*shard, source));
+                Ok(next.with_owner(*shard, Some(source)))
             }
             ControllerCommand::Pause(shard) | ControllerCommand::Resume(shard)
-                if latest_config.owner(*shard).is_none() =>
+                if latest.owner(*shard).is_none() =>
             {
-                return Err(ControllerError::InvalidShard);
+                Err(ControllerError::InvalidShard)
             }
-            ControllerCommand::Pause(shard) => (
-                ConfigChange::Pause(*shard),
-                latest_config.groups.clone(),
-                latest_config.owners.clone(),
-            ),
-            ControllerCommand::Resume(shard) => (
-                ConfigChange::Resume(*shard),
-                latest_config.groups.clone(),
-                latest_config.owners.clone(),
-            ),
-            ControllerCommand::Throttle(limit) => (
-                ConfigChange::Throttle(*limit),
-                latest_config.groups.clone(),
-                latest_config.owners.clone(),
-            ),
-            ControllerCommand::NewDisk { node, disk_id } => (
-                ConfigChange::NewDisk { node: *node, disk_id: *disk_id },
-                latest_config.groups.clone(),
-                latest_config.owners.clone(),
-            ),
-            ControllerCommand::Drain { node: machine, drained } => {
-                if topology.is_marked_for_drain(*machine) == *drained {
-                    return Err(ControllerError::Unchanged);
-                }
-                let others = topology.marked_for_drain.iter().copied().filter(|it| it != machine);
-                topology.marked_for_drain = others.chain(drained.then_some(*machine)).collect();
-                (
-                    ConfigChange::Drain { node: *machine, drained: *drained },
-                    latest_config.groups.clone(),
-                    latest_config.owners.clone(),
-                )
+            // The next four change no assignment. They are published only so that every node learns
+            // of them, even one that is down now.
+            ControllerCommand::Pause(shard) => Ok(latest.successor(ConfigChange::Pause(*shard))),
+            ControllerCommand::Resume(shard) => Ok(latest.successor(ConfigChange::Resume(*shard))),
+            ControllerCommand::Throttle(limit) => {
+                Ok(latest.successor(ConfigChange::Throttle(*limit)))
             }
-            ControllerCommand::MoveReplica(id, nodes, cause) => (
-                ConfigChange::MoveReplica(*id, *nodes, *cause),
-                self.move_replica(&latest_config, *id, *nodes)?,
-                latest_config.owners.clone(),
-            ),
+            ControllerCommand::NewDisk { node, disk_id } => {
+                Ok(latest.successor(ConfigChange::NewDisk { node: *node, disk_id: *disk_id }))
+            }
+            ControllerCommand::Drain { node, drained } => latest.mark_for_drain(*node, *drained),
+            ControllerCommand::MoveReplica(id, nodes, cause) => {
+                let groups = self.move_replica(latest, *id, *nodes)?;
+                let reason = ConfigChange::MoveReplica(*id, *nodes, *cause);
+                Ok(Configuration { groups, ..latest.successor(reason) })
+            }
             ControllerCommand::Split { .. }
             | ControllerCommand::Merge(_)
             | ControllerCommand::BalanceLoad(..)
@@ -421,16 +430,52 @@ impl Controller {
             | ControllerCommand::Colocate(..)
             | ControllerCommand::MoveKey(..)
             | ControllerCommand::ForKey(..)
-            | ControllerCommand::IfEpoch(..) => {
-                let (reason, owners, new_regions) = latest_config.apply_region_command(command)?;
-                regions = new_regions;
-                (reason, latest_config.groups.clone(), owners)
-            }
-        };
-        let epoch = latest_config.epoch + 1;
-        let next = Rc::new(Configuration { epoch, reason, owners, groups, regions, topology });
-        self.configurations.push(next.clone());
-        Ok(next)
+            | ControllerCommand::IfEpoch(..) => latest.apply_region_command(command),
+        }
+    }
+
+    /// Gives a joining group its capacity, and with it its share of the shards.
+    fn activate_group(
+        &self,
+        latest: &Configuration,
+        id: GroupId,
+        adopted_epoch: u32,
+    ) -> Result<Configuration, ControllerError> {
+        let mut later_configs = self.configs_after(adopted_epoch).iter();
+        let has_rejoined = later_configs.any(|config| config.reason == ConfigChange::Join(id));
+        if has_rejoined {
+            return Err(ControllerError::StaleEpoch);
+        }
+        let mut groups = latest.groups.to_vec();
+        let joining = groups.iter_mut().find(|group| group.id == id && group.capacity == 0);
+        let joining = joining.ok_or(ControllerError::AlreadyMember)?;
+        joining.capacity = self.groups.get(&id).map_or(0, |group| group.capacity);
+        let owners = self.rebalance_ready(latest, &groups);
+        Ok(Configuration {
+            owners,
+            groups: groups.into(),
+            ..latest.successor(ConfigChange::Ready(id))
+        })
+    }
+
+    fn remove_group(
+        &self,
+        latest: &Configuration,
+        selector: GroupSelector,
+    ) -> Result<Configuration, ControllerError> {
+        let member = self.resolve_group(selector).filter(|id| latest.group(*id).is_some());
+        let id = member.ok_or(ControllerError::UnknownGroup)?;
+        let rest = latest.groups.iter().filter(|group| group.id != id);
+        let groups: Vec<ReplicaGroup> = rest.cloned().collect();
+        if groups.iter().all(|group| group.capacity == 0) {
+            return Err(ControllerError::LastGroup);
+        }
+        let owners = latest.rebalanced_owners(&groups);
+        Ok(Configuration {
+            owners,
+            groups: groups.into(),
+            ..latest.successor(ConfigChange::Leave(id))
+        })
     }
 
     /// Rebalances as if all groups were ready, but defers moves to those that are not.
@@ -441,16 +486,17 @@ impl Controller {
     ) -> Rc<[Option<GroupId>]> {
         let with_full_capacity =
             |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
-        let planned = latest_config
-            .rebalanced_owners(&groups.iter().map(with_full_capacity).collect::<Vec<_>>());
-        let is_joining = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
-        planned
-            .iter()
-            .zip(&*latest_config.owners)
-            .map(|(to, from)| if is_joining(*to) { *from } else { *to })
+        let all_ready: Vec<ReplicaGroup> = groups.iter().map(with_full_capacity).collect();
+        let planned_owners = latest_config.rebalanced_owners(&all_ready);
+        let is_joining =
+            |id| groups.iter().any(|group| Some(group.id) == id && group.capacity == 0);
+        let owners = planned_owners.iter().zip(&*latest_config.owners);
+        owners
+            .map(|(planned, current)| if is_joining(*planned) { *current } else { *planned })
             .collect()
     }
 
+    /// The groups after one replica of group `id` has moved.
     fn move_replica(
         &mut self,
         latest_config: &Configuration,
@@ -459,12 +505,12 @@ impl Controller {
     ) -> Result<Rc<[ReplicaGroup]>, ControllerError> {
         let mut groups = latest_config.groups.to_vec();
         let group =
-            groups.iter_mut().find(|it| it.id == id).ok_or(ControllerError::UnknownGroup)?;
+            groups.iter_mut().find(|group| group.id == id).ok_or(ControllerError::UnknownGroup)?;
         if !group.machines.contains(&from) || group.machines.contains(&to) {
             return Err(ControllerError::StaleEpoch);
         }
         group.machines =
-            group.machines.iter().map(|it| if *it == from { to } else { *it }).collect();
+            group.machines.iter().map(|node| if *node == from { to } else { *node }).collect();
         if let Some(registered) = self.groups.get_mut(&id) {
             registered.machines = group.machines.clone();
         }
@@ -486,7 +532,9 @@ impl Controller {
 
     /// For every group that ever joined, its replicas' nodes and the node whose join created it.
     pub fn machines(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.founding_node))
+        self.groups
+            .values()
+            .flat_map(|group| group.machines.iter().copied().chain(group.founding_node))
     }
 
     /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
@@ -503,6 +551,8 @@ impl Controller {
         before.owner(shard).filter(|_| !is_cancellation)
     }
 
+    /// Whether the command would send shards to a group that has no leader yet. It then stays
+    /// pending, and is proposed again.
     fn must_wait_for_joining_group(
         &self,
         latest_config: &Configuration,
@@ -551,13 +601,13 @@ impl Controller {
         }
     }
 
-    /// A returning group keeps its previous replica placement.
+    /// Records a joining group and chooses its nodes. A returning group keeps its previous ones.
     fn register_group(
         &mut self,
         latest_config: &Configuration,
         selector: GroupSelector,
         capacity: u32,
-        (replicas, machines, zones): (u32, &[NodeId], &FailureDomains),
+        placement: ReplicaPlacement<'_>,
     ) -> Result<ReplicaGroup, ControllerError> {
         let registered = self.resolve_group(selector).and_then(|id| self.groups.get(&id)).cloned();
         if let Some(registered) = registered {
@@ -570,7 +620,8 @@ impl Controller {
                 }
             };
         }
-        if self.groups.len() >= MAX_GROUPS || machines.is_empty() {
+        let ReplicaPlacement { replicas, candidates, failure_domains } = placement;
+        if self.groups.len() >= MAX_GROUPS || candidates.is_empty() {
             return Err(ControllerError::LimitReached);
         }
         let (id, founding_node) = match selector {
@@ -580,16 +631,19 @@ impl Controller {
                 (GroupId(highest + 1), Some(founding_node))
             }
         };
-        let replica_count =
-            |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
+        let replica_count = |machine| {
+            self.groups.values().filter(|group| group.machines.contains(&machine)).count()
+        };
         let count = replicas.max(1) as usize;
-        let undrained: Vec<NodeId> = machines
+        let undrained: Vec<NodeId> = candidates
             .iter()
             .copied()
-            .filter(|it| !latest_config.topology.is_marked_for_drain(*it))
+            .filter(|node| !latest_config.topology.is_marked_for_drain(*node))
             .collect();
-        let machines = if undrained.len() < count { machines } else { &undrained };
-        let machines = zones.place_replicas(count, machines, founding_node, &replica_count).into();
+        // Drained nodes are used only if there are too few others.
+        let candidates = if undrained.len() < count { candidates } else { &undrained };
+        let machines =
+            failure_domains.place_replicas(count, candidates, founding_node, &replica_count).into();
         let group = ReplicaGroup { id, capacity, machines, founding_node };
         self.groups.insert(id, group.clone());
         Ok(group)

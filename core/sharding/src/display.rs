@@ -1,4 +1,9 @@
-//! Formats the shared messages, timers and trace events. Shards are written `s1` and groups `g1`.
+//! Formats the messages, timers and trace events of this crate for the timeline. Each lab's own
+//! `display` module delegates to these functions.
+//!
+//! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
+//! if they involve no message. Shards are written `s1` and groups `g1`. The [crate
+//! documentation](crate) defines the terms.
 
 use crate::app::ApplyResult;
 use crate::cause::{LoadStats, MoveCause, SplitCause};
@@ -38,10 +43,11 @@ pub fn message<S: Service>(message: &ShardingMessage<S>, nodes: &NodeTable) -> S
                     groups.push(name);
                 }
             }
-            match groups.is_empty() {
+            if groups.is_empty() {
                 // An envelope without group messages is a liveness heartbeat between servers.
-                true => String::from("heartbeat"),
-                false => format!("{kind}: {}", groups.join(" ")),
+                String::from("heartbeat")
+            } else {
+                format!("{kind}: {}", groups.join(" "))
             }
         }
         ShardingMessage::Redirect { group: id, leader } => match leader {
@@ -130,16 +136,10 @@ pub fn event<S: Service>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDe
             format!("deletes its replica of {}", group_name(*id)),
         ),
         ShardingEvent::Applied { group: id, result, .. } => {
-            describe_applied_entry(*id, result, nodes)
+            return describe_applied_entry(*id, result, nodes);
         }
     };
-    let rejected_command = match event {
-        ShardingEvent::Applied { result: ApplyResult::Rejected(command, _), .. } => {
-            Some(controller_command(command))
-        }
-        _ => None,
-    };
-    EventDescription { lane, kind, text, marker_label: None, rejected_command }
+    EventDescription::new(lane, kind, text)
 }
 
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.
@@ -154,7 +154,7 @@ pub fn trigger<S: Service>(
         ShardingEvent::Applied { result, .. } => match result {
             ApplyResult::Configured(_) => "configured",
             ApplyResult::Adopted(transition) => {
-                split_or_merge(transition).map_or("adopted", |(keyword, _)| keyword)
+                split_or_merge(transition).map_or("adopted", |description| description.kind)
             }
             ApplyResult::Installed(..) => "shard-installed",
             ApplyResult::Released { .. } => "shard-deleted",
@@ -184,14 +184,13 @@ pub fn marker<S: Service>(event: &ShardingEvent<S>) -> TimelineMarker {
     }
 }
 
-/// The timeline lane, event kind and text for an applied log entry.
 fn describe_applied_entry<S: Service>(
     id: GroupId,
     result: &ApplyResult<S>,
     nodes: &NodeTable,
-) -> (TimelineLane, &'static str, String) {
-    match result {
-        ApplyResult::Service(output) => S::describe_output(id, output),
+) -> EventDescription {
+    let (lane, kind, text) = match result {
+        ApplyResult::Service(output) => return S::describe_output(id, output),
         ApplyResult::NoOp => {
             (TimelineLane::Network, "applied", format!("{}: no-op", group_name(id)))
         }
@@ -209,15 +208,17 @@ fn describe_applied_entry<S: Service>(
                 }
                 _ => cause.message(),
             };
-            let text = format!("rejects \"{}\": {cause}", controller_command(command));
-            (TimelineLane::Protocol, "refused", text)
+            let command = controller_command(command);
+            let text = format!("rejects \"{command}\": {cause}");
+            let description = EventDescription::new(TimelineLane::Protocol, "refused", text);
+            return EventDescription { rejected_command: Some(command), ..description };
         }
         ApplyResult::Bootstrapped(_) => {
             (TimelineLane::Protocol, "bootstrapped", format!("{} is bootstrapped", group_name(id)))
         }
         ApplyResult::Adopted(transition) => match split_or_merge(transition) {
-            Some((keyword, text)) => {
-                (TimelineLane::Protocol, keyword, format!("{}: {text}", group_name(id)))
+            Some(EventDescription { lane, kind, text, .. }) => {
+                (lane, kind, format!("{}: {text}", group_name(id)))
             }
             None => (TimelineLane::Protocol, "adopted", format_adoption(id, transition)),
         },
@@ -260,7 +261,8 @@ fn describe_applied_entry<S: Service>(
             "shard-deleted",
             format!("{} deletes s{}", group_name(id), outgoing.shard.0),
         ),
-    }
+    };
+    EventDescription::new(lane, kind, text)
 }
 
 #[must_use]
@@ -268,12 +270,13 @@ pub fn group_name(id: GroupId) -> String {
     if id == CONTROLLER { String::from("the controller") } else { format!("g{}", id.0) }
 }
 
+/// Describes the change that produced `config`.
 #[must_use]
 pub fn config_change(config: &Configuration, nodes: &NodeTable) -> String {
     match config.reason {
         ConfigChange::Split { left: old, right: new, cause } => {
-            let bounds = config.regions.as_ref().and_then(|it| it.bounds(new));
-            let at_key = bounds.map_or_else(String::new, |(key, _)| format!(" at {key}"));
+            let bounds = config.regions.as_ref().and_then(|table| table.bounds(new));
+            let at_key = bounds.map_or_else(String::new, |range| format!(" at {}", range.start));
             format!("split s{}{at_key}, creating s{}{}", old.0, new.0, split_cause(cause))
         }
         ConfigChange::Merge { left, absorbed } => format!("merge s{} into s{}", absorbed.0, left.0),
@@ -281,8 +284,7 @@ pub fn config_change(config: &Configuration, nodes: &NodeTable) -> String {
             format!("move s{} to {}: {}", shard.0, group_name(to), format_load(&stats))
         }
         ConfigChange::BalanceSize { shard, to, group_bytes: sizes } => {
-            let [source_size, target_size] =
-                sizes.map(|it| shardlab_base::number::Number::bytes(it).format());
+            let [source_size, target_size] = sizes.map(|bytes| Number::bytes(bytes).format());
             format!(
                 "move s{} to {} ({target_size}) from a group with {source_size}",
                 shard.0,
@@ -423,19 +425,19 @@ fn format_adoption(id: GroupId, transition: &ConfigTransition) -> String {
     text
 }
 
-/// The event kind and text, if the transition splits or merges one of the group's regions.
-fn split_or_merge(transition: &ConfigTransition) -> Option<(&'static str, String)> {
+/// Describes the transition if it splits or merges one of the group's own regions.
+fn split_or_merge(transition: &ConfigTransition) -> Option<EventDescription> {
     // `started` and `stopped` list the shards that this group starts and stops serving.
-    match transition.configuration.reason {
-        ConfigChange::Split { left: old, right: new, .. } if transition.started.contains(&new) => {
-            Some(("region-split", format!("s{} splits into s{} and s{}", old.0, old.0, new.0)))
+    let (kind, text) = match transition.configuration.reason {
+        ConfigChange::Split { left, right, .. } if transition.started.contains(&right) => {
+            ("region-split", format!("s{} splits into s{} and s{}", left.0, left.0, right.0))
         }
-        ConfigChange::Merge { left, absorbed } if transition.stopped.contains(&absorbed) => Some((
-            "region-merged",
-            format!("s{} and s{} merge into s{}", left.0, absorbed.0, left.0),
-        )),
-        _ => None,
-    }
+        ConfigChange::Merge { left, absorbed } if transition.stopped.contains(&absorbed) => {
+            ("region-merged", format!("s{} and s{} merge into s{}", left.0, absorbed.0, left.0))
+        }
+        _ => return None,
+    };
+    Some(EventDescription::new(TimelineLane::Protocol, kind, text))
 }
 
 #[must_use]

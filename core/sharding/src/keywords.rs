@@ -1,9 +1,11 @@
-//! Scenario keywords of every lab that is built on this crate.
+//! The scenario keywords that all labs built on this crate share, each with its help text. A lab
+//! adds them to its own lists, from which the parser and the language reference are built.
 
 use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
+/// The keyword, help text and example of each command that the `admin` module parses.
 pub const COMMANDS: &[CommandDoc] = &[
     // Shards sent to the same group later wait too: the group adopts configurations in order, and
     // cannot move on to the next one while it awaits the paused shard.

@@ -1,4 +1,6 @@
-//! The messages, timers and trace events that an embedding machine wraps in its own.
+//! The messages, timers and trace events of a sharded server. A lab wraps each of the three types
+//! in its own enum, next to those of its client protocol. The [crate documentation](crate) defines
+//! epochs, chunks and cursors.
 
 use crate::app::{ApplyResult, ShardsApp};
 use crate::chunk::MigrationChunk;
@@ -13,12 +15,17 @@ use shardlab_base::{MessageClass, NodeId};
 use shardlab_raft::host::{self, Envelope, EnvelopeSummary, GroupId};
 use shardlab_raft::{Index, Role, Term};
 
-/// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
+/// A message between servers, or between a client and the controller.
+///
+/// The messages of a migration identify it by `shard` and `epoch`, and their `group` is the
+/// recipient.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 #[repr(u32)]
 pub enum ShardingMessage<S: Service> {
+    /// The Raft messages of all groups that two nodes share, in one batch.
     Raft(Rc<Envelope<ShardsApp<S>>>),
+    /// Polls a controller, which replies with `Configurations`.
     GetConfigurations {
         /// Latest epoch known to the sender.
         after: u32,
@@ -31,6 +38,7 @@ pub enum ShardingMessage<S: Service> {
         command: Rc<ControllerCommand>,
     },
     Configurations(Rc<[Rc<Configuration>]>),
+    /// Source to target: the next part of a shard.
     Chunk(Rc<MigrationChunk<S>>),
     /// Target to source: the committed copy cursor.
     ChunkAck {
@@ -47,7 +55,7 @@ pub enum ShardingMessage<S: Service> {
         shard: ShardId,
         epoch: u32,
     },
-    /// Source to target.
+    /// Source to target: an operator has cancelled the migration.
     AbortMigration {
         group: GroupId,
         shard: ShardId,
@@ -59,7 +67,7 @@ pub enum ShardingMessage<S: Service> {
         shard: ShardId,
         epoch: u32,
     },
-    /// Leader hint between servers.
+    /// Reply from a server that does not lead `group`, with the leader that it knows of.
     Redirect {
         group: GroupId,
         leader: Option<NodeId>,
@@ -93,6 +101,7 @@ tagged!(ShardingMessage<S> where S: Service {
     13 RaftSummary(payload),
 });
 
+/// The simulated overhead of every message.
 pub const HEADER_BYTES: u64 = 40;
 
 impl<S: Service> ShardingMessage<S> {
@@ -110,7 +119,7 @@ impl<S: Service> ShardingMessage<S> {
             Self::Raft(envelope) => envelope.bytes(),
             Self::RaftSummary(_) => 0,
             Self::Configurations(list) => {
-                HEADER_BYTES + list.iter().map(|it| it.bytes()).sum::<u64>()
+                HEADER_BYTES + list.iter().map(|config| config.bytes()).sum::<u64>()
             }
             Self::Chunk(chunk) => HEADER_BYTES + 16 + chunk.bytes(),
             Self::ChunkAck { .. } => HEADER_BYTES + 32,
@@ -136,6 +145,7 @@ impl<S: Service> ShardingMessage<S> {
         }
     }
 
+    /// A short label, by which the page groups and filters messages.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -177,6 +187,7 @@ impl<S: Service> ShardingMessage<S> {
     }
 }
 
+/// A timer that a server has set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ShardingTimer {
     Raft(host::Timer),
@@ -195,6 +206,7 @@ tagged!(ShardingTimer {
     3 Throttle,
 });
 
+/// An event that a server records in the trace, for the timeline, the metrics and the checkers.
 #[derive(Clone, Debug)]
 pub enum ShardingEvent<S: Service> {
     RoleChanged {
@@ -202,6 +214,7 @@ pub enum ShardingEvent<S: Service> {
         role: Role,
         term: Term,
     },
+    /// A replica applied the log entry at `index`.
     Applied {
         group: GroupId,
         index: Index,
@@ -209,6 +222,7 @@ pub enum ShardingEvent<S: Service> {
     },
     /// The source sent the first chunk of a migration.
     MigrationStarted(Rc<MigrationChunk<S>>),
+    /// The node deleted its replica of a group that has moved elsewhere.
     ReplicaRemoved(GroupId),
 }
 

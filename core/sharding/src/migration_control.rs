@@ -1,18 +1,19 @@
-//! Pause, cancellation and throttling state of migrations.
+//! Tracks which migrations an operator has paused or cancelled, and their rate limit.
 //!
-//! These commands are published as cluster configurations, numbered by epoch, so even a node that
-//! was down learns them. They take effect once known, whether or not the node's Raft group has
-//! switched to that configuration.
+//! The controller publishes each such command as a configuration, so even a node that was down
+//! learns of it. A server applies it here as soon as it knows of it. Waiting until the group adopts
+//! that configuration would be too late, because adoption waits for the very migration that the
+//! command is meant to affect.
 
-use super::configuration::{ConfigChange, Configuration, ShardId};
-use alloc::collections::BTreeMap;
+use super::configuration::{ConfigChange, Configuration, MigrationId, ShardId};
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 
+/// The operator's instructions that result from the configurations seen so far.
 #[derive(Clone, Debug, Default)]
 pub struct MigrationControl {
-    paused: BTreeMap<ShardId, ()>,
-    /// Cancellation requests, keyed by shard and the epoch at which its migration began.
-    cancel_requests: BTreeMap<(ShardId, u32), ()>,
+    paused: BTreeSet<ShardId>,
+    cancel_requests: BTreeSet<MigrationId>,
     /// Bytes per second.
     pub rate_limit: Option<u64>,
 }
@@ -29,29 +30,35 @@ impl MigrationControl {
     /// last ownership change before `next`, which identifies the migration to cancel.
     pub fn apply(&mut self, next: &Configuration, move_epoch: impl FnOnce(ShardId) -> Option<u32>) {
         match next.reason {
-            ConfigChange::Pause(shard) => drop(self.paused.insert(shard, ())),
-            ConfigChange::Resume(shard) => drop(self.paused.remove(&shard)),
+            ConfigChange::Pause(shard) => {
+                self.paused.insert(shard);
+            }
+            ConfigChange::Resume(shard) => {
+                self.paused.remove(&shard);
+            }
             ConfigChange::Throttle(limit) => self.rate_limit = limit,
             ConfigChange::Cancel(shard, _) => {
                 if let Some(epoch) = move_epoch(shard) {
-                    self.cancel_requests.insert((shard, epoch), ());
+                    self.cancel_requests.insert(MigrationId { shard, epoch });
                 }
                 self.paused.remove(&shard);
             }
             // Nobody can resume an absorbed shard, so a pause would block its migration forever.
-            ConfigChange::Merge { absorbed, .. } => drop(self.paused.remove(&absorbed)),
+            ConfigChange::Merge { absorbed, .. } => {
+                self.paused.remove(&absorbed);
+            }
             _ => {}
         }
     }
 
     #[must_use]
     pub fn is_paused(&self, shard: ShardId) -> bool {
-        self.paused.contains_key(&shard)
+        self.paused.contains(&shard)
     }
 
     #[must_use]
     pub fn is_cancel_requested(&self, shard: ShardId, epoch: u32) -> bool {
-        self.cancel_requests.contains_key(&(shard, epoch))
+        self.cancel_requests.contains(&MigrationId { shard, epoch })
     }
 }
 

@@ -1,9 +1,16 @@
-//! Routing hints for shards whose groups lag behind the latest configuration.
+//! Helps a client find a shard whose groups lag behind the latest configuration.
 //!
-//! An epoch is the number of a configuration, which assigns shards to Raft groups. A previous owner
-//! may keep serving a shard while copying it (pre-copy) or while an earlier migration finishes. A
-//! group that rejects a request therefore names the likely *holder*, the group that has the shard's
-//! data now. The client sends its requests there until that group rejects one too.
+//! The configuration names a shard's owner, but a previous owner keeps serving the shard while it
+//! copies it, or while an earlier migration finishes. A group that rejects a request therefore
+//! names the likely *holder*, the group that has the data now. The client sends its requests there
+//! until that group rejects one too.
+//!
+//! For example, epoch 4 moves a shard from g1 to g2. During the copy, g2 rejects requests and names
+//! g1. Once g1 has stopped serving, it names g2, and the two hints form a cycle. The client breaks
+//! it by comparing epochs: g1 has rejected a request in epoch 4, the epoch in which it hands the
+//! shard off, so g2's hint is out of date.
+//!
+//! The [crate documentation](crate) defines epochs and owners.
 
 use super::configuration::{ReplicaGroup, ShardId};
 use alloc::collections::BTreeMap;
@@ -12,14 +19,30 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_raft::host::GroupId;
 
+/// The part of a rejection that tells the client where to try next.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoutingHint {
     /// The group that rejected the request.
     pub group: GroupId,
     pub shard: ShardId,
-    /// The group that probably has the shard's data now, and the first epoch at which that group
-    /// may hand the shard off.
-    pub holder: Option<(ReplicaGroup, u32)>,
+    /// `None` if the group knows of no other group to try.
+    pub holder: Option<Holder>,
+}
+
+/// The group that probably has a shard's data now.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Holder {
+    pub group: ReplicaGroup,
+    /// The first epoch whose adoption could make the group hand the shard off.
+    pub handoff_epoch: u32,
+}
+
+/// A group's answer to a request for a shard that it does not serve.
+#[derive(Clone, Debug)]
+pub struct Rejection {
+    /// The epoch that the rejecting group has adopted.
+    pub epoch: u32,
+    pub hint: Rc<RoutingHint>,
 }
 
 /// Excluded from the trace hash: the hint follows from the request and epoch, which are hashed.
@@ -27,34 +50,35 @@ impl Hash for RoutingHint {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// Latest epoch and hint from each group that rejected an operation.
+/// The latest rejection from each group that an operation has tried.
 #[derive(Clone, Debug, Default)]
-pub struct Rejections(BTreeMap<GroupId, (u32, Rc<RoutingHint>)>);
+pub struct Rejections(BTreeMap<GroupId, Rejection>);
 
 impl Rejections {
-    /// Records a rejection by a group that has reached `epoch`. Returns the group to try next, or
-    /// `None` for the owner in the client's configuration, whose number is `client_epoch`. A holder
-    /// that has itself rejected at or after its handoff epoch is skipped in favour of its own hint.
+    /// Records a rejection and returns the group to try next. `None` stands for the owner in the
+    /// client's own configuration, whose epoch is `client_epoch`.
     pub fn next_target(
         &mut self,
-        epoch: u32,
-        hint: Rc<RoutingHint>,
+        rejection: Rejection,
         client_epoch: u32,
     ) -> Option<&ReplicaGroup> {
-        let mut group = hint.group;
-        self.0.insert(group, (epoch, hint));
+        let mut group = rejection.hint.group;
+        self.0.insert(group, rejection);
+        // Follow the chain of hints. The bound on its length ends a cycle.
         for _ in 0..self.0.len() {
-            let (_, hint) = self.0.get(&group)?;
-            let (holder, handoff_epoch) = hint.holder.as_ref()?;
+            let holder = self.0.get(&group)?.hint.holder.as_ref()?;
             // A holder that keeps the shard beyond the client's epoch is no previous owner, so the
             // client's configuration is followed.
-            if *handoff_epoch > client_epoch {
+            if holder.handoff_epoch > client_epoch {
                 return None;
             }
-            if self.0.get(&holder.id).is_none_or(|(epoch, _)| epoch < handoff_epoch) {
-                return Some(holder);
+            let holder_rejection = self.0.get(&holder.group.id);
+            let may_still_serve =
+                holder_rejection.is_none_or(|rejection| rejection.epoch < holder.handoff_epoch);
+            if may_still_serve {
+                return Some(&holder.group);
             }
-            group = holder.id;
+            group = holder.group.id;
         }
         None
     }
@@ -75,9 +99,9 @@ mod tests {
                 machines: Rc::default(),
                 founding_node: None,
             };
-            let (group, holder) = (GroupId(group), Some((holder, handoff_epoch)));
+            let (group, holder) = (GroupId(group), Some(Holder { group: holder, handoff_epoch }));
             let hint = Rc::new(RoutingHint { group, shard: ShardId(0), holder });
-            next = history.next_target(epoch, hint, 4).map(|it| it.id.0);
+            next = history.next_target(Rejection { epoch, hint }, 4).map(|target| target.id.0);
         }
         next
     }

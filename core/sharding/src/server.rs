@@ -1,13 +1,14 @@
-//! A server: hosts replicas of many groups and performs their leaders' duties.
+//! A server: one node that hosts replicas of many Raft groups and does their leaders' work.
 //!
-//! Leaders adopt configurations, send outgoing shards and propose incoming chunks. All commands are
-//! idempotent and retried.
+//! A leader may be replaced at any point of a migration, so it keeps no plan that could be lost. It
+//! *reconciles* instead: it compares its group's replicated state with the configurations that it
+//! has polled, and proposes or sends whatever is missing. All of that is idempotent, and is retried
+//! on a timer. For example, a new leader that finds a frozen shard in its store simply starts
+//! sending it.
 //!
-//! A *configuration* assigns shards to Raft groups. The *controller* group numbers them by *epoch*,
-//! and servers poll it. To *reconcile* a group is to do whatever leader duties are outstanding. The
-//! *host* runs all of this server's Raft replicas. A `(ShardId, u32)` key identifies a migration by
-//! shard and epoch. It moves the shard in *chunks* from a source group to a target group, which
-//! takes over at the *cutover*. A [`Handler`] adds the client protocol.
+//! This file holds the state and the event loop, which passes Raft's inputs to the host and reacts
+//! to the entries that it applies. The submodules hold the duties, and a [`Handler`] adds the
+//! client protocol. The [crate documentation](crate) defines the terms.
 //!
 //! **One write per step.** A step handles one input and may issue one disk write. Any input to the
 //! host may use up that write, so a leader's own proposals are queued as tasks for later steps.
@@ -25,8 +26,8 @@ mod target;
 use crate::app::{ApplyResult, ShardCommand, ShardsApp};
 use crate::build::ServerConfig;
 use crate::chunk::MigrationChunk;
-use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
-use crate::controller::ControllerCommand;
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, MigrationId, ShardId};
+use crate::controller::IssuedCommand;
 use crate::message::{ShardingEvent, ShardingMessage, ShardingTimer};
 use crate::migration_control::MigrationControl;
 use crate::service::Service;
@@ -43,14 +44,30 @@ use shardlab_raft::{self as raft, EntryId, Role, Term};
 pub use handler::{Cutover, Handler, ProposalError};
 pub use replica::pending_membership;
 
+/// The context of the lab's machine, through which a server emits its effects.
 pub type ServerContext<'a, H> = Context<'a, <H as Handler>::Machine>;
 
-/// A chunk and its sender.
-type ReceivedChunk<S> = (NodeId, Rc<MigrationChunk<S>>);
+/// The ID of every request to the host except reads. The host answers these within the step, so
+/// they need no IDs of their own.
+const IMMEDIATE_REQUEST: RequestId = RequestId(0);
 
+/// A chunk whose sender is acknowledged once the chunk has been applied.
+#[derive(Clone, Debug)]
+struct ReceivedChunk<S: Service> {
+    sender: NodeId,
+    chunk: Rc<MigrationChunk<S>>,
+}
+
+/// The handler's proposal that the host is answering in the current step.
+struct CurrentProposal<T> {
+    group: GroupId,
+    token: T,
+}
+
+/// Work that needs a step of its own, because it may write to disk. `T` is the handler's token.
 #[derive(Clone, Debug)]
 enum Task<S: Service, T> {
-    /// `digest` is the command's key in `Server::proposed`.
+    /// One of the server's own commands. `digest` is its key in `Server::proposed`.
     Propose {
         group: GroupId,
         digest: u64,
@@ -64,11 +81,13 @@ enum Task<S: Service, T> {
         command: S::Command,
         token: T,
     },
+    /// A linearizable read, which may rely on the leader's lease if `lease` is set.
     Read {
         group: GroupId,
         lease: bool,
         token: T,
     },
+    /// A call of `Handler::on_deferred`.
     Deferred(GroupId, T),
 }
 
@@ -76,11 +95,13 @@ enum Task<S: Service, T> {
 /// proposal is settled once that entry is applied. It is `None` while the proposal is queued.
 #[derive(Clone, Copy, Debug)]
 struct Proposal {
-    at: Time,
+    proposed_at: Time,
     group: GroupId,
     entry_id: Option<EntryId>,
 }
 
+/// The volatile state of a node. After a crash, it is rebuilt from the Raft logs and by polling the
+/// controller.
 #[derive(Clone, Debug)]
 pub struct Server<S: Service, H: Handler<Service = S>> {
     pub handler: H,
@@ -90,9 +111,11 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     configurations: Vec<Rc<Configuration>>,
     /// Index of the controller being polled, modulo the number of controllers.
     polled_controller: usize,
+    /// False while the latest poll has no reply, in which case the next one tries another
+    /// controller.
     poll_answered: bool,
-    /// Controller commands that are not yet executed, with their IDs.
-    pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
+    /// Controller commands that are not yet executed.
+    pending_commands: Vec<IssuedCommand>,
     /// A random ID for the replacement of a wiped disk; `None` on the original disk.
     disk_id: Option<u64>,
     /// When the controller was last told of `disk_id`.
@@ -102,7 +125,7 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// Client requests that are in a Raft log but not yet applied.
     in_flight: Vec<requests::InFlightRequest<H::Token>>,
     reads: Vec<requests::PendingRead<H::Token>>,
-    /// Never 0, which is the ID of all other requests to the host.
+    /// Never 0, which is `IMMEDIATE_REQUEST`.
     next_read_id: u32,
     tasks: VecDeque<Task<S, H::Token>>,
     /// Keyed by a hash of the group and command, to suppress duplicate proposals.
@@ -111,14 +134,14 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     leaders: BTreeMap<GroupId, NodeId>,
     /// When the controller was last told that each joining group is ready for shards.
     ready_announced_at: BTreeMap<GroupId, Time>,
-    /// Outgoing migrations by shard and epoch.
-    transfers: BTreeMap<(ShardId, u32), source::Transfer<S>>,
+    /// The progress of the migrations that this node is sending.
+    transfers: BTreeMap<MigrationId, source::Transfer<S>>,
     /// Received but unapplied chunks.
-    pending_chunks: BTreeMap<(ShardId, u32), ReceivedChunk<S>>,
+    pending_chunks: BTreeMap<MigrationId, ReceivedChunk<S>>,
     /// Requests to pause or cancel migrations, and their rate limit.
     migration_control: MigrationControl,
     /// When each migration's target was last asked to abort it.
-    abort_sent_at: BTreeMap<(ShardId, u32), Time>,
+    abort_sent_at: BTreeMap<MigrationId, Time>,
     /// The migration rate limit forbids sending until this time.
     throttled_until: Time,
     /// Whether the next poll must reconcile, to retry unfinished duties. Set if a locally led group
@@ -130,6 +153,7 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     reconcile_buffer: VecDeque<GroupId>,
 }
 
+/// How long a server waits before it repeats an unanswered message or proposal.
 pub const RETRY_INTERVAL: Duration = Duration::millis(250);
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
@@ -144,7 +168,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx.set_timer(ShardingTimer::Poll.into(), jitter);
         let mut effects = Vec::new();
         let seed = ctx.rng.next_u64();
-        // A proposal must be answered within its step, so the host may not linger.
+        // A proposal must be answered within its step, so the host may not hold it back for
+        // batching.
         let host_config =
             Rc::new(host::Config { seed, linger: Duration::ZERO, ..config.host.clone() });
         let host = {
@@ -189,15 +214,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         server
     }
 
+    /// Starts an election in each initial group whose first replica is on this node.
     fn campaign_in_initial_groups(&mut self, self_id: NodeId) {
+        let layout = &self.config.layout;
         let data_groups =
-            self.config.layout.initial_config.groups.iter().map(|it| (it.id, &it.machines));
-        for (group, nodes) in
-            [(CONTROLLER, &self.config.layout.controllers)].into_iter().chain(data_groups)
-        {
+            layout.initial_config.groups.iter().map(|group| (group.id, &group.machines));
+        for (group, nodes) in [(CONTROLLER, &layout.controllers)].into_iter().chain(data_groups) {
             if nodes.first() == Some(&self_id) {
-                self.tasks
-                    .push_back(Task::Host(host::Request::Group(group, RaftRequest::Campaign)));
+                let campaign = host::Request::Group(group, RaftRequest::Campaign);
+                self.tasks.push_back(Task::Host(campaign));
             }
         }
     }
@@ -280,14 +305,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// This server's replica of `group`, if it is the leader.
     pub fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp<S>>> {
-        self.host.replica(group).filter(|it| it.node().role() == Role::Leader)
+        self.host.replica(group).filter(|replica| replica.node().role() == Role::Leader)
     }
 
-    /// Call at most once per step. If `input` proposes a client's request, `client` identifies it.
+    /// Passes an input to the Raft host. Call at most once per step.
     fn step_host(
         &mut self,
         input: Input<Host<ShardsApp<S>>>,
-        client: Option<(GroupId, H::Token)>,
+        proposal: Option<CurrentProposal<H::Token>>,
         ctx: &mut ServerContext<'_, H>,
     ) {
         let mut effects = core::mem::take(&mut self.effect_buffer);
@@ -296,7 +321,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
             self.host.step(input, &mut host_ctx);
         }
-        self.process_effects(effects, client, ctx);
+        self.process_effects(effects, proposal, ctx);
     }
 
     /// Responds to applied entries before emitting the host's effects: committed results need not
@@ -304,14 +329,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     fn process_effects(
         &mut self,
         mut effects: Vec<Effect<Host<ShardsApp<S>>>>,
-        mut client: Option<(GroupId, H::Token)>,
+        mut proposal: Option<CurrentProposal<H::Token>>,
         ctx: &mut ServerContext<'_, H>,
     ) {
         let mut to_reconcile = core::mem::take(&mut self.reconcile_buffer);
+        // Handle the host's replies and changes of role.
         for effect in &effects {
             match effect {
-                Effect::Reply { id: RequestId(0), reply } => {
-                    if let Some((group, token)) = client.take() {
+                Effect::Reply { id, reply } if *id == IMMEDIATE_REQUEST => {
+                    if let Some(CurrentProposal { group, token }) = proposal.take() {
                         self.on_proposal_reply(group, token, reply, ctx);
                     }
                 }
@@ -328,29 +354,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 _ => {}
             }
         }
+        // Handle the newly applied entries. Each may give its group's leader new duties.
         while let Some((group, entry_id, result)) = self.host.take_applied() {
             if self.local_leader(group).is_some() && !to_reconcile.contains(&group) {
                 to_reconcile.push_back(group);
             }
-            let token = self.take_token(group, entry_id);
-            let is_traced = match result {
-                ApplyResult::NoOp => false,
-                ApplyResult::Service(_) => {
-                    H::TRACES_FOLLOWER_OUTPUTS
-                        || token.is_some()
-                        || self.local_leader(group).is_some()
-                }
-                _ => true,
-            };
-            H::on_applied(self, group, entry_id, &result, token, ctx);
-            self.on_migration_entry_applied(&result, ctx);
-            if is_traced {
-                ctx.trace(H::wrap_event(ShardingEvent::Applied {
-                    group,
-                    index: entry_id.index,
-                    result,
-                }));
-            }
+            self.on_entry_applied(group, entry_id, result, ctx);
         }
         self.fail_superseded(ctx);
         self.complete_reads(ctx);
@@ -365,7 +374,31 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.effect_buffer = effects;
     }
 
-    /// Batches consecutive proposals for the same group.
+    /// Informs the handler and the migration protocol of an applied entry, and traces it.
+    fn on_entry_applied(
+        &mut self,
+        group: GroupId,
+        entry_id: EntryId,
+        result: ApplyResult<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let token = self.take_token(group, entry_id);
+        let is_traced = match result {
+            ApplyResult::NoOp => false,
+            ApplyResult::Service(_) => {
+                H::TRACES_FOLLOWER_OUTPUTS || token.is_some() || self.local_leader(group).is_some()
+            }
+            _ => true,
+        };
+        H::on_applied(self, group, entry_id, &result, token, ctx);
+        self.on_migration_entry_applied(&result, ctx);
+        if is_traced {
+            let index = entry_id.index;
+            ctx.trace(H::wrap_event(ShardingEvent::Applied { group, index, result }));
+        }
+    }
+
+    /// Runs the oldest task. Consecutive proposals for the same group share one disk write.
     #[cold]
     fn run_next_task(&mut self, ctx: &mut ServerContext<'_, H>) {
         let request = match self.tasks.pop_front() {
@@ -395,8 +428,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                     commands.push(command);
                 }
                 let request = host::Request::Group(group, RaftRequest::Propose(commands));
-                self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
-                let entry_id = self.local_leader(group).map(|it| it.node().log().last());
+                self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, None, ctx);
+                // Note where the batch ends, to avoid proposing it again while it is unapplied.
+                let entry_id = self.local_leader(group).map(|leader| leader.node().log().last());
                 for digest in digests {
                     if let Some(proposed) = self.proposed.get_mut(&digest) {
                         proposed.entry_id = entry_id;
@@ -405,7 +439,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 return;
             }
         };
-        self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
+        self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, None, ctx);
     }
 
     #[cold]
@@ -423,16 +457,16 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             ShardingMessage::Controller { id, command } => self.accept_command(id, command, ctx),
             ShardingMessage::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
             ShardingMessage::ChunkAck { shard, epoch, cursor, target_ready, .. } => {
-                self.on_chunk_ack((shard, epoch), (*cursor, target_ready), ctx);
+                self.on_chunk_ack(MigrationId { shard, epoch }, *cursor, target_ready, ctx);
             }
             ShardingMessage::AbortMigration { group, shard, epoch } => {
-                self.on_abort(from, group, (shard, epoch), ctx);
+                self.on_abort(from, group, MigrationId { shard, epoch }, ctx);
             }
             ShardingMessage::MigrationAborted { group, shard, epoch } => {
-                self.on_aborted(from, group, (shard, epoch), ctx);
+                self.on_aborted(from, group, MigrationId { shard, epoch }, ctx);
             }
             ShardingMessage::MigrationComplete { group, shard, epoch } => {
-                self.on_migration_complete(group, (shard, epoch), ctx);
+                self.on_migration_complete(group, MigrationId { shard, epoch }, ctx);
             }
             ShardingMessage::Redirect { group, leader } => self.on_redirect(group, leader, ctx),
             ShardingMessage::TransferLeader(group, to) => {
@@ -455,9 +489,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) {
         let Some(replica) = self.host.replica(CONTROLLER) else { return };
         let newer = replica.state().controller.configs_after(after_epoch);
-        let newer = match latest_only {
-            true => &newer[newer.len().saturating_sub(1)..],
-            false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],
+        let newer = if latest_only {
+            &newer[newer.len().saturating_sub(1)..]
+        } else {
+            &newer[..newer.len().min(CONFIG_BATCH_SIZE)]
         };
         ctx.send(to, ShardingMessage::Configurations(newer.into()).into());
     }

@@ -1,4 +1,9 @@
-//! The interface between a replicated group and the data that its shards hold.
+//! The interface between this crate and the data that a lab keeps in its shards.
+//!
+//! This crate replicates and moves shards without knowing what they hold. To move one, it calls
+//! `next_batch` at the source and `ingest` at the target until the copy `is_caught_up`. Once the
+//! source has stopped serving, it calls `handoff` there and `apply_handoff` at the target. The
+//! [crate documentation](crate) defines cursors, rounds and handoffs.
 
 use crate::app::{ApplyResult, ReplicaState};
 use crate::chunk::MigrationChunk;
@@ -11,15 +16,12 @@ use core::hash::Hash;
 use core::ops::ControlFlow;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use shardlab_base::description::TimelineLane;
+use shardlab_base::description::EventDescription;
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 
 /// Defines a shard's contents, how they are copied, and the log commands that change them.
-/// Implemented by a unit type. All functions must be deterministic.
-///
-/// A shard is copied in *rounds*: the first sends everything, and each later one sends the changes
-/// since the previous one began.
+/// Implemented by a unit type. All functions must be deterministic, and all sizes are simulated.
 pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     type Shard: Clone + Debug + Default;
     /// The position of a copy; the default is its start. Valid on every replica of the source.
@@ -34,6 +36,7 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     /// `ServerConfig::initial_state` in data groups.
     type State: Clone + Debug + Default;
     type Command: Clone + Debug + PartialEq + Hash;
+    /// The result of a command, which the handler turns into a response.
     type Output: Clone + Debug + PartialEq + Hash;
 
     /// Applies a committed command and returns `ApplyResult::Service` or `ApplyResult::NoOp`.
@@ -59,6 +62,7 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
         max_bytes: u64,
     ) -> Option<(Self::Batch, Self::Cursor)>;
     fn completed_rounds(cursor: &Self::Cursor) -> u32;
+    /// Whether a copy that has reached `cursor` has everything in `shard`.
     fn is_caught_up(shard: &Self::Shard, cursor: &Self::Cursor) -> bool;
     /// Adds the next batch to a partial copy. A batch may also reset the copy.
     fn ingest(copy: &mut Self::Shard, batch: &Self::Batch, state: &Self::State);
@@ -84,11 +88,8 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     fn describe_batch(batch: &Self::Batch) -> String;
     /// Completes the phrase `copied up to`.
     fn describe_cursor(cursor: &Self::Cursor) -> String;
-    /// The timeline lane, event kind and text.
-    fn describe_output(
-        group: GroupId,
-        output: &Self::Output,
-    ) -> (TimelineLane, &'static str, String);
+    /// Describes an applied command for the timeline.
+    fn describe_output(group: GroupId, output: &Self::Output) -> EventDescription;
 
     /// The name by which a scenario's `when` statement refers to this output.
     fn output_trigger(_: &Self::Output) -> Option<&'static str> {

@@ -1,16 +1,17 @@
-//! The replicated state of a data group: a Raft group that stores shards.
+//! The replicated state of a data group: which shards it serves, sends and receives.
 //!
-//! A shard migrates from a source group to a target group. On adopting the configuration that moves
-//! it, the source freezes the shard and the target awaits it. The target installs the data in
-//! chunks through its log, starts serving and acknowledges; the source then deletes its copy.
+//! Two groups must never serve one shard at the same time, yet they share no log. They take turns
+//! instead. For example, when epoch 2 moves s0 from g1 to g2:
 //!
-//! A *configuration* assigns shards to groups and is numbered by *epoch*. A chunk's *handoff* is
-//! the state other than keys, such as locks, that the target needs to start serving. Some
-//! strategies begin to copy before the migration's epoch is adopted.
+//! 1. g1 adopts epoch 2. It freezes s0, so later writes in its log are refused.
+//! 2. g2 adopts epoch 2 and awaits s0, which it owns but may not serve yet.
+//! 3. g2 installs the chunks of s0 through its log. The chunk with the handoff, which g1 sends only
+//!    after freezing, makes g2 serve the shard. Other chunks may arrive before either adoption.
+//! 4. g2 acknowledges, and g1 deletes its copy.
 //!
 //! A group adopts the next configuration only when it has all data of the shards that it owns, so
-//! being past an epoch implies having received its shards. Outgoing shards are kept separately by
-//! shard and epoch and do not delay the next configuration.
+//! being past an epoch implies having received its shards. Frozen shards are kept separately and do
+//! not delay the next configuration. The [crate documentation](crate) defines the terms.
 //!
 //! **Invariant:** replicas apply the same commands and so agree on which shards are served.
 
@@ -18,9 +19,9 @@ mod cancel;
 
 use crate::bugs::ProtocolBugs;
 use crate::chunk::{InstalledShard, MigrationChunk};
-use crate::configuration::{ConfigChange, Configuration, ShardId};
+use crate::configuration::{ConfigChange, Configuration, MigrationId, ShardId, ShardMove};
 use crate::service::{SerializableService, Service};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -29,6 +30,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::host::GroupId;
 
+/// A shard that its source is sending to the group `to`, which owns it from `epoch` on.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct OutgoingShard<S: Service> {
@@ -37,6 +39,13 @@ pub struct OutgoingShard<S: Service> {
     pub from: GroupId,
     pub to: GroupId,
     pub data: Rc<S::Shard>,
+}
+
+impl<S: Service> OutgoingShard<S> {
+    #[must_use]
+    pub fn migration(&self) -> MigrationId {
+        MigrationId { shard: self.shard, epoch: self.epoch }
+    }
 }
 
 impl<S: Service> Hash for OutgoingShard<S> {
@@ -51,13 +60,21 @@ impl<S: Service> PartialEq for OutgoingShard<S> {
     }
 }
 
+/// The source's copy of a migrated shard, which it has just deleted.
+#[derive(Clone, Debug)]
+pub struct DeletedShard<S: Service> {
+    pub outgoing: Rc<OutgoingShard<S>>,
+    /// The source was still serving the shard, which only `bugs.keep_serving` allows.
+    pub was_serving: bool,
+}
+
+/// The initial state of a data group, which is the first command in its log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct GroupBootstrap<S: Service> {
     pub group: GroupId,
     pub initial_config: Rc<Configuration>,
     pub shards: Vec<(ShardId, Rc<S::Shard>)>,
-
     pub bugs: ProtocolBugs,
     pub state: S::State,
 }
@@ -78,6 +95,7 @@ impl<S: Service> PartialEq for GroupBootstrap<S> {
     }
 }
 
+/// Whether a group serves a shard, and whether it has all of its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardPhase {
     Serving,
@@ -88,7 +106,6 @@ pub enum ShardPhase {
     /// Served without being owned; only under `bugs.keep_serving`.
     ServingAfterHandoff,
 }
-// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 tagged!(ShardPhase {
     0 Serving,
@@ -103,6 +120,7 @@ impl ShardPhase {
     }
 }
 
+/// A shard that a group owns or serves. Its data is empty while the group awaits it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct LocalShard<S: Service> {
@@ -110,6 +128,7 @@ pub struct LocalShard<S: Service> {
     pub data: Rc<S::Shard>,
 }
 
+/// The effect of a chunk on the target.
 #[derive(Clone, Debug)]
 pub enum InstallResult<S: Service> {
     /// The chunk was added to the target's copy.
@@ -144,19 +163,24 @@ pub struct ConfigTransition {
     pub outgoing: Vec<(ShardId, GroupId)>,
 }
 
+/// The shards of one data group. Apart from caches, only log entries change it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(bound = "S: SerializableService")]
 pub struct GroupStore<S: Service> {
     id: GroupId,
     bugs: ProtocolBugs,
     pub state: S::State,
+    /// The latest adopted configuration; `None` before the group is bootstrapped.
     configuration: Option<Rc<Configuration>>,
     pub shards: BTreeMap<ShardId, LocalShard<S>>,
-    outgoing_shards: BTreeMap<(ShardId, u32), Rc<OutgoingShard<S>>>,
-    /// Partial copies. Like the other migration maps, keyed by shard and epoch.
-    pub incoming: BTreeMap<(ShardId, u32), IncomingShard<S>>,
-    aborted_incoming: BTreeMap<(ShardId, u32), ()>,
-    aborted_outgoing: BTreeMap<(ShardId, u32), ()>,
+    /// Frozen shards that their targets have not acknowledged yet.
+    outgoing_shards: BTreeMap<MigrationId, Rc<OutgoingShard<S>>>,
+    /// Partial copies of the shards that migrate to this group.
+    pub incoming: BTreeMap<MigrationId, IncomingShard<S>>,
+    /// Cancelled migrations whose shard this group has promised never to accept.
+    aborted_incoming: BTreeSet<MigrationId>,
+    /// Migrations from this group that were cancelled before it adopted their epoch.
+    aborted_outgoing: BTreeSet<MigrationId>,
 }
 
 impl<S: Service> GroupStore<S> {
@@ -185,11 +209,11 @@ impl<S: Service> GroupStore<S> {
     /// Zero before initialization.
     #[must_use]
     pub fn epoch(&self) -> u32 {
-        self.configuration.as_ref().map_or(0, |it| it.epoch)
+        self.configuration.as_ref().map_or(0, |config| config.epoch)
     }
 
     pub fn shards(&self) -> impl Iterator<Item = (ShardId, &LocalShard<S>)> {
-        self.shards.iter().map(|(shard, it)| (*shard, it))
+        self.shards.iter().map(|(shard, local)| (*shard, local))
     }
 
     #[must_use]
@@ -205,13 +229,13 @@ impl<S: Service> GroupStore<S> {
     /// The shard's data, if this group serves it.
     #[must_use]
     pub fn served_shard(&self, shard: ShardId) -> Option<&S::Shard> {
-        self.shard(shard).filter(|_| self.serves(shard)).map(|it| &*it.data)
+        self.shard(shard).filter(|_| self.serves(shard)).map(|local| &*local.data)
     }
 
     /// Clones the data first if a snapshot or checkpoint shares it.
     pub fn served_shard_mut(&mut self, shard: ShardId) -> Option<&mut S::Shard> {
         let is_served = self.serves(shard);
-        self.shards.get_mut(&shard).filter(|_| is_served).map(|it| Rc::make_mut(&mut it.data))
+        self.shards.get_mut(&shard).filter(|_| is_served).map(|local| Rc::make_mut(&mut local.data))
     }
 
     pub fn outgoing_shards(&self) -> impl Iterator<Item = &Rc<OutgoingShard<S>>> {
@@ -220,7 +244,7 @@ impl<S: Service> GroupStore<S> {
 
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
-        self.shards.get(&shard).is_some_and(|it| match it.phase {
+        self.shards.get(&shard).is_some_and(|local| match local.phase {
             ShardPhase::Serving | ShardPhase::ServingAfterHandoff | ShardPhase::Fetching(_) => true,
             ShardPhase::Awaited(_) => self.bugs.serve_early,
         })
@@ -232,37 +256,43 @@ impl<S: Service> GroupStore<S> {
 
     #[must_use]
     pub fn awaits(&self, shard: ShardId) -> bool {
-        self.shards.get(&shard).is_some_and(|it| matches!(it.phase, ShardPhase::Awaited(_)))
+        self.shards.get(&shard).is_some_and(|local| matches!(local.phase, ShardPhase::Awaited(_)))
     }
 
     /// True if no shard is incomplete, so the next configuration can be adopted.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        !self.shards.values().any(|it| it.phase.is_incomplete())
+        !self.shards.values().any(|local| local.phase.is_incomplete())
     }
 
+    /// The position that the copy of an incoming shard has reached.
     #[must_use]
     pub fn copy_cursor(&self, shard: ShardId, epoch: u32) -> S::Cursor {
-        self.incoming.get(&(shard, epoch)).map_or_else(S::Cursor::default, |it| it.cursor.clone())
+        self.incoming
+            .get(&MigrationId { shard, epoch })
+            .map_or_else(S::Cursor::default, |copy| copy.cursor.clone())
     }
 
     /// Whether the chunk continues the copy from the position (cursor) that it has reached.
     #[must_use]
     pub fn accepts(&self, chunk: &MigrationChunk<S>) -> bool {
-        match self.incoming.get(&(chunk.shard, chunk.epoch)) {
+        match self.incoming.get(&chunk.migration()) {
             Some(copy) => S::continues_copy(copy, chunk),
             None => chunk.start == S::Cursor::default(),
         }
     }
 
-    /// Returns `None` unless `next` is the next epoch and the store is settled.
-    /// The planted bug `SkipConfiguration` accepts any later epoch.
+    /// Switches to `next`: freezes the shards that the group loses, and awaits those that it gains.
+    ///
+    /// Returns `None` unless `next` is the next epoch and the store is settled. The planted bug
+    /// `skip_configuration` accepts any later epoch.
     #[cold]
     pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<ConfigTransition> {
         let current = self.configuration.clone()?;
-        let is_successor = match self.bugs.skip_configuration {
-            true => next.epoch > current.epoch,
-            false => next.epoch == current.epoch + 1,
+        let is_successor = if self.bugs.skip_configuration {
+            next.epoch > current.epoch
+        } else {
+            next.epoch == current.epoch + 1
         };
         if !is_successor || !self.is_settled() {
             return None;
@@ -276,12 +306,12 @@ impl<S: Service> GroupStore<S> {
                 .insert(shard, LocalShard { phase: ShardPhase::Serving, data: Rc::default() });
         }
         let (mut awaited, mut outgoing) = (Vec::new(), Vec::new());
-        for (shard, from, to) in current.moves(next) {
+        for ShardMove { shard, from, to } in current.moves(next) {
             let (Some(from), Some(to)) = (from, to) else { continue };
             if self.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
-            let phase = self.shards.get(&shard).map(|it| it.phase);
+            let phase = self.shards.get(&shard).map(|local| local.phase);
             if from == self.id && phase.is_some() {
                 self.freeze_outgoing(shard, next.epoch, to);
                 outgoing.push((shard, to));
@@ -303,13 +333,14 @@ impl<S: Service> GroupStore<S> {
         let Some(local) = self.shards.remove(&shard) else { return };
         let data = S::freeze(&local.data, &self.state);
         let outgoing = OutgoingShard { shard, epoch, from: self.id, to, data };
-        self.outgoing_shards.insert((shard, epoch), Rc::new(outgoing));
+        self.outgoing_shards.insert(MigrationId { shard, epoch }, Rc::new(outgoing));
         if self.bugs.keep_serving {
             self.shards
                 .insert(shard, LocalShard { phase: ShardPhase::ServingAfterHandoff, ..local });
         }
     }
 
+    /// Adds a chunk to the copy of its shard, and starts serving if the chunk has the handoff.
     /// Returns `None` for a duplicate or out-of-order chunk.
     #[cold]
     pub fn install(&mut self, chunk: &Rc<MigrationChunk<S>>) -> Option<InstallResult<S>> {
@@ -317,7 +348,7 @@ impl<S: Service> GroupStore<S> {
         if self.has_received(shard, epoch) || self.has_aborted_incoming(shard, epoch) {
             return None;
         }
-        self.incoming.entry((shard, epoch)).or_default();
+        self.incoming.entry(chunk.migration()).or_default();
         if let ControlFlow::Break(result) = S::intercept_install(self, chunk) {
             return result;
         }
@@ -325,7 +356,7 @@ impl<S: Service> GroupStore<S> {
         if !self.accepts(chunk) || chunk.handoff.is_some() && epoch != self.epoch() {
             return None;
         }
-        let copy = self.incoming.get_mut(&(shard, epoch))?;
+        let copy = self.incoming.get_mut(&chunk.migration())?;
         copy.cursor = chunk.end.clone();
         S::ingest(&mut copy.data, &chunk.batch, &self.state);
         S::after_ingest(copy, chunk);
@@ -342,13 +373,11 @@ impl<S: Service> GroupStore<S> {
         let data = Rc::new(core::mem::take(&mut copy.data));
         // Only `bugs.serve_early` serves the shard before this point.
         let starts_serving = !self.serves(shard);
-        let phase = match chunk.is_final {
-            true => ShardPhase::Serving,
-            false => ShardPhase::Fetching(chunk.from),
-        };
+        let phase =
+            if chunk.is_final { ShardPhase::Serving } else { ShardPhase::Fetching(chunk.from) };
         self.shards.insert(shard, LocalShard { phase, data: data.clone() });
         if chunk.is_final {
-            self.incoming.remove(&(shard, epoch));
+            self.incoming.remove(&chunk.migration());
         }
         Some(InstallResult::Installed(InstalledShard {
             chunk: chunk.clone(),
@@ -360,51 +389,54 @@ impl<S: Service> GroupStore<S> {
     /// True if the migration is complete, so the source may delete its copy.
     #[must_use]
     pub fn has_received(&self, shard: ShardId, epoch: u32) -> bool {
-        let is_incomplete = || self.shards.get(&shard).is_some_and(|it| it.phase.is_incomplete());
+        let is_incomplete =
+            || self.shards.get(&shard).is_some_and(|local| local.phase.is_incomplete());
         !self.has_aborted_incoming(shard, epoch)
-            && (self.epoch() > epoch || self.epoch() == epoch && !is_incomplete())
+            && (self.epoch() > epoch || (self.epoch() == epoch && !is_incomplete()))
     }
 
-    /// Deletes an outgoing shard. Also returns whether `bugs.keep_serving` was still serving it.
+    /// Deletes a frozen shard; `None` if it is already gone.
     #[cold]
-    pub fn delete_outgoing(
-        &mut self,
-        shard: ShardId,
-        epoch: u32,
-    ) -> Option<(Rc<OutgoingShard<S>>, bool)> {
-        let outgoing = self.outgoing_shards.remove(&(shard, epoch))?;
-        let was_serving =
-            self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::ServingAfterHandoff);
+    pub fn delete_outgoing(&mut self, shard: ShardId, epoch: u32) -> Option<DeletedShard<S>> {
+        let outgoing = self.outgoing_shards.remove(&MigrationId { shard, epoch })?;
+        let was_serving = self
+            .shards
+            .get(&shard)
+            .is_some_and(|local| local.phase == ShardPhase::ServingAfterHandoff);
         if was_serving {
             self.shards.remove(&shard);
         }
-        Some((outgoing, was_serving))
+        Some(DeletedShard { outgoing, was_serving })
     }
 
+    /// The simulated size of a snapshot of the store.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let shards = self.shards.values().map(|it| S::shard_bytes(&it.data));
-        let outgoing_shards = self.outgoing_shards.values().map(|it| S::shard_bytes(&it.data));
-        let configuration = self.configuration.as_ref().map_or(0, |it| it.bytes());
-        let incoming = self.incoming.values().map(|it| S::shard_bytes(&it.data));
+        let shards = self.shards.values().map(|local| S::shard_bytes(&local.data));
+        let outgoing_shards =
+            self.outgoing_shards.values().map(|outgoing| S::shard_bytes(&outgoing.data));
+        let configuration = self.configuration.as_ref().map_or(0, |config| config.bytes());
+        let incoming = self.incoming.values().map(|copy| S::shard_bytes(&copy.data));
         configuration
             + S::state_bytes(&self.state)
             + shards.chain(outgoing_shards).chain(incoming).sum::<u64>()
     }
 
+    /// A hash by which the replicas of a group are compared.
     #[must_use]
     pub fn digest(&self) -> u64 {
         let shards = self.shards.iter();
-        let shards = shards
-            .map(|(shard, it)| StableHasher::of(&(*shard, it.phase, S::shard_digest(&it.data))));
+        let shards = shards.map(|(shard, local)| {
+            StableHasher::of(&(*shard, local.phase, S::shard_digest(&local.data)))
+        });
         let outgoing_shards =
             self.outgoing_shards.values().map(|outgoing| StableHasher::of(&**outgoing));
         let incoming = self
             .incoming
             .values()
-            .map(|it| StableHasher::of(&(&it.cursor, S::shard_digest(&it.data))));
+            .map(|copy| StableHasher::of(&(&copy.cursor, S::shard_digest(&copy.data))));
         let aborted =
-            self.aborted_incoming.keys().chain(self.aborted_outgoing.keys()).map(StableHasher::of);
+            self.aborted_incoming.iter().chain(&self.aborted_outgoing).map(StableHasher::of);
         let digests = shards
             .chain(outgoing_shards)
             .chain(incoming)

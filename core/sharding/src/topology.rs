@@ -1,4 +1,10 @@
-//! Node topology for replica placement.
+//! Chooses nodes for replicas so that they are unlikely to fail together.
+//!
+//! Nodes in one rack or one geographic region share power and network. Replicas are therefore
+//! placed greedily, each on the node that shares the least with those already chosen. For example,
+//! with n1 and n2 in one rack and n3 in another, a group of two replicas gets n1 and n3.
+//!
+//! In this module, a region is a geographic area and not a key range.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -7,38 +13,59 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 
-/// Geographic region and rack per node. Unlisted nodes share a default domain.
+/// The place of a node. Racks are compared only within a region.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FailureDomain {
+    pub region: u16,
+    pub rack: u16,
+}
+
+/// The number of a replica's peers that share its failure domain. Lower is better, and the region
+/// weighs more than the rack.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Colocation {
+    same_region: usize,
+    same_rack: usize,
+}
+
+/// The failure domain of each node. Unlisted nodes share the default one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailureDomains(pub Rc<BTreeMap<NodeId, (u16, u16)>>);
+pub struct FailureDomains(pub Rc<BTreeMap<NodeId, FailureDomain>>);
 
 /// Omits the length prefix, so that a scenario without failure domains adds nothing to its trace
 /// hash (the fingerprint of a run, which tests pin).
 impl Hash for FailureDomains {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.iter().for_each(|it| it.hash(state));
+        for entry in self.0.iter() {
+            entry.hash(state);
+        }
     }
 }
 
 impl FailureDomains {
     /// Counts the `others` in the node's region and in its rack.
-    fn colocated(&self, machine: NodeId, others: impl Iterator<Item = NodeId>) -> (usize, usize) {
-        let domain_of = |machine| self.0.get(&machine).copied().unwrap_or_default();
-        let (region, rack) = domain_of(machine);
-        let in_region = others.map(domain_of).filter(|(other_region, _)| *other_region == region);
-        in_region.fold((0, 0), |(region_count, rack_count), (_, other_rack)| {
-            (region_count + 1, rack_count + usize::from(other_rack == rack))
-        })
+    fn colocated(&self, node: NodeId, others: impl Iterator<Item = NodeId>) -> Colocation {
+        let domain_of = |node: NodeId| self.0.get(&node).copied().unwrap_or_default();
+        let domain = domain_of(node);
+        let mut colocation = Colocation::default();
+        for other in others.map(domain_of).filter(|other| other.region == domain.region) {
+            colocation.same_region += 1;
+            colocation.same_rack += usize::from(other.rack == domain.rack);
+        }
+        colocation
     }
 
-    /// Counts the peers that would share the moved replica's region and rack. Lower is better.
+    /// True if all nodes share the default domain.
     #[must_use]
-    pub fn colocation_after_move(
-        &self,
-        group: &[NodeId],
-        from: NodeId,
-        to: NodeId,
-    ) -> (usize, usize) {
-        self.colocated(to, group.iter().copied().filter(|it| *it != from))
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The colocation that the replica on `from` would have with the rest of `group` on the node
+    /// `to`.
+    #[must_use]
+    pub fn colocation_after_move(&self, group: &[NodeId], from: NodeId, to: NodeId) -> Colocation {
+        self.colocated(to, group.iter().copied().filter(|node| *node != from))
     }
 
     /// Picks `count` nodes: the preferred node first, then by domain diversity, then those that
@@ -61,13 +88,15 @@ impl FailureDomains {
                     *node,
                 )
             };
-            let next = machines.iter().copied().filter(|it| !chosen.contains(it)).min_by_key(rank);
+            let next =
+                machines.iter().copied().filter(|node| !chosen.contains(node)).min_by_key(rank);
             chosen.extend(next);
         }
         chosen
     }
 }
 
+/// The facts about nodes that restrict where replicas are placed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
     /// The region and rack of each node.
@@ -76,10 +105,13 @@ pub struct Topology {
     pub marked_for_drain: Rc<[NodeId]>,
 }
 
+/// Omits the length of `marked_for_drain`, for the same reason as in [`FailureDomains`].
 impl Hash for Topology {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.failure_domains.hash(state);
-        self.marked_for_drain.iter().for_each(|it| it.hash(state));
+        for node in self.marked_for_drain.iter() {
+            node.hash(state);
+        }
     }
 }
 

@@ -362,8 +362,8 @@ impl CommandHooks for Spec {
                     }
                     _ => Request::Controller,
                 };
-                let (id, command) = config.layout.admin_command(command, &cluster, node)?;
-                Some(request(id, command))
+                let issued = config.layout.admin_command(command, &cluster, node)?;
+                Some(request(issued.id, issued.command))
             }
             Command::Deploy(part) => admission::deployment_request(part, config, cluster, node),
             _ if node != config.clients => None,

@@ -7,7 +7,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::description::TimelineLane;
+use shardlab_base::description::{EventDescription, TimelineLane};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::pluralize;
 use shardlab_raft::Index;
@@ -260,7 +260,7 @@ impl Service for SqlService {
         format!("round {}", cursor.round)
     }
 
-    fn describe_output(_: GroupId, output: &LogOutput) -> (TimelineLane, &'static str, String) {
+    fn describe_output(_: GroupId, output: &LogOutput) -> EventDescription {
         let text = match output {
             LogOutput::Shard(applied) => format!("applies {}", display::shard_call(&applied.call)),
             LogOutput::Maintained { collected_versions } => format!(
@@ -271,7 +271,7 @@ impl Service for SqlService {
                 format!("stores revision {} of the metadata", metadata.revision)
             }
         };
-        (TimelineLane::Network, "applied", text)
+        EventDescription::new(TimelineLane::Network, "applied", text)
     }
 
     fn output_trigger(output: &LogOutput) -> Option<&'static str> {

@@ -1,18 +1,20 @@
-//! Split, merge and balancing commands. A *region* is a shard that covers a contiguous key range.
+//! The controller's commands that split, merge, create and balance shards. Each function checks a
+//! command against the latest configuration and returns the next one. No data is touched here: the
+//! groups split, merge or migrate their shards when they adopt that configuration.
 //!
-//! The controller publishes numbered configurations (the number is the *epoch*) that assign each
-//! region to a replica group.
+//! For example, splitting the only region s0 at `m` leaves it the keys below `m`, and creates s1
+//! for the rest in the same group. If s1 then moves away, it must be brought back (*colocated*)
+//! before the two can merge, because a merge happens within one group's log.
+//!
+//! The [crate documentation](crate) defines regions and epochs.
 
 use super::{Controller, ControllerCommand, ControllerError};
 use crate::cause::SplitCause;
 use crate::configuration::{ConfigChange, Configuration, MAX_SHARDS, ShardId};
-use crate::region_table::RegionTable;
+use crate::region_table::{RegionMerge, RegionSplit};
 use alloc::rc::Rc;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
-
-/// The change, the new shard owners and the new region table.
-type ConfigDelta = (ConfigChange, Rc<[Option<GroupId>]>, Option<Rc<RegionTable>>);
 
 impl Configuration {
     /// Resolves a key-addressed command to the region that now contains the key.
@@ -35,7 +37,7 @@ impl Configuration {
     pub(super) fn apply_region_command(
         &self,
         command: &ControllerCommand,
-    ) -> Result<ConfigDelta, ControllerError> {
+    ) -> Result<Self, ControllerError> {
         match command {
             ControllerCommand::Split { key, cause } => self.split(key, *cause),
             ControllerCommand::Merge(key) => self.merge(key),
@@ -58,34 +60,33 @@ impl Configuration {
 
     /// Fails with `HashSharded` if the store shards by hash and so has no region table.
     /// Both halves stay with the current owner.
-    fn split(&self, key: &str, cause: SplitCause) -> Result<ConfigDelta, ControllerError> {
+    fn split(&self, key: &str, cause: SplitCause) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
         if self.owners.len() >= MAX_SHARDS as usize {
             return Err(ControllerError::LimitReached);
         }
-        let new = ShardId(self.owners.len() as u16);
-        let (regions, old) = table.split(key, new).ok_or(ControllerError::InvalidBoundary)?;
+        let right = ShardId(self.owners.len() as u16);
+        let RegionSplit { table, left } =
+            table.split(key, right).ok_or(ControllerError::InvalidBoundary)?;
         let mut owners = self.owners.to_vec();
-        owners.push(self.owner(old));
-        Ok((
-            ConfigChange::Split { left: old, right: new, cause },
-            owners.into(),
-            Some(Rc::new(regions)),
-        ))
+        owners.push(self.owner(left));
+        let next = self.successor(ConfigChange::Split { left, right, cause });
+        Ok(Self { owners: owners.into(), regions: Some(Rc::new(table)), ..next })
     }
 
     /// Merges the key's region into its left neighbour. One group must own both.
-    fn merge(&self, key: &str) -> Result<ConfigDelta, ControllerError> {
+    fn merge(&self, key: &str) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
-        let (regions, left, absorbed) = table.merge(key).ok_or(ControllerError::InvalidBoundary)?;
+        let RegionMerge { table, left, absorbed } =
+            table.merge(key).ok_or(ControllerError::InvalidBoundary)?;
         if self.owner(left) != self.owner(absorbed) {
             return Err(ControllerError::NotColocated);
         }
-        let mut owners = self.owners.to_vec();
-        owners[absorbed.index()] = None;
-        Ok((ConfigChange::Merge { left, absorbed }, owners.into(), Some(Rc::new(regions))))
+        let next = self.successor(ConfigChange::Merge { left, absorbed });
+        Ok(Self { regions: Some(Rc::new(table)), ..next.with_owner(absorbed, None) })
     }
 
+    /// The ready group with the fewest shards. `shard` must be the next unused ID.
     pub(super) fn place_new_shard(&self, shard: ShardId) -> Result<GroupId, ControllerError> {
         if shard.index() < self.owners.len() {
             return Err(ControllerError::Duplicate);
@@ -96,8 +97,9 @@ impl Configuration {
         if self.owners.len() >= MAX_SHARDS as usize {
             return Err(ControllerError::LimitReached);
         }
-        let shard_count = |id: &GroupId| self.owners.iter().filter(|it| **it == Some(*id)).count();
-        let ready = self.groups.iter().filter(|it| it.capacity > 0).map(|it| it.id);
+        let shard_count =
+            |id: &GroupId| self.owners.iter().filter(|owner| **owner == Some(*id)).count();
+        let ready = self.groups.iter().filter(|group| group.capacity > 0).map(|group| group.id);
         ready.min_by_key(shard_count).ok_or(ControllerError::UnknownGroup)
     }
 
@@ -106,15 +108,13 @@ impl Configuration {
         shard: ShardId,
         to: GroupId,
         reason: ConfigChange,
-    ) -> Result<ConfigDelta, ControllerError> {
+    ) -> Result<Self, ControllerError> {
         // `capacity` is the group's relative weight, which is zero while it is still joining.
         self.group(to).filter(|group| group.capacity > 0).ok_or(ControllerError::UnknownGroup)?;
         if self.owner(shard).is_none_or(|owner| owner == to) {
             return Err(ControllerError::InvalidShard);
         }
-        let mut owners = self.owners.to_vec();
-        owners[shard.index()] = Some(to);
-        Ok((reason, owners.into(), self.regions.clone()))
+        Ok(self.successor(reason).with_owner(shard, Some(to)))
     }
 }
 
@@ -134,6 +134,7 @@ impl Controller {
 mod tests {
     use super::*;
     use crate::configuration::ReplicaGroup;
+    use crate::region_table::RegionTable;
     use alloc::vec::Vec;
 
     fn initial_config() -> Configuration {
@@ -203,7 +204,7 @@ mod tests {
         let after_leave = controller
             .execute(8, &ControllerCommand::Leave(super::super::GroupSelector::Group(GroupId(1))));
         assert_eq!(
-            after_leave.map(|it| it.owners.to_vec()),
+            after_leave.map(|config| config.owners.to_vec()),
             Ok(Vec::from([Some(GroupId(2)), None]))
         );
     }
@@ -245,7 +246,7 @@ mod tests {
         // Key "x" is now in region 1, which replaces the placeholder `ShardId(0)`.
         let pause =
             ControllerCommand::ForKey("x".into(), Rc::new(ControllerCommand::Pause(ShardId(0))));
-        let paused = controller.execute(2, &pause).map(|it| it.reason);
+        let paused = controller.execute(2, &pause).map(|config| config.reason);
         assert_eq!(paused, Ok(ConfigChange::Pause(ShardId(1))));
     }
 }

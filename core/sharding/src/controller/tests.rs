@@ -58,7 +58,7 @@ fn epochs_are_consecutive_and_repeated_commands_are_rejected() {
     assert_eq!((ready.epoch, next.moves(&ready).len()), (3, 3));
     let repeated = controller.execute(11, &ControllerCommand::Ready(GroupId(3), 2));
     assert_eq!(repeated, Err(ControllerError::AlreadyMember));
-    let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
+    let shard = ready.shards().find(|shard| ready.owner(*shard) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
     // ID 9 is lower than earlier ones, but none of those commands was about this shard.
     let moved = controller
@@ -75,7 +75,7 @@ fn concurrent_joins_move_no_shard_twice() {
         let (initial_groups, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
         let mut controller = bootstrapped(initial_groups, shards);
         let mut unready_groups: Vec<GroupId> =
-            (1..=rng.between(2, 8) as u32).map(|it| GroupId(initial_groups + it)).collect();
+            (1..=rng.between(2, 8) as u32).map(|offset| GroupId(initial_groups + offset)).collect();
         for id in &unready_groups {
             controller
                 .execute(id.0.into(), &join(GroupSelector::Group(*id)))
@@ -90,7 +90,9 @@ fn concurrent_joins_move_no_shard_twice() {
                 .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id, initial_config.epoch))
                 .expect("group should become ready");
             assert!(
-                next.owners.iter().all(|it| it.is_some_and(|it| !unready_groups.contains(&it)))
+                next.owners
+                    .iter()
+                    .all(|owner| owner.is_some_and(|group| !unready_groups.contains(&group)))
             );
             moves += latest.moves(&next).len();
             latest = next;
@@ -115,8 +117,9 @@ fn removing_unready_group_rebalances() {
     }
     // g2 first gets a third of the 12 shards, since a third is set aside for the unready g3. Once
     // g3 leaves, g2 gets half.
-    let g2_shard_count =
-        |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
+    let g2_shard_count = |config: &Configuration| {
+        config.owners.iter().filter(|owner| **owner == Some(GroupId(2))).count()
+    };
     assert_eq!(
         g2_shard_count(
             &controller
@@ -152,7 +155,7 @@ fn new_group_uses_least_loaded_nodes() {
 fn delayed_command_is_superseded() {
     let mut controller = bootstrapped(3, 6);
     let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");
-    let shard = latest.shards().find(|it| latest.owner(*it) == Some(GroupId(1)));
+    let shard = latest.shards().find(|shard| latest.owner(*shard) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
     controller
         .execute(20, &ControllerCommand::Move(shard, GroupId(3)))
@@ -212,7 +215,7 @@ fn shards_are_added_in_order_to_the_smallest_ready_group() {
     let mut add = |id, shard| controller.execute(id, &ControllerCommand::AddShard(ShardId(shard)));
     assert_eq!(add(2, 4), Err(ControllerError::InvalidShard));
     let added = add(3, 3).expect("the next ID should be accepted");
-    let shard_count = |id| added.owners.iter().filter(|it| **it == Some(GroupId(id))).count();
+    let shard_count = |id| added.owners.iter().filter(|owner| **owner == Some(GroupId(id))).count();
     assert_eq!([1, 2, 3].map(shard_count), [2, 2, 0]);
     assert_eq!(add(4, 3), Err(ControllerError::Duplicate));
 }

@@ -1,16 +1,23 @@
-//! Migration cancellation, pausing and throttling.
+//! Cancels, pauses and throttles migrations.
 //!
-//! A migration moves a shard from a source Raft group to a target group. To cancel it, the source
-//! asks the target to abort. The target commits `AbortIncoming` and replies; the source then
-//! commits `AbortOutgoing`. The target's log orders the abort against the handoff of ownership: if
-//! the handoff wins, the shard returns by an ordinary migration. A source that is still serving the
-//! shard keeps serving it throughout the cancellation.
+//! The source cannot cancel a migration on its own, because the target may already be serving the
+//! shard. It therefore asks the target, whose log orders the abort against the handoff:
 //!
-//! A migration is identified by its shard and the configuration epoch that started it.
+//! 1. The source sends `AbortMigration`.
+//! 2. The target commits `AbortIncoming`, a promise never to accept the shard, and replies with
+//!    `MigrationAborted`.
+//! 3. The source commits `AbortOutgoing` and keeps the shard. If it had not yet stopped serving the
+//!    shard, clients notice nothing.
+//!
+//! If the handoff comes first in the target's log, the abort has no effect, and the shard returns
+//! by an ordinary migration.
+//!
+//! The throttle paces chunks. For example, at 100 kB/s a chunk carries about 10 kB, and the next
+//! one waits for 100 ms. The [crate documentation](crate) defines the terms.
 
 use super::{Handler, RETRY_INTERVAL, Server, ServerContext};
 use crate::app::ShardCommand;
-use crate::configuration::ShardId;
+use crate::configuration::MigrationId;
 use crate::message::{ShardingMessage, ShardingTimer};
 use crate::service::Service;
 use shardlab_base::{Duration, NodeId};
@@ -20,34 +27,34 @@ use shardlab_raft::host::GroupId;
 const THROTTLE_SLICE_MS: u64 = 100;
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    /// Asks the target group `to` to abort the migration, at most once per `RETRY_INTERVAL`.
     pub(super) fn send_abort(
         &mut self,
-        (shard, epoch): (ShardId, u32),
+        migration: MigrationId,
         to: GroupId,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        let last_sent_at = self.abort_sent_at.get(&(shard, epoch)).copied();
-        if last_sent_at.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
-            return;
-        }
-        if last_sent_at.is_some() {
+        if let Some(&last_sent_at) = self.abort_sent_at.get(&migration) {
+            if ctx.now.since(last_sent_at) < RETRY_INTERVAL {
+                return;
+            }
+            // The previous request went unanswered, so its recipient may be down.
             self.guess_next_leader(to);
         }
-        self.abort_sent_at.insert((shard, epoch), ctx.now);
+        self.abort_sent_at.insert(migration, ctx.now);
         if let Some(target) = self.presumed_leader(to, ctx.id) {
-            self.send_or_loopback(
-                target,
-                ShardingMessage::AbortMigration { group: to, shard, epoch },
-                ctx,
-            );
+            let MigrationId { shard, epoch } = migration;
+            let request = ShardingMessage::AbortMigration { group: to, shard, epoch };
+            self.send_or_loopback(target, request, ctx);
         }
     }
 
+    /// Handles a request to abort, at the target `group`.
     pub(super) fn on_abort(
         &mut self,
         from: NodeId,
         group: GroupId,
-        (shard, epoch): (ShardId, u32),
+        MigrationId { shard, epoch }: MigrationId,
         ctx: &mut ServerContext<'_, H>,
     ) {
         let Some(replica) = self.local_leader(group) else {
@@ -57,7 +64,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let store = replica.state().store.clone();
         if store.has_aborted_incoming(shard, epoch) {
             // The first confirmation went to a guessed leader, which may be down.
-            return self.send_aborted((shard, epoch), Some(from), ctx);
+            return self.send_aborted(MigrationId { shard, epoch }, Some(from), ctx);
         }
         // Once the target has received the whole shard, it is too late to abort. The proposal also
         // has no effect if the handoff precedes it in the log.
@@ -69,15 +76,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Confirms the abort to the `requester` or, without one, to the source's presumed leader.
     pub(super) fn send_aborted(
         &mut self,
-        migration: (ShardId, u32),
+        migration: MigrationId,
         requester: Option<NodeId>,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        let (shard, epoch) = migration;
+        let MigrationId { shard, epoch } = migration;
         // The source is the owner in the previous epoch. `configurations` starts at epoch 1.
         let previous_config =
             (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
-        let Some(group) = previous_config.and_then(|it| it.owner(shard)) else { return };
+        let Some(group) = previous_config.and_then(|config| config.owner(shard)) else { return };
         if let Some(source_leader) = requester.or_else(|| self.presumed_leader(group, ctx.id)) {
             self.send_or_loopback(
                 source_leader,
@@ -87,11 +94,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
+    /// Handles the target's confirmation, at the source `group`.
     pub(super) fn on_aborted(
         &mut self,
         from: NodeId,
         group: GroupId,
-        (shard, epoch): (ShardId, u32),
+        MigrationId { shard, epoch }: MigrationId,
         ctx: &mut ServerContext<'_, H>,
     ) {
         if self.local_leader(group).is_none() {
@@ -105,7 +113,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     pub(super) fn suspend_transfer(
         &mut self,
         group: GroupId,
-        migration: (ShardId, u32),
+        migration: MigrationId,
         ctx: &mut ServerContext<'_, H>,
     ) {
         if self.transfers.remove(&migration).is_some() {
@@ -113,7 +121,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// Size allowed for the next chunk; `None` if it must wait.
+    /// Reduces a chunk size of `bytes` to what the throttle allows; `None` if the chunk must wait.
     pub(super) fn allowed_chunk_bytes(
         &mut self,
         bytes: u64,

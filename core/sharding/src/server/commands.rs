@@ -1,18 +1,21 @@
-//! Delivery of controller commands, and recovery from disk loss.
+//! Delivers commands to the controller, and creates this node's replicas, even after a disk loss.
 //!
-//! The *controller* is the Raft group (`CONTROLLER`) that decides the cluster configuration.
-//! Commands are sent to all of its replicas. Each keeps a command until it is processed, and
-//! followers relay it, because the leader may have been down when it was sent.
+//! The sender of a command does not know the controller's leader, so it sends the command to all
+//! controller replicas. Each keeps it until it is processed, and followers relay it, because the
+//! leader may have been down when it was sent.
 //!
-//! A wiped node has forgotten its votes and even its groups. It picks a new disk ID, which the
-//! controller records in a new configuration (numbered by *epoch*). The node cannot have voted in
-//! groups created after that epoch; in older ones it may vote only once the leader readmits it
-//! (`raft::readmit`). `disk_id` is `None` on a node that was never wiped.
+//! A node whose disk was wiped has forgotten its votes and even its groups, so voting again could
+//! elect two leaders in one term. It picks a new disk ID, which the controller records in a
+//! configuration. For example, if that is epoch 7, the node cannot have voted in a group created in
+//! epoch 9, and takes part at once. In a group from epoch 3, it may vote only once the leader
+//! readmits it (`raft::readmit`).
+//!
+//! The [crate documentation](crate) defines configurations and epochs.
 
 use super::{Handler, RETRY_INTERVAL, Server, ServerContext, Task};
 use crate::app::ShardCommand;
 use crate::configuration::{CONTROLLER, ConfigChange};
-use crate::controller::{Controller, ControllerCommand};
+use crate::controller::{Controller, ControllerCommand, IssuedCommand};
 use crate::message::ShardingMessage;
 use crate::service::Service;
 use alloc::rc::Rc;
@@ -40,8 +43,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         command: Rc<ControllerCommand>,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        if !self.pending_commands.iter().any(|(pending_id, _)| *pending_id == id) {
-            self.pending_commands.push((id, command));
+        if !self.pending_commands.iter().any(|pending| pending.id == id) {
+            self.pending_commands.push(IssuedCommand { id, command });
         }
         // If this node leads the controller group, this proposes the pending commands.
         self.reconcile(CONTROLLER, ctx);
@@ -52,18 +55,19 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         controller: &Controller,
         now: Time,
     ) {
-        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
-        for (id, command) in self.pending_commands.clone() {
+        self.pending_commands.retain(|pending| !controller.has_processed(pending.id));
+        for IssuedCommand { id, command } in self.pending_commands.clone() {
             self.propose_idempotent(CONTROLLER, ShardCommand::Controller { id, command }, now);
         }
     }
 
+    /// Passes the unprocessed commands on to the controller's leader, if that is another node.
     pub(super) fn relay_commands(&mut self, ctx: &mut ServerContext<'_, H>) {
         let Some(replica) = self.host.replica(CONTROLLER) else { return };
         let controller = &replica.state().controller;
-        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
+        self.pending_commands.retain(|pending| !controller.has_processed(pending.id));
         let Some(leader) = self.remote_leader(CONTROLLER, ctx.id) else { return };
-        for (id, command) in &self.pending_commands {
+        for IssuedCommand { id, command } in &self.pending_commands {
             ctx.send(
                 leader,
                 ShardingMessage::Controller { id: *id, command: command.clone() }.into(),
@@ -94,13 +98,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.schedule_tasks(ctx);
     }
 
+    /// Tells the controller of a replacement disk, until a configuration records it.
     pub(super) fn announce_disk(&mut self, ctx: &mut ServerContext<'_, H>) {
         let Some(disk_id) =
             self.disk_id.filter(|disk_id| self.disk_epoch(ctx.id, *disk_id).is_none())
         else {
             return;
         };
-        if self.disk_announced_at.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
+        if self.disk_announced_at.is_some_and(|sent_at| ctx.now.since(sent_at) < RETRY_INTERVAL) {
             return;
         }
         self.disk_announced_at = Some(ctx.now);
@@ -114,11 +119,13 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let change = ConfigChange::NewDisk { node: self_id, disk_id };
         // `self.configurations` is filled by polling the controller. A controller replica does not
         // poll, so also search its own state for all configurations, that is, those after epoch 0.
-        let own_configs =
-            self.host.replica(CONTROLLER).map(|it| it.state().controller.configs_after(0));
+        let own_configs = self
+            .host
+            .replica(CONTROLLER)
+            .map(|replica| replica.state().controller.configs_after(0));
         let own_log = own_configs.unwrap_or_default().iter().rev();
         let mut configs = self.configurations.iter().rev().chain(own_log);
-        configs.find(|it| it.reason == change).map(|it| it.epoch)
+        configs.find(|config| config.reason == change).map(|config| config.epoch)
     }
 
     /// Processes each new configuration and creates the replicas that it places on this node.
@@ -136,7 +143,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             let (id, initial_voters) = match config.reason {
                 // A group joins the cluster. If it is rejoining, its replicas exist and are kept.
                 ConfigChange::Join(id) => {
-                    match config.group(id).filter(|it| it.machines.contains(&self_id)) {
+                    match config.group(id).filter(|group| group.machines.contains(&self_id)) {
                         Some(group) => (id, group.machines.to_vec()),
                         None => continue,
                     }
@@ -150,10 +157,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 continue;
             }
             // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
-            self.tasks.push_back(Task::Host(match config.epoch > wipe_epoch {
-                true => host::Request::Bootstrap(id, initial_voters),
-                false => host::Request::Create(id, initial_voters),
-            }));
+            let request = if config.epoch > wipe_epoch {
+                host::Request::Bootstrap(id, initial_voters)
+            } else {
+                host::Request::Create(id, initial_voters)
+            };
+            self.tasks.push_back(Task::Host(request));
         }
         self.replicas_created_epoch = self.configurations.len();
     }

@@ -1,10 +1,14 @@
-//! The callbacks through which a server runs a client protocol and custom migration strategies.
+//! The callbacks through which a server runs a lab's client protocol and migration strategy.
+//!
+//! A minimal lab implements only `wrap_event`, `on_applied` and `on_proposal_failed`. The methods
+//! from `cutover` on are hooks into the migration protocol, whose defaults implement catch-up. The
+//! [crate documentation](crate) defines cutovers, chunks and cursors.
 
 use super::{Server, ServerContext};
 use crate::app::{ApplyResult, ShardsApp};
 use crate::catch_up::{CopyStep, is_cutover_due};
 use crate::chunk::MigrationChunk;
-use crate::configuration::ShardId;
+use crate::configuration::{MigrationId, ShardId};
 use crate::message::{ShardingEvent, ShardingMessage, ShardingTimer};
 use crate::service::Service;
 use crate::store::OutgoingShard;
@@ -15,6 +19,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::{EntryId, Role, Term};
 
+/// The reason why a proposal did not reach `Handler::on_applied`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposalError {
     /// The command was not appended to the log.
@@ -50,6 +55,7 @@ pub trait Handler: Clone + Debug {
     /// Whether followers trace the service's outputs too. The trace keeps each output in memory.
     const TRACES_FOLLOWER_OUTPUTS: bool = true;
 
+    /// Converts an event of this crate to the lab's own event type.
     fn wrap_event(event: ShardingEvent<Self::Service>) -> <Self::Machine as Machine>::TraceEvent;
 
     /// Runs on every replica for each applied command, with the token if it was proposed here. The
@@ -80,6 +86,7 @@ pub trait Handler: Clone + Debug {
     ) {
     }
 
+    /// Raft refused the read, or the local replica was removed before it could answer.
     fn on_read_refused(
         _: &mut Server<Self::Service, Self>,
         _: GroupId,
@@ -110,6 +117,7 @@ pub trait Handler: Clone + Debug {
     ) {
     }
 
+    /// Decides whether the source may stop serving `data`, which the target has up to `cursor`.
     /// `target_ready` means that the target has adopted the migration's epoch.
     fn cutover(
         &self,
@@ -117,9 +125,10 @@ pub trait Handler: Clone + Debug {
         cursor: &<Self::Service as Service>::Cursor,
         target_ready: bool,
     ) -> Cutover {
-        match target_ready && is_cutover_due::<Self::Service>(data, cursor) {
-            true => Cutover::Ready,
-            false => Cutover::NotReady,
+        if target_ready && is_cutover_due::<Self::Service>(data, cursor) {
+            Cutover::Ready
+        } else {
+            Cutover::NotReady
         }
     }
 
@@ -143,12 +152,8 @@ pub trait Handler: Clone + Debug {
     /// Runs once every unfinished copy of the group reports `Cutover::PauseWrites`.
     fn pause_writes(&mut self, _: GroupId, _: ShardId, _now: Time) {}
 
-    fn on_chunk_acked(
-        &mut self,
-        _migration: (ShardId, u32),
-        _: &<Self::Service as Service>::Cursor,
-    ) {
-    }
+    /// The target has reported this cursor to the source.
+    fn on_chunk_acked(&mut self, _migration: MigrationId, _: &<Self::Service as Service>::Cursor) {}
 
     /// Returns true if the target's leader has handled the chunk specially.
     fn intercept_chunk(
@@ -175,7 +180,7 @@ pub trait Handler: Clone + Debug {
     fn on_transfer_suspended(
         _: &mut Server<Self::Service, Self>,
         _: GroupId,
-        _migration: (ShardId, u32),
+        _migration: MigrationId,
         _ctx: &mut ServerContext<'_, Self>,
     ) {
     }

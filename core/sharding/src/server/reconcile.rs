@@ -1,19 +1,21 @@
-//! Leader reconciliation: bootstraps a group and advances it through configurations.
+//! Reconciliation: a leader brings its group up to date with the controller's configurations.
 //!
-//! The controller, itself the Raft group `CONTROLLER`, publishes configurations that assign shards
-//! to groups. Their epochs count from 1, so `configurations[epoch]` is the one after `epoch`.
+//! Leaders change and messages get lost, so a leader does not remember what it has done. After
+//! every applied entry, and on a timer, it looks at the group's replicated state and proposes
+//! whatever comes next. Every such command is idempotent.
 //!
-//! A group *adopts* configurations one at a time through its log. A shard that changes owner is
-//! *outgoing* at the old group, which sends it in *chunks*; `pending_chunks` holds those received
-//! but not yet applied. A group's `capacity` is its weight in the assignment of shards.
+//! For example, suppose that g1 is in epoch 3 and polling has found epoch 4, which takes s0 away.
+//! The leader first copies s0 as far as the migration strategy demands, and then proposes `Adopt`.
+//! When that entry is applied, it reconciles again, finds s0 frozen and sends the rest.
 //!
-//! A *pre-copy* sends a shard while its old group still serves it. `self.config` holds the server's
-//! static settings and is unrelated to the numbered configurations.
+//! Epochs count from 1, so `configurations[epoch]` is the one after `epoch`. `self.config` holds
+//! the server's static settings and is unrelated to them. The [crate documentation](crate) defines
+//! the terms.
 
 use super::{Handler, Proposal, RETRY_INTERVAL, Server, ServerContext, Task};
 use crate::app::ShardCommand;
 use crate::build::ServerConfig;
-use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration};
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::{ShardingMessage, ShardingTimer};
 use crate::migration_control::last_move;
@@ -31,8 +33,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// `schedule_tasks`.
     pub fn propose_idempotent(&mut self, group: GroupId, command: ShardCommand<S>, now: Time) {
         let digest = StableHasher::of(&(group, &command));
-        if !self.proposed.get(&digest).is_some_and(|it| self.is_in_flight(it, now)) {
-            self.proposed.insert(digest, Proposal { at: now, group, entry_id: None });
+        if !self.proposed.get(&digest).is_some_and(|proposal| self.is_in_flight(proposal, now)) {
+            self.proposed.insert(digest, Proposal { proposed_at: now, group, entry_id: None });
             self.tasks.push_back(Task::Propose { group, digest, command });
         }
     }
@@ -46,7 +48,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 node.term() == entry_id.term && node.applied_index() < entry_id.index
             })
         };
-        now.since(proposed.at) < RETRY_INTERVAL || proposed.entry_id.is_some_and(is_unapplied)
+        now.since(proposed.proposed_at) < RETRY_INTERVAL
+            || proposed.entry_id.is_some_and(is_unapplied)
     }
 
     /// Proposes the commands that the group needs next. Does nothing unless this node leads it.
@@ -83,9 +86,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// lasts until the controller learns that it is ready.
     fn is_joining(&self, group: GroupId, store: &GroupStore<S>) -> bool {
         let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
-        last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
+        last.and_then(|last| last.group(group)).is_some_and(|member| member.capacity == 0)
     }
 
+    /// Does the outstanding work of a data group.
     #[cold]
     fn reconcile_store(
         &mut self,
@@ -110,13 +114,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.send_outgoing(store, ctx);
     }
 
+    /// Tells the controller that a joining group has a leader and can take shards.
     fn announce_ready(
         &mut self,
         group: GroupId,
         store: &GroupStore<S>,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        let is_recent = |at: &Time| ctx.now.since(*at) < RETRY_INTERVAL;
+        let is_recent = |sent_at: &Time| ctx.now.since(*sent_at) < RETRY_INTERVAL;
         if !self.is_joining(group, store)
             || self.ready_announced_at.get(&group).is_some_and(is_recent)
         {
@@ -132,18 +137,21 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     fn group_bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap<S>> {
         let ServerConfig { layout, preloaded_shards, initial_state, bugs, .. } = &*self.config;
         let initial_config = layout.initial_config.clone();
-        let owned = initial_config.shards().filter(|it| initial_config.owner(*it) == Some(group));
-        let shards =
-            owned.map(|it| (it, preloaded_shards.get(&it).cloned().unwrap_or_default())).collect();
+        let owned =
+            initial_config.shards().filter(|shard| initial_config.owner(*shard) == Some(group));
+        let initial_data =
+            |shard: ShardId| preloaded_shards.get(&shard).cloned().unwrap_or_default();
+        let shards = owned.map(|shard| (shard, initial_data(shard))).collect();
         let (bugs, state) = (*bugs, initial_state.clone());
         Rc::new(GroupBootstrap { group, initial_config, shards, bugs, state })
     }
 
     fn next_config(&self, epoch: u32) -> Option<Rc<Configuration>> {
         // This planted bug jumps to the latest configuration, skipping the migrations in between.
-        let next = match self.config.bugs.skip_configuration {
-            true => self.configurations.last(),
-            false => self.configurations.get(epoch as usize),
+        let next = if self.config.bugs.skip_configuration {
+            self.configurations.last()
+        } else {
+            self.configurations.get(epoch as usize)
         };
         next.filter(|next| next.epoch > epoch).cloned()
     }
@@ -205,14 +213,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx.set_timer(ShardingTimer::Poll.into(), self.config.poll_interval);
         let now = ctx.now;
         let mut proposed = core::mem::take(&mut self.proposed);
-        proposed.retain(|_, it| self.is_in_flight(it, now));
+        proposed.retain(|_, proposal| self.is_in_flight(proposal, now));
         self.proposed = proposed;
         self.request_configurations(ctx);
-        // Pass unprocessed controller commands on to the controller's leader.
         self.relay_commands(ctx);
         self.prune_pending_chunks();
         H::retry_migrations(self, ctx);
-        // Tell the controller if this node has a new disk that it does not know of yet.
         self.announce_disk(ctx);
         self.reconcile_membership(ctx);
         let needs_reconcile =
@@ -225,7 +231,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// The nodes of the group's replicas, by the latest configuration that contains the group.
     pub fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
-        let replica_group = self.configurations.iter().rev().find_map(|it| it.group(group));
-        replica_group.map_or_else(Rc::default, |it| it.machines.clone())
+        let replica_group = self.configurations.iter().rev().find_map(|config| config.group(group));
+        replica_group.map_or_else(Rc::default, |found| found.machines.clone())
     }
 }

@@ -1,20 +1,23 @@
 //! Moves a Raft group's replica from one node to another.
 //!
-//! The controller's *configuration* lists the nodes (`machines`) that should host each group. The
-//! new node creates an empty replica, and the leader changes the Raft membership to match the
-//! configuration that its group last applied. Raft itself keeps a requested voter as a learner
-//! until it has caught up. The old node deletes its replica once a leader confirms the removal.
+//! The controller only lists the nodes that should host each group. The group's leader changes the
+//! Raft membership to match the configuration that it last adopted.
+//!
+//! For example, to move a replica from n1 to n4, n4 creates an empty replica and the leader asks
+//! Raft to replace n1 with it. Raft keeps n4 as a learner until it has caught up. Meanwhile n1
+//! keeps asking whether it is still a member, and deletes its replica once a leader confirms the
+//! removal.
 //!
 //! **Invariant:** a deleted replica holds no entry beyond the commit index that confirmed its
 //! removal, so a late reply cannot delete a re-added member.
 
-use super::{Handler, Server, ServerContext, Task};
+use super::{Handler, IMMEDIATE_REQUEST, Server, ServerContext, Task};
 use crate::app::ShardsApp;
 use crate::message::{ShardingEvent, ShardingMessage};
 use crate::service::Service;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::machine::{Input, RequestId};
+use shardlab_base::machine::Input;
 use shardlab_raft::Index;
 use shardlab_raft::host::{self, GroupId, GroupReplica};
 use shardlab_raft::machine::Request as RaftRequest;
@@ -26,8 +29,8 @@ pub fn pending_membership<S: Service>(
 ) -> Option<&[NodeId]> {
     let desired = &replica.state().store.configuration()?.group(group)?.machines;
     let members = replica.node().members();
-    let is_current = members.all_nodes().all(|it| desired.contains(&it))
-        && desired.iter().all(|it| members.contains(*it));
+    let is_current = members.all_nodes().all(|node| desired.contains(&node))
+        && desired.iter().all(|node| members.contains(*node));
     (!is_current).then_some(desired)
 }
 
@@ -37,6 +40,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.config.moves_replicas
     }
 
+    /// Does nothing unless this node leads the group.
     pub(super) fn queue_raft_request(
         &mut self,
         group: GroupId,
@@ -62,6 +66,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         Some(machines[op_id as usize % machines.len()])
     }
 
+    /// Starts the membership changes that the groups led here need, and asks whether the replicas
+    /// that have moved away may be deleted.
     pub(super) fn reconcile_membership(&mut self, ctx: &mut ServerContext<'_, H>) {
         if !self.moves_replicas() {
             return;
@@ -69,6 +75,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let groups: Vec<GroupId> = self.host.replicas().map(|(group, _)| group).collect();
         for group in groups {
             if let Some(replica) = self.local_leader(group) {
+                // A joint membership means that an earlier change is still in progress.
                 let desired = pending_membership(group, replica)
                     .filter(|_| !replica.node().members().is_joint());
                 if let Some(voters) = desired.map(<[NodeId]>::to_vec) {
@@ -78,9 +85,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                     );
                 }
             } else if self.has_group_left_node(group, ctx.id) {
-                self.machines(group)
-                    .iter()
-                    .for_each(|it| ctx.send(*it, ShardingMessage::CheckMembership(group).into()));
+                for member in self.machines(group).iter() {
+                    ctx.send(*member, ShardingMessage::CheckMembership(group).into());
+                }
             }
         }
     }
@@ -107,13 +114,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let has_no_newer_entries = self
             .host
             .replica(group_id)
-            .is_some_and(|it| it.node().log().last().index <= removal_commit_index);
+            .is_some_and(|replica| replica.node().log().last().index <= removal_commit_index);
         if has_no_newer_entries && self.has_group_left_node(group_id, ctx.id) {
             ctx.trace(H::wrap_event(ShardingEvent::ReplicaRemoved(group_id)));
             // Destroy in this step, before the replica can receive anything else.
             let request = host::Request::Destroy(group_id);
-            let (placeholder_id, client) = (RequestId(0), None);
-            self.step_host(Input::Request { id: placeholder_id, request }, client, ctx);
+            self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, None, ctx);
         }
     }
 }

@@ -1,7 +1,16 @@
-//! A handler's proposals and linearizable reads. Both share one queue and reach Raft in the order
-//! of issue, one per step.
+//! Runs a handler's proposals and linearizable reads, and reports how each one ends.
+//!
+//! Both kinds share one queue and reach Raft in the order of issue, one per step. The handler
+//! attaches a *token* to each, and gets it back in the callback that reports the result.
+//!
+//! A proposal is remembered with the term and index of its log entry. For example, one appended at
+//! index 7 in term 2 succeeds when that entry is applied. If the replica passes index 7 without
+//! applying it, the proposal has been superseded. A read first obtains a read index from Raft, and
+//! is ready once the replica has applied its log up to there.
 
-use super::{Handler, ProposalError, Server, ServerContext, Task};
+use super::{
+    CurrentProposal, Handler, IMMEDIATE_REQUEST, ProposalError, Server, ServerContext, Task,
+};
 use crate::app::ShardCommand;
 use crate::service::Service;
 use alloc::vec::Vec;
@@ -10,6 +19,7 @@ use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use shardlab_raft::{EntryId, Index, Term};
 
+/// A proposal that is in the log but not yet applied.
 #[derive(Clone, Debug)]
 pub(super) struct InFlightRequest<T> {
     group: GroupId,
@@ -17,6 +27,7 @@ pub(super) struct InFlightRequest<T> {
     token: T,
 }
 
+/// A read that waits for its read index, or for the replica to apply that index.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRead<T> {
     id: RequestId,
@@ -52,11 +63,13 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) {
         let propose = RaftRequest::Propose(Vec::from([ShardCommand::Service(command)]));
         let request = host::Request::Group(group, propose);
-        self.step_host(Input::Request { id: RequestId(0), request }, Some((group, token)), ctx);
+        let proposal = CurrentProposal { group, token };
+        self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, Some(proposal), ctx);
     }
 
     /// Queues a read, which ends in `Handler::on_read_ready` or `Handler::on_read_refused`. A
-    /// follower asks its leader for the read index once, so callers need their own timeout.
+    /// follower asks its leader for the read index once, so callers need their own timeout. With
+    /// `lease`, a leader may rely on its lease instead of a round of heartbeats.
     pub fn read(
         &mut self,
         group: GroupId,
@@ -100,9 +113,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
+    /// Removes and returns the token of the entry, if it was proposed here.
     pub(super) fn take_token(&mut self, group: GroupId, entry_id: EntryId) -> Option<H::Token> {
-        let position =
-            self.in_flight.iter().position(|it| (it.group, it.entry_id) == (group, entry_id))?;
+        let position = self
+            .in_flight
+            .iter()
+            .position(|request| (request.group, request.entry_id) == (group, entry_id))?;
         Some(self.in_flight.swap_remove(position).token)
     }
 
@@ -110,7 +126,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     pub(super) fn fail_superseded(&mut self, ctx: &mut ServerContext<'_, H>) {
         let superseded = self.in_flight.extract_if(.., |request| {
             let replica = self.host.replica(request.group);
-            replica.is_none_or(|it| it.node().applied_index() >= request.entry_id.index)
+            replica.is_none_or(|replica| replica.node().applied_index() >= request.entry_id.index)
         });
         for InFlightRequest { group, token, .. } in superseded.collect::<Vec<_>>() {
             H::on_proposal_failed(self, group, token, ProposalError::Superseded, ctx);
@@ -137,7 +153,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         reply: &host::Reply,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        let Some(position) = self.reads.iter().position(|it| it.id == id) else { return };
+        let Some(position) = self.reads.iter().position(|read| read.id == id) else { return };
         if let host::Reply::Group(RaftReply::ReadAt(index)) = reply {
             self.reads[position].index = Some(*index);
         } else {
@@ -146,9 +162,11 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
+    /// Reports the reads whose index has been applied, and refuses those whose replica is gone.
     pub(super) fn complete_reads(&mut self, ctx: &mut ServerContext<'_, H>) {
         let completed = self.reads.extract_if(.., |read| {
-            let applied = self.host.replica(read.group).map(|it| it.node().applied_index());
+            let applied =
+                self.host.replica(read.group).map(|replica| replica.node().applied_index());
             applied.is_none_or(|applied| read.index.is_some_and(|index| index <= applied))
         });
         for PendingRead { group, token, .. } in completed.collect::<Vec<_>>() {

@@ -1,8 +1,13 @@
-//! A server's knowledge of configurations, leaders and the locations of shards.
+//! A server's knowledge of where things are: the latest configuration, the leaders of other groups,
+//! and the group that has a shard's data.
+//!
+//! The last two are guesses. A wrong guess costs only a redirect or a timeout, after which the
+//! sender tries another node or group. The [crate documentation](crate) defines owners, holders and
+//! epochs.
 
 use super::{Handler, Server, ServerContext};
-use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ReplicaGroup, ShardId};
-use crate::routing_hint::RoutingHint;
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
+use crate::routing_hint::{Holder, Rejection, RoutingHint};
 use crate::service::Service;
 use crate::store::{GroupStore, ShardPhase};
 use alloc::rc::Rc;
@@ -21,9 +26,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// The newest configuration that was polled, or applied by a local controller replica.
     #[must_use]
     pub fn latest_config(&self) -> &Rc<Configuration> {
-        let applied = self.replica(CONTROLLER).and_then(|it| it.state().controller.latest_config());
+        let applied =
+            self.replica(CONTROLLER).and_then(|replica| replica.state().controller.latest_config());
         let known = self.configurations.last().into_iter().chain(applied);
-        known.max_by_key(|it| it.epoch).unwrap_or(&self.config.layout.initial_config)
+        known.max_by_key(|config| config.epoch).unwrap_or(&self.config.layout.initial_config)
     }
 
     /// Polls the controller at once if `epoch` is not known yet.
@@ -54,58 +60,47 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// group moves its replicas only after the shard migrations of earlier configurations.
     pub fn guess_next_leader(&mut self, group: GroupId) {
         let mut machines = Vec::new();
-        for node in self
-            .configurations
-            .iter()
-            .rev()
-            .filter_map(|it| it.group(group))
-            .flat_map(|it| it.machines.iter())
-        {
+        let placements = self.configurations.iter().rev().filter_map(|config| config.group(group));
+        for node in placements.flat_map(|placement| placement.machines.iter()) {
             if !machines.contains(node) {
                 machines.push(*node);
             }
         }
         let current = self.leaders.get(&group);
-        let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        let index = machines.iter().position(|node| Some(node) == current).unwrap_or(0);
         if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {
             self.leaders.insert(group, *next);
         }
     }
 
-    /// The group's epoch and a hint for a client whose shard it does not serve. `key` is needed
-    /// only under range sharding.
+    /// The answer to a client whose shard the group does not serve. `key` is needed only under
+    /// range sharding.
     #[must_use]
-    pub fn routing_hint(
-        &self,
-        group: GroupId,
-        shard: ShardId,
-        key: Option<&Key>,
-    ) -> (u32, Rc<RoutingHint>) {
+    pub fn rejection(&self, group: GroupId, shard: ShardId, key: Option<&Key>) -> Rejection {
         let epoch = self.store(group).map_or(0, GroupStore::epoch);
         let holder = self.likely_holder(group, shard, key);
-        (epoch, Rc::new(RoutingHint { group, shard, holder }))
+        Rejection { epoch, hint: Rc::new(RoutingHint { group, shard, holder }) }
     }
 
-    /// The shard's likely holder: the migration's source if `group` awaits the shard, else the
-    /// group to which `group` recently sent it, else its owner.
-    ///
-    /// Also returns the first epoch that could assign the shard away from that holder. A group
-    /// hands a shard off only once it *adopts* (applies) such a configuration.
+    /// The other group that probably has the shard's data. That is the migration's source if
+    /// `group` awaits the shard, or else the group to which `group` recently sent it, or else its
+    /// owner.
     pub fn likely_holder(
         &self,
         group: GroupId,
         shard: ShardId,
         key: Option<&Key>,
-    ) -> Option<(ReplicaGroup, u32)> {
+    ) -> Option<Holder> {
         let store = &self.host.replica(group)?.state().store;
         let config = store.configuration()?;
         // Range shards (regions) split and merge, so look up the key's shard in each epoch.
-        let owner = |it: &Configuration| {
-            it.owner(key.filter(|_| it.regions.is_some()).map_or(shard, |key| it.shard(key)))
+        let owner = |config: &Configuration| match key {
+            Some(key) if config.regions.is_some() => config.owner(config.shard(key)),
+            _ => config.owner(shard),
         };
         let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
         let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
-        let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
+        let (id, handoff_epoch) = match store.shard(shard).map(|local| local.phase) {
             Some(ShardPhase::Awaited(from)) => (from, config.epoch),
             _ => {
                 // Each pair is two consecutive configurations. Only recent ones are searched.
@@ -115,8 +110,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
             }
         };
-        let holder =
-            self.configurations.iter().rev().chain([config]).find_map(|it| it.group(id))?;
-        Some((holder.clone(), handoff_epoch))
+        // The holder may have left the cluster, so take its nodes from the newest configuration
+        // that lists it.
+        let mut newest_first = self.configurations.iter().rev().chain([config]);
+        let holder = newest_first.find_map(|known| known.group(id))?;
+        Some(Holder { group: holder.clone(), handoff_epoch })
     }
 }

@@ -1,24 +1,23 @@
-//! The source side of a migration.
+//! The source side of a migration: sends a shard's chunks and decides when to stop serving it.
 //!
-//! Each shard is sent stop-and-wait, with adaptive chunk sizes and exponential backoff. Bytes in
-//! flight per node are bounded, so that chunks do not delay Raft heartbeats on the same links. The
-//! source deletes (*releases*) a shard only after the target has committed all of it.
+//! Chunks share their links with Raft heartbeats, so a copy that is too eager would depose leaders.
+//! The source therefore sends each shard stop-and-wait: one chunk, and the next when the target has
+//! acknowledged it with its cursor. It also bounds the bytes in flight per node, and adapts the
+//! chunk size much as TCP adapts its window.
 //!
-//! A migration is identified by its shard and the *epoch* that moves it. Epochs number the
-//! *configurations*, the versions of the shard-to-group assignment.
+//! For example, if a chunk of 32 kB is not acknowledged within 250 ms, the source sends 8 kB from
+//! the same cursor, tries another replica of the target, and waits twice as long. Each fast
+//! acknowledgement then doubles the size again.
 //!
-//! Copying proceeds in *rounds*, each of which sends the versions written since the previous one. A
-//! *pre-copy* runs while the source still serves the shard, and its *tail* is what remains when the
-//! source stops. The *handoff* is the state other than keys that the target needs to start serving.
-//!
-//! The *cursor* is the position that the target's copy has reached. At the *cutover*, the source
-//! stops serving. The *throttle* is the optional migration rate limit.
+//! `prepare_cutover` drives the copy while the source still serves the shard, and `send_outgoing`
+//! sends the remaining *tail* after it has stopped. The source deletes the shard only when the
+//! target has committed all of it. The [crate documentation](crate) defines the other terms.
 
 use super::{Cutover, Handler, RETRY_INTERVAL, Server, ServerContext};
 use crate::app::ShardCommand;
 use crate::catch_up::{MAX_CHUNK_BYTES, MIN_CHUNK_BYTES};
 use crate::chunk::MigrationChunk;
-use crate::configuration::{Configuration, ShardId};
+use crate::configuration::{Configuration, MigrationId};
 use crate::message::{ShardingEvent, ShardingMessage};
 use crate::service::Service;
 use crate::store::{GroupStore, OutgoingShard, ShardPhase};
@@ -33,6 +32,27 @@ const MAX_RETRY_BACKOFF: Duration = Duration::seconds(4);
 /// Chunks grow again when acknowledged faster than this.
 const FAST_ACK: Duration = Duration::millis(60);
 
+/// A chunk that has not been acknowledged yet.
+#[derive(Clone, Copy, Debug)]
+struct InFlightChunk {
+    sent_at: Time,
+    bytes: u64,
+}
+
+/// The presumed leader of a target group.
+#[derive(Clone, Copy, Debug)]
+struct Recipient {
+    group: GroupId,
+    node: NodeId,
+}
+
+/// The first and the latest time that the throttle deferred a chunk.
+#[derive(Clone, Copy, Debug)]
+struct ThrottledPeriod {
+    first: Time,
+    latest: Time,
+}
+
 /// The source leader's volatile state for one migration.
 #[derive(Clone, Debug)]
 pub(super) struct Transfer<S: Service> {
@@ -40,24 +60,24 @@ pub(super) struct Transfer<S: Service> {
     cursor: S::Cursor,
     /// The target has adopted the migration's epoch.
     target_ready: bool,
-    /// Send time and size of the unacknowledged chunk.
-    in_flight: Option<(Time, u64)>,
+    in_flight: Option<InFlightChunk>,
     /// Recipient of the latest chunk, until an acknowledgement clears it.
-    unacked_recipient: Option<(GroupId, NodeId)>,
+    unacked_recipient: Option<Recipient>,
     /// Overrides the presumed leader for the next chunk; see `on_redirect`.
     leader_hint: Option<NodeId>,
     /// Retransmission timeout; doubles on each retry.
     retry_backoff: Duration,
+    /// The size limit of the next chunk.
     chunk_bytes: u64,
     /// Shortest round trip since the last timeout.
     min_rtt: Duration,
     /// The value of `retry_backoff` after an acknowledgement.
     base_timeout: Duration,
+    /// A chunk has timed out since the last acknowledgement.
     timed_out: bool,
     /// Send time of the latest probe, an empty chunk that asks for the target's cursor.
     probed_at: Option<Time>,
-    /// First and latest time that the throttle deferred the next chunk.
-    throttled_period: Option<(Time, Time)>,
+    throttled_period: Option<ThrottledPeriod>,
 }
 
 impl<S: Service> Default for Transfer<S> {
@@ -83,7 +103,7 @@ impl<S: Service> Transfer<S> {
     /// Adapts the chunk size and timeout to the measured round trip. `scaled(200)` means 200 %.
     fn after_ack(&self, cursor: S::Cursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
-        let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |(at, _)| now.since(at));
+        let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |chunk| now.since(chunk.sent_at));
         let mut growth_threshold = FAST_ACK;
         if self.timed_out {
             // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
@@ -93,7 +113,8 @@ impl<S: Service> Transfer<S> {
                 base_timeout = base_timeout.scaled(200).min(RETRY_INTERVAL.scaled(400));
             }
         } else if cursor != self.cursor {
-            // Compare with the minimum RTT, since distant links are slow at any chunk size.
+            // Distant links are slow at any chunk size, so a round trip within 25 % of the minimum
+            // counts as fast. The timeout shrinks towards twice the round trip.
             min_rtt = min_rtt.min(elapsed);
             growth_threshold = min_rtt.scaled(125).min(base_timeout).max(FAST_ACK);
             base_timeout = base_timeout.min(elapsed.scaled(200)).max(RETRY_INTERVAL);
@@ -116,23 +137,24 @@ impl<S: Service> Transfer<S> {
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// The last acknowledged cursor of a migration that this server is sending.
     #[must_use]
-    pub fn transfer_cursor(&self, migration: (ShardId, u32)) -> Option<&S::Cursor> {
+    pub fn transfer_cursor(&self, migration: MigrationId) -> Option<&S::Cursor> {
         Some(&self.transfers.get(&migration)?.cursor)
     }
 
     /// Records progress that the target has reported other than by a `ChunkAck`.
-    pub fn set_transfer_cursor(&mut self, migration: (ShardId, u32), cursor: S::Cursor) {
+    pub fn set_transfer_cursor(&mut self, migration: MigrationId, cursor: S::Cursor) {
         if let Some(transfer) = self.transfers.get_mut(&migration) {
             transfer.cursor = cursor;
         }
     }
 
+    /// Sends the next chunk of each shard that the group has stopped serving.
     pub(super) fn send_outgoing(&mut self, store: &GroupStore<S>, ctx: &mut ServerContext<'_, H>) {
         for outgoing in store.outgoing_shards() {
             // On a cancellation request, ask the target to abort. It may be too late for the target
             // to comply, so keep copying as well.
             if self.migration_control.is_cancel_requested(outgoing.shard, outgoing.epoch) {
-                self.send_abort((outgoing.shard, outgoing.epoch), outgoing.to, ctx);
+                self.send_abort(outgoing.migration(), outgoing.to, ctx);
             }
             let source_stopped = true;
             self.send_next_chunk(outgoing, source_stopped, ctx);
@@ -151,22 +173,23 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let Some(current) = store.configuration() else { return true };
         let moves = current.moves(next);
         let (mut may_stop_serving, mut may_pause_writes) = (true, true);
-        for &(shard, from, to) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
-            let (Some(to), Some(local)) = (to, store.shard(shard)) else { continue };
+        let moves_away = || moves.iter().filter(|shard_move| shard_move.from == Some(group));
+        for shard_move in moves_away() {
+            let shard = shard_move.shard;
+            let (Some(to), Some(local)) = (shard_move.to, store.shard(shard)) else { continue };
             if local.phase != ShardPhase::Serving {
                 continue;
             }
-            let migration = (shard, next.epoch);
+            let migration = MigrationId { shard, epoch: next.epoch };
             // An aborted migration is over; a cancelled one (below) still awaits its abort.
             if store.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
-            if self.migration_control.is_cancel_requested(shard, next.epoch)
-                || self.migration_control.is_paused(shard)
-            {
+            let is_cancelled = self.migration_control.is_cancel_requested(shard, next.epoch);
+            if is_cancelled || self.migration_control.is_paused(shard) {
                 (may_stop_serving, may_pause_writes) = (false, false);
                 self.suspend_transfer(group, migration, ctx);
-                if self.migration_control.is_cancel_requested(shard, next.epoch) {
+                if is_cancelled {
                     self.send_abort(migration, to, ctx);
                 }
                 continue;
@@ -176,7 +199,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             // here for its own targets, so two groups that swap shards would wait for each other
             // forever. Such a target therefore counts as ready.
             let target_ready =
-                transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
+                transfer.target_ready || moves.iter().any(|other| other.from == Some(to));
             match self.handler.cutover(&local.data, &transfer.cursor, target_ready) {
                 Cutover::Ready => continue,
                 Cutover::NotReady => may_pause_writes = false,
@@ -186,7 +209,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             let (epoch, data) = (next.epoch, local.data.clone());
             let source_stopped = false;
             self.send_next_chunk(
-                &OutgoingShard { shard, epoch, from: from.unwrap_or(group), to, data },
+                &OutgoingShard { shard, epoch, from: group, to, data },
                 source_stopped,
                 ctx,
             );
@@ -194,79 +217,95 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         if !may_stop_serving && may_pause_writes {
             // Pause writes so that the copies can catch up. Adopting `next` cuts over all these
             // shards together, so the pause starts only when every unfinished copy asks for it.
-            for (shard, ..) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
-                self.handler.pause_writes(group, *shard, ctx.now);
+            for shard_move in moves_away() {
+                self.handler.pause_writes(group, shard_move.shard, ctx.now);
             }
         }
         may_stop_serving
     }
 
+    /// Sends the chunk after the acknowledged cursor, unless one is in flight or a limit forbids
+    /// it.
     fn send_next_chunk(
         &mut self,
         outgoing: &OutgoingShard<S>,
         source_stopped: bool,
         ctx: &mut ServerContext<'_, H>,
     ) {
-        let migration = (outgoing.shard, outgoing.epoch);
+        let migration = outgoing.migration();
         let mut transfer = self.transfers.get(&migration).cloned().unwrap_or_default();
-        if let Some((at, _)) = transfer.in_flight {
-            if ctx.now.since(at) < transfer.retry_backoff {
+        if let Some(in_flight) = transfer.in_flight {
+            if ctx.now.since(in_flight.sent_at) < transfer.retry_backoff {
                 return;
             }
-            // Timed out; the target's leader may have changed.
-            transfer.retry_backoff = Duration(transfer.retry_backoff.0 * 2).min(MAX_RETRY_BACKOFF);
-            transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
-            (transfer.in_flight, transfer.timed_out) = (None, true);
-            // Migrations to a group share one leader guess. Advance it only if it still names the
-            // unresponsive node. Otherwise three transfers that time out together would advance it
-            // three times, which with three replicas leads back to that node.
-            if self.presumed_leader(outgoing.to, ctx.id)
-                == transfer.unacked_recipient.map(|(_, node)| node)
-            {
-                self.guess_next_leader(outgoing.to);
-            }
+            self.on_chunk_timeout(&mut transfer, outgoing.to, ctx.id);
         }
         // Background copying is throttled. A tail or handoff is not, because the shard is
         // unavailable until it arrives.
         let is_throttled =
             !source_stopped || self.handler.is_throttled_after_cutover(&transfer.cursor);
-        let budget = match is_throttled {
-            true if self.migration_control.is_paused(outgoing.shard) => None,
-            true => self.fair_budget(&mut transfer, ctx),
-            false => Some(transfer.chunk_bytes),
+        let budget = if !is_throttled {
+            Some(transfer.chunk_bytes)
+        } else if self.migration_control.is_paused(outgoing.shard) {
+            None
+        } else {
+            self.fair_budget(&mut transfer, ctx)
         };
-        let Some(budget) = budget else {
+        let chunk = budget.and_then(|max_bytes| {
+            self.handler.next_chunk(outgoing, &transfer.cursor, source_stopped, max_bytes)
+        });
+        let recipient =
+            || transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id));
+        let Some((mut chunk, node)) = chunk.and_then(|chunk| Some((chunk, recipient()?))) else {
             self.transfers.insert(migration, transfer);
             return;
         };
-        if let Some(mut chunk) =
-            self.handler.next_chunk(outgoing, &transfer.cursor, source_stopped, budget)
-            && let Some(to) =
-                transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id))
-        {
-            chunk.checksum = (self.config.verify_checksums && chunk.is_final)
-                .then(|| S::checksum(&outgoing.data));
-            let (is_probe, bytes) = (chunk.is_probe(), chunk.bytes());
-            let in_flight_bytes = self.in_flight_bytes(ctx.now);
-            let probed_recently =
-                transfer.probed_at.is_some_and(|at| ctx.now.since(at) < self.config.poll_interval);
-            if is_probe && probed_recently
-                || in_flight_bytes > 0 && in_flight_bytes + bytes > MAX_IN_FLIGHT_BYTES
-            {
-                self.transfers.insert(migration, transfer);
-                return;
-            }
-            transfer.probed_at = is_probe.then_some(ctx.now).or(transfer.probed_at);
-            (transfer.in_flight, transfer.unacked_recipient, transfer.leader_hint) =
-                (Some((ctx.now, bytes)), Some((outgoing.to, to)), None);
+        let needs_checksum = self.config.verify_checksums && chunk.is_final;
+        chunk.checksum = needs_checksum.then(|| S::checksum(&outgoing.data));
+        if self.must_delay(&chunk, &transfer, ctx.now) {
             self.transfers.insert(migration, transfer);
-            if is_throttled {
-                self.throttle_after_chunk(bytes, ctx);
-            }
-            self.send_chunk(to, chunk, ctx);
-        } else {
-            self.transfers.insert(migration, transfer);
+            return;
         }
+
+        // Store the transfer before sending, since a target on this node may reply at once.
+        let bytes = chunk.bytes();
+        if chunk.is_probe() {
+            transfer.probed_at = Some(ctx.now);
+        }
+        transfer.in_flight = Some(InFlightChunk { sent_at: ctx.now, bytes });
+        transfer.unacked_recipient = Some(Recipient { group: outgoing.to, node });
+        transfer.leader_hint = None;
+        self.transfers.insert(migration, transfer);
+        if is_throttled {
+            self.throttle_after_chunk(bytes, ctx);
+        }
+        self.send_chunk(node, chunk, ctx);
+    }
+
+    /// Backs off, because the link may be congested or the target's leader may have changed.
+    fn on_chunk_timeout(&mut self, transfer: &mut Transfer<S>, target: GroupId, self_id: NodeId) {
+        transfer.retry_backoff = Duration(transfer.retry_backoff.0 * 2).min(MAX_RETRY_BACKOFF);
+        transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
+        transfer.in_flight = None;
+        transfer.timed_out = true;
+        // Migrations to a group share one leader guess. Advance it only if it still names the
+        // unresponsive node. Otherwise three transfers that time out together would advance it
+        // three times, which with three replicas leads back to that node.
+        let unresponsive_node = transfer.unacked_recipient.map(|recipient| recipient.node);
+        if self.presumed_leader(target, self_id) == unresponsive_node {
+            self.guess_next_leader(target);
+        }
+    }
+
+    /// Whether the chunk would repeat a recent probe, or put too many bytes in flight.
+    fn must_delay(&self, chunk: &MigrationChunk<S>, transfer: &Transfer<S>, now: Time) -> bool {
+        let probed_recently = transfer
+            .probed_at
+            .is_some_and(|probed_at| now.since(probed_at) < self.config.poll_interval);
+        let in_flight_bytes = self.in_flight_bytes(now);
+        let exceeds_limit =
+            in_flight_bytes > 0 && in_flight_bytes + chunk.bytes() > MAX_IN_FLIGHT_BYTES;
+        (chunk.is_probe() && probed_recently) || exceeds_limit
     }
 
     /// The bytes that the throttle allows now, or `None` to wait.
@@ -280,22 +319,25 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx: &mut ServerContext<'_, H>,
     ) -> Option<u64> {
         let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
-        let since = transfer.throttled_period.map_or(now, |(first, _)| first);
+        let since = transfer.throttled_period.map_or(now, |period| period.first);
         // A transfer that was deferred within `recent_window` counts as still waiting.
-        let throttled_periods = || self.transfers.values().filter_map(|it| it.throttled_period);
+        let throttled_periods =
+            || self.transfers.values().filter_map(|other| other.throttled_period);
         let is_retransmission = transfer.unacked_recipient.is_some();
         let must_yield = is_retransmission
             && throttled_periods()
-                .any(|(first, last)| first < since && now.since(last) <= recent_window);
+                .any(|period| period.first < since && now.since(period.latest) <= recent_window);
         let budget = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
-        transfer.throttled_period = budget.is_none().then_some((since, now));
+        transfer.throttled_period =
+            budget.is_none().then_some(ThrottledPeriod { first: since, latest: now });
         budget
     }
 
     /// Chunks older than `RETRY_INTERVAL` are presumed lost.
     fn in_flight_bytes(&self, now: Time) -> u64 {
-        let in_flight = self.transfers.values().filter_map(|it| it.in_flight);
-        in_flight.filter(|(at, _)| now.since(*at) < RETRY_INTERVAL).map(|(_, bytes)| bytes).sum()
+        let in_flight = self.transfers.values().filter_map(|transfer| transfer.in_flight);
+        let recent = in_flight.filter(|chunk| now.since(chunk.sent_at) < RETRY_INTERVAL);
+        recent.map(|chunk| chunk.bytes).sum()
     }
 
     fn send_chunk(&mut self, to: NodeId, chunk: MigrationChunk<S>, ctx: &mut ServerContext<'_, H>) {
@@ -321,14 +363,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let Some(leader) = leader else { return };
         // Store the leader in each transfer too: while its chunk waits for the throttle, another
         // transfer's timeout could replace the shared guess in `leaders`.
-        for transfer in
-            self.transfers.values_mut().filter(|_| self.migration_control.rate_limit.is_some())
-        {
-            if transfer.unacked_recipient.is_some_and(|(to, _)| to == group) {
-                transfer.leader_hint = Some(leader);
+        if self.migration_control.rate_limit.is_some() {
+            for transfer in self.transfers.values_mut() {
+                if transfer.unacked_recipient.is_some_and(|recipient| recipient.group == group) {
+                    transfer.leader_hint = Some(leader);
+                }
             }
         }
-        if self.leaders.insert(group, leader) == Some(leader) {
+        let previous_guess = self.leaders.insert(group, leader);
+        if previous_guess == Some(leader) {
             return;
         }
         for transfer in self.transfers.values_mut() {
@@ -341,8 +384,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     pub(super) fn on_chunk_ack(
         &mut self,
-        migration: (ShardId, u32),
-        (cursor, target_ready): (S::Cursor, bool),
+        migration: MigrationId,
+        cursor: S::Cursor,
+        target_ready: bool,
         ctx: &mut ServerContext<'_, H>,
     ) {
         let Some(transfer) = self.transfers.get_mut(&migration) else { return };
@@ -355,16 +399,16 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     pub(super) fn on_migration_complete(
         &mut self,
         group: GroupId,
-        migration: (ShardId, u32),
+        migration: MigrationId,
         ctx: &mut ServerContext<'_, H>,
     ) {
         if self.local_leader(group).is_some() {
-            let (shard, epoch) = migration;
+            let MigrationId { shard, epoch } = migration;
             self.propose_idempotent(group, ShardCommand::Release { shard, epoch }, ctx.now);
         }
         if let Some(transfer) = self.transfers.get_mut(&migration) {
             // Pretend that an empty chunk is in flight, to send nothing while the release commits.
-            transfer.in_flight = Some((ctx.now, 0));
+            transfer.in_flight = Some(InFlightChunk { sent_at: ctx.now, bytes: 0 });
             self.reconcile_all(ctx);
         }
     }

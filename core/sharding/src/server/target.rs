@@ -1,19 +1,20 @@
-//! The target side of a migration.
+//! The target side of a migration: commits the chunks of a shard and acknowledges them.
 //!
-//! The target group's leader proposes each chunk that continues the copy. Its acknowledgement
-//! carries the *cursor*, the position that the copy has reached. The cursor is committed through
-//! Raft, so any later leader can report it too.
+//! The source relies on each acknowledgement, and deletes the shard after the last one, so none may
+//! be undone by a crash. The target's leader therefore proposes each chunk that continues the copy,
+//! and replies only once it is applied. The reply carries the cursor, which any later leader can
+//! report too.
 //!
-//! A migration is identified by its shard and the epoch of the configuration that reassigns it. A
-//! chunk goes `from` the source group `to` the target group; the handoff chunk lets the target
-//! start serving.
+//! For example, if the copy has reached key `k` and a chunk arrives that starts at `a`, the leader
+//! proposes nothing and replies with `k`. The source continues from there.
 //!
-//! A group *adopts* an epoch by applying that configuration from its log. It then *awaits* each
-//! newly assigned shard until the handoff.
+//! A chunk goes `from` the source group `to` the target group. The [crate documentation](crate)
+//! defines cursors, handoffs and adoption.
 
-use super::{Handler, Server, ServerContext};
+use super::{Handler, ReceivedChunk, Server, ServerContext};
 use crate::app::{ApplyResult, ShardCommand};
 use crate::chunk::MigrationChunk;
+use crate::configuration::MigrationId;
 use crate::message::ShardingMessage;
 use crate::service::Service;
 use crate::store::GroupStore;
@@ -36,7 +37,6 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             return self.send_or_loopback(from, ShardingMessage::Redirect { group, leader }, ctx);
         };
         let store = replica.state().store.clone();
-        let migration_id = (chunk.shard, chunk.epoch);
         if H::intercept_chunk(self, from, chunk, ctx) {
             return;
         }
@@ -49,19 +49,22 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         if is_finished || !is_next {
             return self.ack_chunk(from, chunk, &store, ctx);
         }
-        self.pending_chunks.insert(migration_id, (from, chunk.clone()));
+        self.pending_chunks
+            .insert(chunk.migration(), ReceivedChunk { sender: from, chunk: chunk.clone() });
         self.propose_chunks(group, &store, ctx.now);
     }
 
-    /// A handoff chunk is deferred until the group has adopted its epoch.
+    /// Proposes the group's pending chunks. A handoff waits until the group has adopted its epoch,
+    /// because it makes the group serve the shard.
     pub(super) fn propose_chunks(&mut self, group: GroupId, store: &GroupStore<S>, now: Time) {
         let is_due = |chunk: &MigrationChunk<S>| {
             chunk.to == group
                 && (chunk.handoff.is_none()
-                    || chunk.epoch == store.epoch() && store.awaits(chunk.shard))
+                    || (chunk.epoch == store.epoch() && store.awaits(chunk.shard)))
         };
-        let due = self.pending_chunks.values().filter(|(_, chunk)| is_due(chunk));
-        let chunks: Vec<Rc<MigrationChunk<S>>> = due.map(|(_, chunk)| chunk.clone()).collect();
+        let due = self.pending_chunks.values().filter(|received| is_due(&received.chunk));
+        let chunks: Vec<Rc<MigrationChunk<S>>> =
+            due.map(|received| received.chunk.clone()).collect();
         for chunk in chunks {
             self.propose_idempotent(group, ShardCommand::Install(chunk), now);
         }
@@ -79,26 +82,27 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
             // This group was the source and has deleted its copy, so it has nothing more to send.
             ApplyResult::Released { outgoing, .. } => {
-                self.transfers.remove(&(outgoing.shard, outgoing.epoch));
+                self.transfers.remove(&outgoing.migration());
                 return;
             }
             ApplyResult::IncomingAborted { shard, epoch } => {
-                self.pending_chunks.remove(&(*shard, *epoch));
-                return self.send_aborted((*shard, *epoch), /* requester */ None, ctx);
+                let migration = MigrationId { shard: *shard, epoch: *epoch };
+                self.pending_chunks.remove(&migration);
+                return self.send_aborted(migration, /* requester */ None, ctx);
             }
             _ => return,
         };
 
-        let migration_id = (chunk.shard, chunk.epoch);
         if !S::is_out_of_band(&chunk.batch)
-            && let Some((from, _)) = self.pending_chunks.remove(&migration_id)
+            && let Some(received) = self.pending_chunks.remove(&chunk.migration())
             && let Some(replica) = self.host.replica(chunk.to)
         {
             let store = replica.state().store.clone();
-            self.ack_chunk(from, chunk, &store, ctx);
+            self.ack_chunk(received.sender, chunk, &store, ctx);
         }
     }
 
+    /// Tells the node `to` how far the chunk's migration has come.
     fn ack_chunk(
         &mut self,
         to: NodeId,
@@ -107,26 +111,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx: &mut ServerContext<'_, H>,
     ) {
         let MigrationChunk { shard, epoch, from: group, .. } = *chunk;
-        if store.has_aborted_incoming(shard, epoch) {
-            return self.send_or_loopback(
-                to,
-                ShardingMessage::MigrationAborted { group, shard, epoch },
-                ctx,
-            );
-        }
-        let message = match store.has_received(shard, epoch) {
-            true => ShardingMessage::MigrationComplete { group, shard, epoch },
-            false => {
-                let (cursor, target_ready) =
-                    (store.copy_cursor(shard, epoch), store.epoch() == epoch);
-                ShardingMessage::ChunkAck {
-                    group,
-                    shard,
-                    epoch,
-                    cursor: Box::new(cursor),
-                    target_ready,
-                }
-            }
+        let message = if store.has_aborted_incoming(shard, epoch) {
+            ShardingMessage::MigrationAborted { group, shard, epoch }
+        } else if store.has_received(shard, epoch) {
+            ShardingMessage::MigrationComplete { group, shard, epoch }
+        } else {
+            let cursor = Box::new(store.copy_cursor(shard, epoch));
+            let target_ready = store.epoch() == epoch;
+            ShardingMessage::ChunkAck { group, shard, epoch, cursor, target_ready }
         };
         self.send_or_loopback(to, message, ctx);
     }
@@ -134,16 +126,16 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Drops chunks made obsolete by a leader change or by progress.
     pub(super) fn prune_pending_chunks(&mut self) {
         let mut pending = core::mem::take(&mut self.pending_chunks);
-        pending.retain(|(shard, epoch), (_, chunk)| {
-            let replica = self.local_leader(chunk.to);
-            replica.is_some_and(|it| {
-                let store = &it.state().store;
-                !store.has_received(*shard, *epoch) && store.accepts(chunk)
-            })
+        pending.retain(|migration, received| {
+            let Some(replica) = self.local_leader(received.chunk.to) else { return false };
+            let store = &replica.state().store;
+            !store.has_received(migration.shard, migration.epoch) && store.accepts(&received.chunk)
         });
         self.pending_chunks = pending;
     }
 
+    /// Sends a message, or handles it at once if it is addressed to this node, which may lead both
+    /// groups of a migration.
     pub fn send_or_loopback(
         &mut self,
         to: NodeId,

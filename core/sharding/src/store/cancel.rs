@@ -1,55 +1,57 @@
-//! Replicated state changes for cancelled migrations.
+//! The changes to a group's replicated state when a migration is cancelled.
 //!
-//! A migration is identified by its shard and the epoch of the configuration that reassigns it.
-//! The target group aborts it as incoming and the source group as outgoing, each either before or
-//! after adopting that configuration.
+//! The target aborts the migration first, and the source only after hearing of that. Either may do
+//! so before or after it has adopted the migration's configuration. If it already has, it undoes
+//! the effect: the target stops awaiting the shard, and the source serves its frozen copy again. If
+//! it has not, it remembers the abort, and skips the migration when it adopts that configuration.
 //!
-//! A group *awaits* a shard that it owns but has not received. It is *settled* when none of its
-//! shards is incomplete, so that it can adopt the next configuration.
+//! The [crate documentation](crate) defines sources, targets and adoption.
 
 use super::{GroupStore, LocalShard, ShardPhase};
-use crate::configuration::ShardId;
+use crate::configuration::{MigrationId, ShardId};
 use crate::service::Service;
 
 impl<S: Service> GroupStore<S> {
     #[must_use]
     pub fn has_aborted_incoming(&self, shard: ShardId, epoch: u32) -> bool {
-        self.aborted_incoming.contains_key(&(shard, epoch))
+        self.aborted_incoming.contains(&MigrationId { shard, epoch })
     }
 
     #[must_use]
     pub fn is_migration_aborted(&self, shard: ShardId, epoch: u32) -> bool {
-        self.aborted_outgoing.contains_key(&(shard, epoch))
+        self.aborted_outgoing.contains(&MigrationId { shard, epoch })
             || self.has_aborted_incoming(shard, epoch)
     }
 
     /// Discards an incoming migration. Returns false, changing nothing, if the group is past
     /// waiting for the shard or has already aborted the migration.
     pub fn abort_incoming(&mut self, shard: ShardId, epoch: u32) -> bool {
-        let is_awaited = self.epoch() < epoch || self.epoch() == epoch && self.awaits(shard);
+        let is_awaited = self.epoch() < epoch || (self.epoch() == epoch && self.awaits(shard));
         if !is_awaited || self.has_aborted_incoming(shard, epoch) {
             return false;
         }
         if self.epoch() == epoch {
             self.shards.remove(&shard);
         }
-        self.incoming.remove(&(shard, epoch));
-        self.aborted_incoming.insert((shard, epoch), ());
+        self.incoming.remove(&MigrationId { shard, epoch });
+        self.aborted_incoming.insert(MigrationId { shard, epoch });
         true
     }
 
     /// Keeps the shard in this group. Returns `Some(true)` if serving resumes, `Some(false)` if it
     /// had not stopped yet, and `None` for a duplicate.
     pub fn abort_outgoing(&mut self, shard: ShardId, epoch: u32) -> Option<bool> {
-        if let Some(outgoing) = self.outgoing_shards.remove(&(shard, epoch)) {
+        if let Some(outgoing) = self.outgoing_shards.remove(&MigrationId { shard, epoch }) {
             let local = LocalShard { phase: ShardPhase::Serving, data: outgoing.data.clone() };
             self.shards.insert(shard, local);
             return Some(true);
         }
-        let is_new = epoch > self.epoch() && !self.aborted_outgoing.contains_key(&(shard, epoch));
-        is_new.then(|| {
-            self.aborted_outgoing.insert((shard, epoch), ());
-            false
-        })
+        // If the group has adopted the epoch and has no frozen copy, the migration is already over.
+        if epoch <= self.epoch() {
+            return None;
+        }
+        let is_new = self.aborted_outgoing.insert(MigrationId { shard, epoch });
+        let resumes_serving = false;
+        is_new.then_some(resumes_serving)
     }
 }

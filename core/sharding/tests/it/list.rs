@@ -1,7 +1,7 @@
 //! A minimal embedder, whose shards are append-only lists.
 
 use shardlab_base::Rng;
-use shardlab_base::description::TimelineLane;
+use shardlab_base::description::{EventDescription, TimelineLane};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft::host::{Durable, GroupId, Write};
@@ -15,6 +15,7 @@ use shardlab_sharding::server::ProposalError;
 use shardlab_sharding::{Handler, Server, Service};
 use std::rc::Rc;
 
+/// A service in which a command appends one byte to a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct List;
 
@@ -103,11 +104,12 @@ impl Service for List {
         cursor.to_string()
     }
 
-    fn describe_output(_: GroupId, (): &()) -> (TimelineLane, &'static str, String) {
-        (TimelineLane::Network, "applied", String::new())
+    fn describe_output(_: GroupId, (): &()) -> EventDescription {
+        EventDescription::new(TimelineLane::Network, "applied", String::new())
     }
 }
 
+/// The callback with which a request ended.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Outcome {
     Applied,
@@ -116,6 +118,7 @@ pub(crate) enum Outcome {
     Refused,
 }
 
+/// A handler that only records the outcomes of requests, in order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Recorder(pub Vec<Outcome>);
 
@@ -169,6 +172,7 @@ impl Handler for Recorder {
     }
 }
 
+/// A test's instruction to a node.
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Request {
     Append(GroupId, ShardId, Vec<u8>),
@@ -176,6 +180,7 @@ pub(crate) enum Request {
     Submit(ControllerCommand),
 }
 
+/// A machine that consists of a server alone.
 #[derive(Clone, Debug)]
 pub(crate) struct Node(pub Server<List, Recorder>);
 
@@ -203,7 +208,9 @@ impl Machine for Node {
                         self.0.propose(group, (shard, value), shard, ctx);
                     }
                 }
-                Request::Read(group, shard) => self.0.read(group, false, shard, ctx),
+                Request::Read(group, shard) => {
+                    self.0.read(group, /* lease */ false, shard, ctx)
+                }
                 Request::Submit(command) => self.0.submit(0, &Rc::new(command), ctx),
             },
             Input::WriteFailed(_) => ctx.halt(),

@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_raft::host::GroupId;
-use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
+use shardlab_sharding::configuration::{ConfigChange, Configuration, MigrationId, ShardId};
 use shardlab_sharding::display::group_name;
 use shardlab_sql::gateway::ReshardPhase;
 use shardlab_sql::shard::ShardStore;
@@ -71,8 +71,10 @@ impl ClusterState<'_> {
 
     fn move_view(&self, shard: ShardId) -> Option<MoveView> {
         let Move { from, to, configuration } = self.unfinished_move(shard)?;
-        let copy =
-            self.stores.get(&to).and_then(|it| it.incoming.get(&(shard, configuration.epoch)));
+        let copy = self
+            .stores
+            .get(&to)
+            .and_then(|it| it.incoming.get(&MigrationId { shard, epoch: configuration.epoch }));
         Some(MoveView {
             shard: shard.index(),
             from: group_name(from),

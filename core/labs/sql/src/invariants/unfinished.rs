@@ -72,7 +72,7 @@ fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
         let served: BTreeSet<ShardId> = group.served().collect();
         let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
         let awaited = unserved.filter(|_| !group.is_settled());
-        let incoming = group.incoming.keys().map(|(shard, _)| *shard);
+        let incoming = group.incoming.keys().map(|migration| migration.shard);
         let outgoing = group.outgoing_shards().map(|outgoing| outgoing.shard);
         for shard in awaited.chain(incoming).chain(outgoing) {
             let name = group_name(group.id());

@@ -217,7 +217,7 @@ pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut Pr
     }
     let Some(store) = server.served_shard(group, call.shard) else {
         let holder =
-            server.likely_holder(group, call.shard, None).map(|(holder, _)| Rc::new(holder));
+            server.likely_holder(group, call.shard, None).map(|holder| Rc::new(holder.group));
         return server.handler.requests.answer(
             pending.key(),
             Message::NotServed { id: call.id, holder },
