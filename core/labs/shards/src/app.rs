@@ -1,28 +1,39 @@
-//! The key-value store as a sharded service: its log commands, and how its shards are copied.
+//! Plugs the key-value store into [`shardlab_sharding`], which replicates and moves its shards.
+//!
+//! [`KvService`] tells that crate how to apply a command and how to copy a shard. Most of its
+//! methods only delegate to `ShardData` or to the `store` module. The [crate documentation](crate)
+//! defines the terms.
 
 use super::bugs::Bug;
 use super::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
 use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData};
 use super::display;
-use super::store::{CopyState, GroupState, GroupStore, IncomingShard, InstallResult, SnapshotRead};
+use super::store::{
+    CopyState, Execution, GroupState, GroupStore, IncomingShard, InstallResult, SnapshotRead,
+};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use core::ops::ControlFlow;
 use serde::{Deserialize, Serialize};
-use shardlab_base::description::TimelineLane;
+use shardlab_base::description::EventDescription;
 use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_sharding::service::{SerializableService, Service};
 
+/// The effect of a log entry in this lab.
 pub type ApplyResult = shardlab_sharding::app::ApplyResult<KvService>;
+/// The replicated state of one group in this lab.
 pub type ReplicaState = shardlab_sharding::app::ReplicaState<KvService>;
+/// A log entry in this lab.
 pub type ShardCommand = shardlab_sharding::app::ShardCommand<KvService>;
+/// The state machine that this lab's Raft groups replicate.
 pub type ShardsApp = shardlab_sharding::app::ShardsApp<KvService>;
 
+/// A log entry that reads or changes a group's keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum KvCommand {
     Client(Rc<ClientRequest>),
@@ -35,6 +46,7 @@ tagged!(KvCommand {
     1 CollectGarbage(payload),
 });
 
+/// The result of a [`KvCommand`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum KvOutput {
     Executed {
@@ -58,6 +70,7 @@ tagged!(KvOutput {
     3 GarbageCollected { horizon, dropped_versions },
 });
 
+/// The key-value store as a [`Service`]. Its state lives in each group's store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KvService;
 
@@ -77,6 +90,7 @@ impl Service for KvService {
         let store = &mut replica.store;
         match command {
             KvCommand::Client(request) => {
+                // A read with a timestamp is a snapshot read.
                 let Some(read_ts) = request.timestamp.filter(|_| request.operation.kind.is_read())
                 else {
                     return to_apply_result(Self::execute(store, request));
@@ -93,6 +107,7 @@ impl Service for KvService {
         }
     }
 
+    /// The constants stand for a request's client ID and sequence number, and for a timestamp.
     fn command_bytes(command: &KvCommand) -> u64 {
         match command {
             KvCommand::Client(request) => 12 + request.bytes(),
@@ -176,7 +191,7 @@ impl Service for KvService {
         }
     }
 
-    fn describe_output(group: GroupId, output: &KvOutput) -> (TimelineLane, &'static str, String) {
+    fn describe_output(group: GroupId, output: &KvOutput) -> EventDescription {
         display::describe_output(group, output)
     }
 
@@ -203,9 +218,10 @@ impl Service for KvService {
         let is_special = Self::is_out_of_band(&chunk.batch)
             || chunk.batch.client_states.is_some()
             || Self::is_fetching(store, chunk);
-        match is_special {
-            true => ControlFlow::Break(Self::install_special(store, chunk)),
-            false => ControlFlow::Continue(()),
+        if is_special {
+            ControlFlow::Break(Self::install_special(store, chunk))
+        } else {
+            ControlFlow::Continue(())
         }
     }
 
@@ -231,16 +247,17 @@ impl Service for KvService {
 }
 
 /// `Err` holds a shard that this group does not serve.
-fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResult {
+fn to_apply_result(execution: Result<Execution, ShardId>) -> ApplyResult {
+    let Execution { shard, result } = match execution {
+        Ok(execution) => execution,
+        Err(shard) => return ApplyResult::Service(KvOutput::NotServed(shard)),
+    };
+    let is_duplicate = matches!(result, ExecResult::Duplicate(_));
     match result {
-        Ok((shard, ExecResult::Executed(outcome))) => {
-            ApplyResult::Service(KvOutput::Executed { shard, is_duplicate: false, outcome })
-        }
-        Ok((shard, ExecResult::Duplicate(outcome))) => {
-            ApplyResult::Service(KvOutput::Executed { shard, is_duplicate: true, outcome })
+        ExecResult::Executed(outcome) | ExecResult::Duplicate(outcome) => {
+            ApplyResult::Service(KvOutput::Executed { shard, is_duplicate, outcome })
         }
         // The client has since issued a later request.
-        Ok((_, ExecResult::Stale)) => ApplyResult::NoOp,
-        Err(shard) => ApplyResult::Service(KvOutput::NotServed(shard)),
+        ExecResult::Stale => ApplyResult::NoOp,
     }
 }

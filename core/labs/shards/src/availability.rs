@@ -2,16 +2,19 @@
 //!
 //! A key depends on the group that holds it, and during a handoff also on the group that is to
 //! receive it. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's keys are
-//! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that g1
-//! is down and cannot delete its copy. A partition between the two groups blocks a handoff too, as does
-//! a pause, or a target that cannot learn of the handoff because it reaches no controller. A group
-//! adopts configurations in order, so one blocked migration also blocks the later ones to its target.
+//! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that
+//! g1 is down and cannot delete its copy. A partition between the two groups blocks a handoff too,
+//! as does a pause, or a target that cannot learn of the handoff because it reaches no controller.
+//! A group adopts configurations in order, so one blocked migration also blocks the later ones to
+//! its target.
 //!
 //! Only leaders send and accept chunks, so it is their links that matter. If a partition leaves the
 //! leaders of g1 and g2 on different sides, it does not help that a follower of g2 is on g1's side.
 //!
 //! The invariant asks after every event, so keys are examined only while some group lacks a quorum
 //! or some handoff is blocked.
+//!
+//! The [crate documentation](crate) defines the ledger and the terms of migration.
 
 use super::chunk::CopyCursor;
 use super::configuration::{CONTROLLER, ShardId};
@@ -32,6 +35,7 @@ use shardlab_storage::Key;
 
 const NO_QUORUM: &str = "no replica of some group reaches a majority of its voters";
 
+/// Whether the replica serves the key's shard, and has the key.
 fn serves(state: &ReplicaState, key: &Key) -> bool {
     let store = &state.store;
     let data = store.configuration().and_then(|config| store.served_shard(config.shard(key)));
@@ -163,6 +167,7 @@ impl RunningGroups<'_, '_> {
     }
 }
 
+/// The reason why some key cannot be served now; `None` if all keys are available.
 pub(super) fn outage(
     monitor: &ShardCheckers,
     cluster: ClusterView<'_, Process>,
@@ -177,6 +182,7 @@ pub(super) fn outage(
     if monitor.has_stuck_key {
         return Some("a key depends on a group that waits for a shard which nobody will send");
     }
+    // Collect the running replicas of each group.
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
     let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();
     for node in cluster.nodes() {
@@ -190,6 +196,7 @@ pub(super) fn outage(
             }
         }
     }
+    // Find the groups that have a quorum, and note whether any other group holds keys.
     let mut healthy_groups: Vec<GroupId> = Vec::new();
     let mut is_holder_down = false;
     for (group, running) in &running_by_group {
@@ -204,6 +211,7 @@ pub(super) fn outage(
     if !is_holder_down && handoffs().next().is_none() {
         return None;
     }
+    // Some group is down or some shard is frozen. Find out which nodes could carry a handoff on.
     let members = running_by_group
         .iter()
         .map(|(group, running)| (*group, running.keys().copied().collect()))
@@ -239,6 +247,8 @@ pub(super) fn outage(
         .filter(|(group, state)| is_current(*group, state.store.epoch()))
         .map(|(_, state)| *state)
         .collect();
+    // A key that nobody serves depends on its latest handoff or, without one, on a group that is
+    // down.
     let key_outage = |key: &Key| {
         if current_states.iter().any(|state| serves(state, key)) {
             return None;

@@ -1,21 +1,33 @@
 //! A client's circuit breakers, one per replica group.
 //!
-//! After consecutive timeouts, requests to a group fail fast so that they do not delay others.
-//! After the cooldown a request may probe: a timeout reopens the breaker and a reply closes it.
+//! A client has one request outstanding, so waiting for a dead group also delays its requests to
+//! healthy ones. After enough consecutive timeouts, the group's breaker therefore *opens*, and
+//! requests to it fail at once. After a cooldown, a request may probe the group: a timeout reopens
+//! the breaker, and a reply closes it.
+//!
+//! For example, with a threshold of 2 and timeouts at 0 s and 1 s, the breaker is open until 3 s.
 
 use super::configuration::ReplicaGroup;
 use alloc::collections::BTreeMap;
 use shardlab_base::{Duration, Time};
 use shardlab_raft::host::GroupId;
 
+/// How long a breaker stays open after a timeout.
 const COOLDOWN: Duration = Duration::seconds(2);
 
+/// The timeouts since a group last replied.
+#[derive(Clone, Copy, Debug, Default)]
+struct Timeouts {
+    count: u32,
+    latest: Time,
+}
+
+/// The breakers of all the groups that one client uses.
 #[derive(Clone, Debug)]
 pub(super) struct CircuitBreaker {
     /// Consecutive timeouts that open a breaker; `None` disables it.
     threshold: Option<u32>,
-    /// Count of consecutive timeouts and time of the latest.
-    timeouts: BTreeMap<GroupId, (u32, Time)>,
+    timeouts: BTreeMap<GroupId, Timeouts>,
 }
 
 impl CircuitBreaker {
@@ -24,7 +36,7 @@ impl CircuitBreaker {
     }
 
     pub(super) fn record_timeout(&mut self, group: GroupId, now: Time) {
-        let (count, latest) = self.timeouts.entry(group).or_default();
+        let Timeouts { count, latest } = self.timeouts.entry(group).or_default();
         *count = count.saturating_add(1);
         *latest = now;
     }
@@ -34,7 +46,7 @@ impl CircuitBreaker {
     /// owners of the group's shards, which still serve them if a migration has not finished.
     pub(super) fn is_group_suspected(&self, group: &ReplicaGroup) -> bool {
         let limit = self.threshold.unwrap_or(u32::MAX).min(group.machines.len() as u32);
-        self.timeouts.get(&group.id).is_some_and(|(count, _)| *count >= limit)
+        self.timeouts.get(&group.id).is_some_and(|timeouts| timeouts.count >= limit)
     }
 
     pub(super) fn record_success(&mut self, group: GroupId) {
@@ -42,11 +54,11 @@ impl CircuitBreaker {
     }
 
     pub(super) fn open_groups(&self, now: Time) -> impl Iterator<Item = GroupId> + '_ {
-        let is_open = move |(count, last): &(u32, Time)| {
-            self.threshold.is_some_and(|threshold| *count >= threshold)
-                && now.since(*last) < COOLDOWN
+        let is_open = move |timeouts: &Timeouts| {
+            self.threshold.is_some_and(|threshold| timeouts.count >= threshold)
+                && now.since(timeouts.latest) < COOLDOWN
         };
-        self.timeouts.iter().filter(move |(_, it)| is_open(it)).map(|(group, _)| *group)
+        self.timeouts.iter().filter(move |(_, timeouts)| is_open(timeouts)).map(|(group, _)| *group)
     }
 }
 

@@ -1,14 +1,14 @@
-//! Planted bugs that the invariant checkers must catch.
+//! Planted bugs: deliberate errors that a scenario can switch on, to show that the invariant
+//! checkers catch them.
 //!
-//! The source and the target are the Raft groups between which a shard migrates. A region is a
-//! shard that holds a key range; a split moves its right half to a new region.
-//!
-//! The deduplication table keeps retried client requests from being applied twice. A region's
-//! maximum read timestamp keeps later writes from landing below a snapshot that was already read.
+//! Several of them drop state that must follow a key when it moves. Without the deduplication
+//! table, a retried request is applied twice. Without the maximum read timestamp, a later write can
+//! land below a snapshot that was already read. The [crate documentation](crate) defines the terms.
 
 use serde::{Deserialize, Serialize};
 use shardlab_sharding::bugs::ProtocolBugs;
 
+/// A planted bug. Its discriminant is its bit in a [`BugSet`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Bug {
@@ -82,13 +82,14 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
 ];
 
+/// The bugs that a scenario has switched on, as a bit mask.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BugSet(u16);
 
 impl BugSet {
     #[must_use]
     pub fn of(bugs: &[Bug]) -> Self {
-        Self(bugs.iter().fold(0, |mask, bug| mask | 1 << *bug as u16))
+        Self(bugs.iter().fold(0, |mask, bug| mask | (1 << *bug as u16)))
     }
 
     /// The bugs that are planted in the shared migration protocol.
@@ -104,6 +105,6 @@ impl BugSet {
 
     #[must_use]
     pub fn contains(self, bug: Bug) -> bool {
-        self.0 & 1 << bug as u16 != 0
+        self.0 & (1 << bug as u16) != 0
     }
 }

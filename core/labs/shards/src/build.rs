@@ -1,8 +1,8 @@
-//! Builds a simulated cluster from a scenario.
+//! Builds a simulated cluster from a scenario's `shards` statement, by implementing the hooks that
+//! the runtime calls on a lab's [`Spec`].
 //!
-//! Nodes, also called machines, are named n1, n2, ...: storage nodes first, then controllers. The
-//! controllers assign shards to Raft groups, named g1, g2, ... A joining node *founds* a new group
-//! with a replica on that node. A *region* is a shard that covers a key range, as in TiKV.
+//! Nodes are named n1, n2 and so on: storage nodes first, then controllers. The [crate
+//! documentation](crate) defines groups, regions and the ledger.
 
 use super::admin::{self, ShardAdminCommand};
 use super::app::ReplicaState;
@@ -182,8 +182,8 @@ impl CommandHooks for Spec {
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        let (id, command) = layout.admin_command(command, &cluster, node)?;
-        Some(Request::Controller { id, command })
+        let issued = layout.admin_command(command, &cluster, node)?;
+        Some(Request::Controller { id: issued.id, command: issued.command })
     }
 
     fn referenced_nodes(command: &ShardAdminCommand) -> ReferencedNodes<'_> {
@@ -222,6 +222,7 @@ impl InspectionHooks for Spec {
         Some(server.local_leader(parse_group_or_controller(name)?)?.node().term().0)
     }
 
+    /// Looks the key up in the newest configuration that any running controller has.
     fn locate_key(
         cluster: ClusterView<'_, Process>,
         layout: &ClusterLayout,
@@ -230,15 +231,15 @@ impl InspectionHooks for Spec {
         let key = Key::new(key);
         let latest_on = |node: NodeId| match cluster.machine(node)? {
             Process::Server(server) => {
-                let mut replicas = server.replicas().filter(|(group, _)| *group == CONTROLLER);
-                let state: &ReplicaState = replicas.next()?.1.state();
+                let state: &ReplicaState = server.replica(CONTROLLER)?.state();
                 state.controller.latest_config().cloned()
             }
             Process::Client(_) => None,
         };
         let configs = layout.controllers.iter().filter_map(|node| latest_on(*node));
-        let latest =
-            configs.max_by_key(|it| it.epoch).unwrap_or_else(|| layout.initial_config.clone());
+        let latest = configs
+            .max_by_key(|config| config.epoch)
+            .unwrap_or_else(|| layout.initial_config.clone());
         let shard = latest.shard(&key);
         let group = latest.owner(shard);
         let machines = group.and_then(|group| latest.group(group));
@@ -322,7 +323,7 @@ impl Spec {
         let keys = || items.iter().map(|item| item.key.text()).collect();
         let regions =
             self.by_range.then(|| Rc::new(RegionTable::evenly_split(keys(), self.shards as usize)));
-        let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
+        let shards = regions.as_ref().map_or(self.shards as usize, |table| table.len());
         Configuration { regions, ..Configuration::initial(groups, shards, failure_domains) }
     }
 
@@ -374,7 +375,7 @@ fn preloaded_shards(
     let owner = |shard| config.group(config.owner(shard)?);
     by_shard
         .into_iter()
-        .filter(|(shard, _)| owner(*shard).is_some_and(|it| it.machines.contains(&node)))
+        .filter(|(shard, _)| owner(*shard).is_some_and(|group| group.machines.contains(&node)))
         .map(|(shard, items)| (shard, Rc::new(ShardData::from_items(items.into_iter()))))
         .collect()
 }

@@ -1,16 +1,14 @@
-//! Migration chunks and the resumable copy cursor.
+//! The contents of this lab's migration chunks, and the cursor that makes a copy resumable.
 //!
-//! A migration copies a shard from a *source* Raft group to a *target* group. Besides keys, it
-//! moves *client state*: each client's deduplication entry, which keeps a retried request from
-//! executing twice.
+//! Clients keep writing while a shard is copied, so one pass over its keys is not enough. Each
+//! round scans the keys in order, and copies those written since the previous round began.
 //!
-//! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
-//! writes since the previous round began. The target replicates the cursor through its log and the
-//! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
-//! are harmless.
+//! For example, a copy starts when the shard is at version 100, and its first chunk ends at key
+//! `k`. The cursor is then `from_version: 0, to_version: 100, last_key: k`. When the round ends, it
+//! becomes `from_version: 101` without a `last_key`, so the next round copies only later writes.
 //!
-//! A shard's version grows with every write. With dual writes, the source also forwards each new
-//! write to the target as a chunk of its own.
+//! Besides keys, a migration moves the deduplication table, in several chunks if it is large. The
+//! [crate documentation](crate) defines versions, dual writes and the terms of migration.
 //!
 //! **Invariant:** the target's copy of every key up to `last_key` is at least as new as shard
 //! version `to_version`. Later keys are at least as new as the previous round's `to_version`.
@@ -24,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_storage::{Item, Key};
 
+/// The position that the target's copy of a shard has reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CopyCursor {
     /// Number of completed rounds.
@@ -52,7 +51,7 @@ impl CopyCursor {
     #[must_use]
     pub fn can_continue_with(&self, chunk: &MigrationChunk) -> bool {
         let between_rounds =
-            [self, &chunk.start, &chunk.end].iter().all(|it| it.last_key.is_none());
+            [self, &chunk.start, &chunk.end].iter().all(|cursor| cursor.last_key.is_none());
         between_rounds
             && (self.round, self.next_client) == (chunk.start.round, chunk.start.next_client)
             && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
@@ -72,7 +71,9 @@ pub fn checksum(records: impl Iterator<Item = impl Hash>) -> u64 {
     records.fold(0, |sum, record| sum.wrapping_add(StableHasher::of(&record)))
 }
 
+/// One part of a migrating shard, with a [`KvBatch`] as its payload.
 pub type MigrationChunk = shardlab_sharding::chunk::MigrationChunk<KvService>;
+/// A shard that its target has just begun to serve.
 pub type InstalledShard = shardlab_sharding::chunk::InstalledShard<KvService>;
 
 /// The payload of a chunk.
@@ -84,6 +85,7 @@ pub struct KvBatch {
     pub client_states: Option<Rc<ClientStates>>,
     /// Set on the reply to an on-demand fetch, which does not advance the cursor.
     pub requested_key: Option<Key>,
+    /// The batch holds one client write, which is sent independently of the cursor.
     pub is_dual_write: bool,
 }
 

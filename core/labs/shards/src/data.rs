@@ -1,13 +1,20 @@
-//! Shard contents: keys, versions and the deduplication table.
+//! The contents of one shard: its keys, their versions and the deduplication table.
 //!
-//! These migrate together, so a retry at the new owner returns the original outcome.
+//! A client that gets no response cannot know whether its request was executed, so it retries. The
+//! shard remembers each client's latest sequence number and outcome, and answers a retry from that
+//! record. The records migrate with the keys.
+//!
+//! For example, g1 executes request 7, an append, but the response is lost and the shard moves to
+//! g2. When the client retries there, g2 finds request 7 in the table and returns the original
+//! outcome instead of appending again. The [crate documentation](crate) defines items, versions and
+//! rounds.
 
 mod handoff;
 mod mvcc;
 mod split_merge;
 
 pub use handoff::{ClientStates, HandoffState};
-pub use mvcc::{MvccTimestamp, ReadWindow, is_next_version};
+pub use mvcc::{HistorySize, MvccTimestamp, ReadWindow, is_next_version};
 
 use super::chunk::CopyCursor;
 use super::configuration::ShardId;
@@ -23,6 +30,7 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 /// Identifies a client until it restarts.
 pub type ClientId = u64;
 
+/// An operation, with the identity that lets a shard execute it at most once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientRequest {
     pub client: ClientId,
@@ -44,6 +52,8 @@ impl ClientRequest {
     }
 }
 
+/// Skips absent fields, so that a scenario which uses neither regions nor MVCC keeps its trace
+/// hash.
 impl Hash for ClientRequest {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.client, self.op, &self.operation).hash(state);
@@ -56,6 +66,14 @@ impl Hash for ClientRequest {
     }
 }
 
+/// The sequence number and outcome of a client's latest request.
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+struct DedupEntry {
+    op: u32,
+    outcome: Outcome,
+}
+
+/// Everything that moves with a shard. Clones share their keys until one of them changes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ShardData {
     /// The newest version of each key, in an `Rc` so that replies need no copy.
@@ -65,18 +83,20 @@ pub struct ShardData {
     /// The GC horizon, below which snapshots cannot be read, and the highest read timestamp, which
     /// later writes must exceed so that snapshot reads stay repeatable.
     read_window: ReadWindow,
-    /// Sequence number and outcome of each client's latest request.
-    dedup_table: LayeredMap<(u32, Outcome)>,
+    dedup_table: LayeredMap<DedupEntry>,
     /// Version of the latest write; continues across migrations.
     version: u64,
+    /// The simulated size of `items`.
     item_bytes: u64,
     /// Running hash of the applied requests and ingested items, for comparing replicas.
     digest: u64,
 }
 
+/// The result of offering a request to a shard.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExecResult {
     Executed(Outcome),
+    /// The request was executed before, with this outcome.
     Duplicate(Outcome),
     /// The client has since issued a later request.
     Stale,
@@ -110,7 +130,7 @@ impl ShardData {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         const HEADER_BYTES: u64 = 16;
-        let (_, old_version_bytes) = self.history_size();
+        let old_version_bytes = self.history_size().bytes;
         HEADER_BYTES
             + self.item_bytes
             + old_version_bytes
@@ -122,6 +142,7 @@ impl ShardData {
         StableHasher::of(&(self.digest, self.version, self.item_bytes, self.dedup_table.len()))
     }
 
+    /// A copy that has lost its deduplication table, for planted bugs.
     #[must_use]
     pub fn without_dedup(&self) -> Self {
         Self { dedup_table: LayeredMap::default(), ..self.clone() }
@@ -138,11 +159,7 @@ impl ShardData {
     }
 
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
-    /// cursor is ahead of this replica.
-    ///
-    /// A migration copies in rounds; each covers the versions written since the previous one began.
-    /// The cursor's `from_version` is the lowest version to copy, its `to_version` is the shard's
-    /// version at the start of the round, and its `last_key` is `None` between rounds.
+    /// cursor is ahead of this replica. The `chunk` module explains the cursor.
     #[must_use]
     pub fn next_batch(
         &self,
@@ -152,14 +169,15 @@ impl ShardData {
         if cursor.to_version > self.version {
             return None;
         }
+        // A round notes the shard's version when it starts, and keeps it until it ends.
         let to_version = if cursor.last_key.is_some() { cursor.to_version } else { self.version };
         let is_copied =
             |item: &Item| cursor.last_key.as_ref().is_some_and(|last_key| item.key <= *last_key);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
-        for item in self.items().filter(|it| it.version.0 >= cursor.from_version && !is_copied(it))
-        {
+        let is_new = |item: &&Item| item.version.0 >= cursor.from_version;
+        for item in self.items().filter(is_new).filter(|item| !is_copied(item)) {
             // Never split the versions of one key across batches.
-            let versions = self.versions(item).filter(|it| it.version.0 >= cursor.from_version);
+            let versions = self.versions(item).filter(is_new);
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > max_bytes {
                 let last_key = items.last().map(|last| last.key.clone());
@@ -168,16 +186,15 @@ impl ShardData {
             bytes += size;
             items.extend(versions.cloned());
         }
-        Some((
-            items,
-            CopyCursor {
-                round: cursor.round + 1,
-                from_version: to_version + 1,
-                to_version,
-                last_key: None,
-                ..*cursor
-            },
-        ))
+        // No key is left, so the round is complete.
+        let end = CopyCursor {
+            round: cursor.round + 1,
+            from_version: to_version + 1,
+            to_version,
+            last_key: None,
+            ..*cursor
+        };
+        Some((items, end))
     }
 
     /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),
@@ -196,11 +213,13 @@ impl ShardData {
                 self.retain_version(older);
             }
         }
-        if items.iter().any(|it| it.version <= self.read_window.gc_horizon.last_version()) {
+        // Versions that this copy has already garbage-collected may arrive again.
+        if items.iter().any(|item| item.version <= self.read_window.gc_horizon.last_version()) {
             self.collect_garbage();
         }
     }
 
+    /// Up to `count` keys in lexicographic order, starting at `from`.
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
         let (end_key, is_owned) = (None, |_: &Key| true);
         scan::scan_local(&mut self.items, from, count, end_key, &is_owned)
@@ -208,7 +227,7 @@ impl ShardData {
 
     /// Executes a request at most once.
     pub fn apply(&mut self, request: &ClientRequest) -> ExecResult {
-        if let Some((op, outcome)) = self.dedup_table.get(&request.client) {
+        if let Some(DedupEntry { op, outcome }) = self.dedup_table.get(&request.client) {
             if *op == request.op {
                 return ExecResult::Duplicate(outcome.clone());
             }
@@ -217,7 +236,8 @@ impl ShardData {
             }
         }
         let outcome = self.execute(&request.operation, request.timestamp);
-        self.dedup_table.insert(request.client, (request.op, outcome.clone()));
+        self.dedup_table
+            .insert(request.client, DedupEntry { op: request.op, outcome: outcome.clone() });
         self.digest = StableHasher::of(&(self.digest, request));
         ExecResult::Executed(outcome)
     }

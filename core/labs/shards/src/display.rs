@@ -1,18 +1,13 @@
-//! Formats the messages, timers and trace events of the sharded key-value store.
-//!
-//! Shards are written `s1` and Raft groups `g1`. A region is a shard that covers a key range. The
-//! *controller* group publishes *configurations*, which assign shards to groups and are numbered by
-//! epoch. Its *planner* decides on automatic splits, merges and moves. To *drain* a node is to move
-//! its replicas elsewhere.
-//!
-//! A *dual write* is a client write that the source also sends to the target meanwhile.
+//! Formats this lab's messages, timers and trace events for the timeline. Those that all sharded
+//! labs have in common are passed on to `shardlab_sharding::display`.
 //!
 //! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
-//! if they involve no message.
+//! if they involve no message. The [crate documentation](crate) defines the terms.
 
 use super::app::KvOutput;
 use super::chunk::KvBatch;
 use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
+use super::region::placement_driver::LeaderTransfer;
 use super::region::plan::HoldReason;
 use super::store::SnapshotRead;
 use alloc::format;
@@ -109,12 +104,12 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Sharding(message) => shared::message(message, nodes),
         Message::Request(id, request) => match request.timestamp {
-            Some(at) => {
+            Some(timestamp) => {
                 format!(
                     "{}: {} as of {}",
                     group_name(*id),
                     format_operation(&request.operation),
-                    at.to_duration()
+                    timestamp.to_duration()
                 )
             }
             None => format!("{}: {}", group_name(*id), format_operation(&request.operation)),
@@ -145,8 +140,8 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::GetLoad { .. } => String::from("get shard sizes and load"),
         Message::NoLoadReport => String::from("no load to report: not the leader of any group"),
         Message::LoadReport(report) => {
-            let loads = report.shards.iter().filter_map(|it| it.load);
-            let load: u64 = loads.map(|(mean, _peak)| mean).sum();
+            let loads = report.shards.iter().filter_map(|shard| shard.load);
+            let load: u64 = loads.map(|rate| rate.mean).sum();
             format!("{} serves {load} ops/s", group_name(report.group))
         }
     }
@@ -186,13 +181,13 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Network, "paused", text)
         }
         ShardEvent::LeaderTransfer(transfer) => {
-            let ((leader_move, cause), name) = (&**transfer, |node| nodes.name(node));
+            let LeaderTransfer { step: leader_move, cause } = &**transfer;
             // The move's `region` field holds the ID of a Raft group.
             let text = format!(
                 "transfers leadership of {} to {} from {}: {}",
                 group_name(leader_move.region),
-                name(leader_move.to),
-                name(leader_move.from),
+                nodes.name(leader_move.to),
+                nodes.name(leader_move.from),
                 move_cause(cause)
             );
             (TimelineLane::Protocol, "leader-transfer", text)
@@ -220,56 +215,35 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Protocol, "planner-idle", reasons.join("; "))
         }
     };
-    EventDescription { lane, kind, text, marker_label: None, rejected_command: None }
+    EventDescription::new(lane, kind, text)
 }
 
-/// The timeline lane, event kind and text for an applied log entry.
-pub(crate) fn describe_output(
-    id: GroupId,
-    output: &KvOutput,
-) -> (TimelineLane, &'static str, String) {
+/// Describes an applied log entry of the group `id`.
+pub(crate) fn describe_output(id: GroupId, output: &KvOutput) -> EventDescription {
+    let group = group_name(id);
+    let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
     match output {
         KvOutput::Executed { shard, is_duplicate: true, .. } => {
-            let text = format!("{}: duplicate request in s{}", group_name(id), shard.0);
-            (TimelineLane::Network, "applied", text)
+            routine("applied", format!("{group}: duplicate request in s{}", shard.0))
         }
         KvOutput::Executed { shard, outcome, .. } => {
-            let text = format!("{}, s{}: {}", group_name(id), shard.0, format_outcome(outcome));
-            (TimelineLane::Network, "applied", text)
+            routine("applied", format!("{group}, s{}: {}", shard.0, format_outcome(outcome)))
         }
         KvOutput::SnapshotRead(read) => {
-            let (lane, at) = (
-                if read.outcome == Outcome::Refused {
-                    TimelineLane::Protocol
-                } else {
-                    TimelineLane::Network
-                },
-                read.read_ts.to_duration(),
-            );
-            (
-                lane,
-                "applied",
-                format!(
-                    "{}, s{} as of {at}: {}",
-                    group_name(id),
-                    read.shard.0,
-                    format_snapshot_read(read)
-                ),
-            )
+            let is_refused = read.outcome == Outcome::Refused;
+            let lane = if is_refused { TimelineLane::Protocol } else { TimelineLane::Network };
+            let (read_ts, result) = (read.read_ts.to_duration(), format_snapshot_read(read));
+            let text = format!("{group}, s{} as of {read_ts}: {result}", read.shard.0);
+            EventDescription::new(lane, "applied", text)
         }
         KvOutput::GarbageCollected { horizon, dropped_versions: count } => {
             let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
-            (
-                TimelineLane::Network,
-                "garbage-collected",
-                format!("{} garbage-collects {versions} up to {horizon}", group_name(id)),
-            )
+            let text = format!("{group} garbage-collects {versions} up to {horizon}");
+            routine("garbage-collected", text)
         }
-        KvOutput::NotServed(shard) => (
-            TimelineLane::Network,
-            "not-served",
-            format!("{} does not serve s{}", group_name(id), shard.0),
-        ),
+        KvOutput::NotServed(shard) => {
+            routine("not-served", format!("{group} does not serve s{}", shard.0))
+        }
     }
 }
 

@@ -74,9 +74,9 @@ impl HeatMap {
         }
         // Extend the map to the last split or merge, which may come after the last operation.
         if metrics.is_range_sharded()
-            && let Some((changed_at, _)) = metrics.configurations.last()
+            && let Some(published) = metrics.configurations.last()
         {
-            key_load.series.extend_to(*changed_at);
+            key_load.series.extend_to(published.at);
         }
 
         let bucket_count = shard_load.series.len().max(key_load.series.len());

@@ -1,15 +1,13 @@
-//! View models of a sharded store.
+//! Builds the view models from which the page draws a sharded store: its groups, its machines and
+//! its history of migrations.
 //!
-//! Each shard is owned by a Raft group. A controller group publishes the assignments as
-//! configurations, numbered by epoch. A region is a shard that covers a key range.
-//!
-//! A migration copies a shard from a source to a target group in rounds: the first copies all keys,
-//! and later ones catch up with concurrent writes. `ShardMetrics` holds not only measurements, but
-//! also the history of configurations and migrations, from which most views are built.
+//! Most views come from `ShardMetrics`, which records every configuration and migration as it
+//! observes the trace. Only leadership and the sizes of regions are read from the running servers.
+//! The [crate documentation](crate) defines the terms.
 
-use super::configuration::{CONTROLLER, Configuration, ShardId};
+use super::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use super::display::describe_hold_reason;
-use super::metrics::{MigrationRecord, ShardMetrics};
+use super::metrics::{MigrationRecord, PublishedConfig, ShardMetrics};
 use super::progress::MigrationProgress;
 use super::store::GroupStore;
 use super::strategy::MigrationStrategy;
@@ -21,7 +19,7 @@ use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::Role;
-use shardlab_raft::host::{Durable, GroupId};
+use shardlab_raft::host::{Durable, GroupId, GroupReplica};
 use shardlab_runtime::lab::LabView;
 use shardlab_sharding::display::{config_change, group_name};
 
@@ -29,28 +27,10 @@ use shardlab_sharding::display::{config_change, group_name};
 #[must_use]
 pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
-        Process::Server(server) => server
-            .replicas()
-            .map(|(id, replica)| {
-                let role = replica.node().role().name();
-                let state = replica.state();
-                let value = match id {
-                    CONTROLLER => {
-                        let epoch = state.controller.latest_config().map_or(0, |it| it.epoch);
-                        alloc::format!("{role}, configuration {epoch}")
-                    }
-                    _ => {
-                        let count = state.store.shards().count();
-                        let epoch = state.store.epoch();
-                        alloc::format!(
-                            "{role}, {}, configuration {epoch}",
-                            pluralize(count, "shard")
-                        )
-                    }
-                };
-                (group_name(id), value)
-            })
-            .collect(),
+        Process::Server(server) => {
+            let replicas = server.replicas();
+            replicas.map(|(id, replica)| (group_name(id), describe_replica(id, replica))).collect()
+        }
         Process::Client(client) => {
             let epoch = client.router().configuration().epoch;
             Vec::from([
@@ -59,6 +39,16 @@ pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             ])
         }
     }
+}
+
+fn describe_replica(id: GroupId, replica: &GroupReplica<ShardsApp>) -> String {
+    let (role, state) = (replica.node().role().name(), replica.state());
+    if id == CONTROLLER {
+        let epoch = state.controller.latest_config().map_or(0, |config| config.epoch);
+        return alloc::format!("{role}, configuration {epoch}");
+    }
+    let shards = pluralize(state.store.shards().count(), "shard");
+    alloc::format!("{role}, {shards}, configuration {}", state.store.epoch())
 }
 
 /// Summarizes the disk of a stopped node.
@@ -70,6 +60,7 @@ pub fn disk_summary(config: &Config, durable: &Durable<ShardsApp>) -> Option<Str
     }
 }
 
+/// The relation of a group to a shard that is drawn in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum ShardRole {
     Served,
@@ -91,11 +82,14 @@ pub struct ShardTile {
     pub migration_progress: Option<(MigrationPhase, u64)>,
 }
 
+/// The stage that an unfinished migration has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum MigrationPhase {
     /// The source still serves, and no data has reached the target.
     Waiting,
+    /// The first round, which copies all keys, is under way.
     Copying,
+    /// Later rounds are copying the writes made meanwhile.
     CatchingUp,
     /// The source has stopped serving; the final chunk is outstanding.
     Switching,
@@ -106,24 +100,26 @@ pub enum MigrationPhase {
 }
 
 impl MigrationPhase {
+    /// Returns `None` once the migration has ended.
     fn of(migration: &MigrationRecord) -> Option<Self> {
+        if migration.ended_at.is_some() {
+            return None;
+        }
         let MigrationProgress { first_round_done, has_final_chunk, .. } = migration.progress;
-        // `has_final_chunk` means that the final chunk has arrived. The source *stops* and the target
-        // *starts* serving the shard. Once the source has deleted its copy, there is no phase.
-        migration.ended_at.is_none().then_some(
-            match (migration.source_stopped_at, migration.target_started_at) {
-                (_, Some(_)) if has_final_chunk => Self::CleaningUp,
-                (_, Some(_)) => Self::Fetching,
-                // If the source stopped before the first round was done, the phase becomes
-                // `Copying` once data arrives.
-                (Some(_), None) if first_round_done || migration.copied_bytes == 0 => {
-                    Self::Switching
-                }
-                _ if migration.copied_bytes == 0 => Self::Waiting,
-                _ if first_round_done => Self::CatchingUp,
-                _ => Self::Copying,
-            },
-        )
+        let has_data = migration.copied_bytes > 0;
+        Some(if migration.target_started_at.is_some() {
+            if has_final_chunk { Self::CleaningUp } else { Self::Fetching }
+        } else if migration.source_stopped_at.is_some() && (first_round_done || !has_data) {
+            // A source that stopped before the first round was done counts as `Copying` once data
+            // arrives.
+            Self::Switching
+        } else if !has_data {
+            Self::Waiting
+        } else if first_round_done {
+            Self::CatchingUp
+        } else {
+            Self::Copying
+        })
     }
 }
 
@@ -131,6 +127,7 @@ fn percent_copied(migration: &MigrationRecord) -> u64 {
     (migration.progress.copied_keys * 100).checked_div(migration.progress.total_keys).unwrap_or(0)
 }
 
+/// The extent, size and load of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionView {
     /// Start key and exclusive end key; an empty string means unbounded on that side.
@@ -142,6 +139,7 @@ pub struct RegionView {
     pub old_version_count: u64,
 }
 
+/// A Raft group and the shards that it serves, awaits or has handed off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardGroupView {
     pub name: String,
@@ -153,12 +151,14 @@ pub struct ShardGroupView {
     pub tiles: Vec<ShardTile>,
 }
 
+/// One of the replicas on a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardReplicaView {
     pub group: String,
     pub is_leader: bool,
 }
 
+/// A storage or controller node. One that is down shows no replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardMachineView {
     pub name: String,
@@ -170,6 +170,7 @@ pub struct ShardMachineView {
     pub replicas: Vec<ShardReplicaView>,
 }
 
+/// The progress or the result of one migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MigrationView {
     pub shard: String,
@@ -200,6 +201,7 @@ pub struct MigrationView {
     pub can_revert: bool,
 }
 
+/// The state of a migration as an operator sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum MigrationStatus {
     Running,
@@ -210,6 +212,7 @@ pub enum MigrationStatus {
     Finished,
 }
 
+/// A configuration, and the migrations that it started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigurationView {
     pub epoch: u32,
@@ -218,6 +221,7 @@ pub struct ConfigurationView {
     pub moves: Vec<MigrationView>,
 }
 
+/// Everything that the page shows of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardedStoreView {
     pub name: String,
@@ -240,11 +244,12 @@ fn shard_name(id: ShardId) -> String {
     alloc::format!("s{}", id.0)
 }
 
+/// Builds the view of a cluster at the current time.
 #[must_use]
 pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let metrics = view.lab_metrics()?;
     let machines: Vec<ShardMachineView> =
-        view.cluster.nodes().filter_map(|it| machine_view(&view, it)).collect();
+        view.cluster.nodes().filter_map(|node| machine_view(&view, node)).collect();
     let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
     let regions = regions(&view, metrics, now);
     let groups =
@@ -252,11 +257,13 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let configurations = metrics.configurations.iter().rev().take(MAX_CONFIGURATIONS_SHOWN);
     Some(ShardedStoreView {
         name: String::from(view.cluster.name()),
-        strategy: view.cluster.nodes().find_map(|it| strategy(&view, it)).unwrap_or_default(),
+        strategy: view.cluster.nodes().find_map(|node| strategy(&view, node)).unwrap_or_default(),
         groups,
         machines,
         configurations: configurations
-            .map(|(at, it)| configuration_view(*at, it, metrics, now, nodes))
+            .map(|PublishedConfig { at, config }| {
+                configuration_view(*at, config, metrics, now, nodes)
+            })
             .collect(),
         unavailable_shards: metrics.unserved_shards().map(shard_name).collect(),
         rate_limit: metrics.migration_control.rate_limit,
@@ -274,8 +281,8 @@ fn stores_of_leaders<'v>(
     });
     let replicas = servers.flat_map(|server| server.replicas());
     replicas
-        .filter(|(_, it)| it.node().role() == Role::Leader)
-        .map(|(id, it)| (id, &it.state().store))
+        .filter(|(_, replica)| replica.node().role() == Role::Leader)
+        .map(|(id, replica)| (id, &replica.state().store))
 }
 
 fn regions(
@@ -284,23 +291,17 @@ fn regions(
     now: Time,
 ) -> BTreeMap<ShardId, RegionView> {
     let mut views = BTreeMap::new();
-    let Some((config, table)) =
-        metrics.latest_config().and_then(|it| Some((it, it.regions.as_ref()?)))
-    else {
-        return views;
-    };
-    let recent_ops = metrics.recent_ops(now);
+    let Some(config) = metrics.latest_config() else { return views };
+    let Some(table) = &config.regions else { return views };
+    let rates = metrics.ops_per_second(now);
     for (id, store) in stores_of_leaders(view) {
         for (shard, local) in store.shards().filter(|(shard, _)| config.owner(*shard) == Some(id)) {
-            let Some((start_key, end_key)) = table.bounds(shard) else { continue };
-            let key_range = (
-                String::from(&**start_key),
-                end_key.map_or_else(String::new, |it| String::from(&**it)),
-            );
-            // `recent_ops` covers two seconds.
-            let ops_per_second = recent_ops.get(&shard).map_or(0, |count| count / 2);
+            let Some(range) = table.bounds(shard) else { continue };
+            let end_key = range.end.map_or("", |key| &**key);
+            let key_range = (String::from(&**range.start), String::from(end_key));
+            let ops_per_second = rates.get(&shard).copied().unwrap_or(0);
             let bytes = local.data.live_and_history_bytes();
-            let (old_version_count, _) = local.data.history_size();
+            let old_version_count = local.data.history_size().versions;
             views.insert(shard, RegionView { key_range, bytes, ops_per_second, old_version_count });
         }
     }
@@ -331,12 +332,12 @@ fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachin
         // Replicas can move between machines only if each shard has its own Raft group.
         is_marked_for_drain: view
             .lab_metrics()
-            .filter(|it| it.features.group_per_shard && entry.role == NodeRole::Storage)
-            .and_then(|it| Some(it.latest_config()?.topology.is_marked_for_drain(node))),
+            .filter(|metrics| metrics.features.group_per_shard && entry.role == NodeRole::Storage)
+            .and_then(|metrics| Some(metrics.latest_config()?.topology.is_marked_for_drain(node))),
         replicas: replicas
-            .map(|(id, it)| ShardReplicaView {
+            .map(|(id, replica)| ShardReplicaView {
                 group: group_name(id),
-                is_leader: it.node().role() == Role::Leader,
+                is_leader: replica.node().role() == Role::Leader,
             })
             .collect(),
     })
@@ -349,50 +350,66 @@ fn group_view(
     machines: &[ShardMachineView],
 ) -> ShardGroupView {
     let name = group_name(id);
-    let status = metrics.groups.get(&id).cloned().unwrap_or_default();
-    let source_name = |shard: &ShardId| {
-        let mut moves = metrics.migrations.iter().rev();
-        moves.find(|it| (it.shard, it.to) == (*shard, id)).map(|it| group_name(it.from))
+    let is_group_leader = |machine: &&ShardMachineView| {
+        machine.replicas.iter().any(|replica| replica.is_leader && replica.group == name)
     };
-    let served = status.serving.keys().map(|id| (*id, ShardRole::Served, None));
-    let awaited = status.awaited_shards.iter().map(|id| (*id, ShardRole::Awaited, source_name(id)));
-    let handed_off = metrics
-        .migrations
-        .iter()
-        .filter(|it| it.from == id && it.source_stopped_at.is_some() && it.ended_at.is_none());
-    let handed_off = handed_off.map(|it| (it.shard, ShardRole::HandedOff, Some(group_name(it.to))));
-    let mut tiles: Vec<(ShardId, ShardRole, Option<String>)> =
-        served.chain(awaited).chain(handed_off).collect();
-    tiles.sort_by_key(|(id, role, _)| (*id, *role));
-    let is_group_leader =
-        |it: &&ShardMachineView| it.replicas.iter().any(|it| it.is_leader && it.group == name);
+    let tile = |DrawnShard { shard, role, peer }: DrawnShard| ShardTile {
+        shard: shard_name(shard),
+        role,
+        peer_group: peer.map(group_name),
+        region: regions.get(&shard).cloned(),
+        migration_progress: active_migration(id, shard, metrics).and_then(|migration| {
+            Some((MigrationPhase::of(migration)?, percent_copied(migration)))
+        }),
+    };
     ShardGroupView {
-        epoch: status.epoch,
-        leader: machines.iter().find(is_group_leader).map(|it| it.name.clone()),
+        epoch: metrics.groups.get(&id).map_or(0, |status| status.epoch),
+        leader: machines.iter().find(is_group_leader).map(|machine| machine.name.clone()),
         is_member: metrics.latest_config().is_some_and(|config| config.group(id).is_some()),
-        tiles: tiles
-            .into_iter()
-            .map(|(shard_id, role, peer_group)| {
-                let region = regions.get(&shard_id).cloned();
-                let mut active = metrics
-                    .migrations
-                    .iter()
-                    .filter(|it| it.shard == shard_id && it.ended_at.is_none());
-                let migration = active.find(|it| it.from == id || it.to == id);
-                let migration_progress = migration.and_then(|migration| {
-                    Some((MigrationPhase::of(migration)?, percent_copied(migration)))
-                });
-                ShardTile {
-                    shard: shard_name(shard_id),
-                    role,
-                    peer_group,
-                    region,
-                    migration_progress,
-                }
-            })
-            .collect(),
+        tiles: drawn_shards(id, metrics).into_iter().map(tile).collect(),
         name,
     }
+}
+
+/// A shard that gets a tile in some group.
+struct DrawnShard {
+    shard: ShardId,
+    role: ShardRole,
+    /// The other group in the shard's migration.
+    peer: Option<GroupId>,
+}
+
+/// The shards that the group serves, awaits or has handed off, in the order of their IDs.
+fn drawn_shards(group: GroupId, metrics: &ShardMetrics) -> Vec<DrawnShard> {
+    let status = metrics.groups.get(&group).cloned().unwrap_or_default();
+    let mut shards = Vec::new();
+    for shard in status.serving {
+        shards.push(DrawnShard { shard, role: ShardRole::Served, peer: None });
+    }
+    for shard in status.awaited_shards {
+        let mut newest_first = metrics.migrations.iter().rev();
+        let incoming = newest_first.find(|record| record.shard == shard && record.to == group);
+        let peer = incoming.map(|record| record.from);
+        shards.push(DrawnShard { shard, role: ShardRole::Awaited, peer });
+    }
+    for record in metrics.migrations.iter().filter(|record| record.from == group) {
+        if record.source_stopped_at.is_some() && record.ended_at.is_none() {
+            let (shard, peer) = (record.shard, Some(record.to));
+            shards.push(DrawnShard { shard, role: ShardRole::HandedOff, peer });
+        }
+    }
+    shards.sort_by_key(|drawn| (drawn.shard, drawn.role));
+    shards
+}
+
+/// The oldest unfinished migration of the shard from or to the group.
+fn active_migration(
+    group: GroupId,
+    shard: ShardId,
+    metrics: &ShardMetrics,
+) -> Option<&MigrationRecord> {
+    let mut unfinished = metrics.migrations.iter().filter(|record| record.ended_at.is_none());
+    unfinished.find(|record| record.shard == shard && (record.from == group || record.to == group))
 }
 
 fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> MigrationStatus {
@@ -411,13 +428,13 @@ fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> Migr
 }
 
 fn can_revert(migration: &MigrationRecord, metrics: &ShardMetrics) -> bool {
-    let latest = metrics.migrations.iter().rev().find(|it| it.shard == migration.shard);
+    let latest = metrics.migrations.iter().rev().find(|record| record.shard == migration.shard);
     let is_reversible = |config: &Configuration| {
         config.owner(migration.shard) == Some(migration.to)
             && config.group(migration.from).is_some()
     };
     migration.target_started_at.is_some()
-        && latest.is_some_and(|it| it.epoch == migration.epoch)
+        && latest.is_some_and(|latest| latest.epoch == migration.epoch)
         && metrics.latest_config().is_some_and(is_reversible)
 }
 
@@ -431,8 +448,7 @@ fn configuration_view(
     // Cancelling a migration assigns the shard back to its source. Hide that move if the shard
     // never left.
     let is_noop = |migration: &MigrationRecord| {
-        matches!(config.reason, super::configuration::ConfigChange::Cancel(..))
-            && migration.cancelled_at.is_some()
+        matches!(config.reason, ConfigChange::Cancel(..)) && migration.cancelled_at.is_some()
     };
     let moves = metrics
         .migrations
@@ -442,33 +458,29 @@ fn configuration_view(
         epoch: config.epoch,
         at,
         reason: config_change(config, nodes),
-        moves: moves
-            .map(|migration| MigrationView {
-                state: migration_status(migration, metrics),
-                percent_copied: percent_copied(migration),
-                phase: MigrationPhase::of(migration),
-                can_revert: can_revert(migration, metrics),
-                bytes_per_second: {
-                    let (_keys_per_second, bytes_per_second) =
-                        migration.progress.key_and_byte_rates(now);
-                    bytes_per_second
-                },
-                time_remaining: migration.progress.eta(now),
-                shard: shard_name(migration.shard),
-                from: group_name(migration.from),
-                to: group_name(migration.to),
-                keys_and_copied_bytes: (migration.total_keys, migration.copied_bytes),
-                is_unavailable: migration.source_stopped_at.is_some()
-                    && migration.target_started_at.is_none()
-                    && migration.cancelled_at.is_none(),
-                downtime: migration.downtime(now),
-                key_waits: (
-                    migration.key_waits.len(),
-                    migration.key_waits.values().copied().max().unwrap_or_default(),
-                ),
-                target_started_serving: migration.target_started_at.is_some(),
-                checksum_results: (migration.is_verified, migration.checksum_failures),
-            })
-            .collect(),
+        moves: moves.map(|migration| migration_view(migration, metrics, now)).collect(),
+    }
+}
+
+fn migration_view(migration: &MigrationRecord, metrics: &ShardMetrics, now: Time) -> MigrationView {
+    let longest_key_wait = migration.key_waits.values().copied().max().unwrap_or_default();
+    MigrationView {
+        shard: shard_name(migration.shard),
+        from: group_name(migration.from),
+        to: group_name(migration.to),
+        keys_and_copied_bytes: (migration.total_keys, migration.copied_bytes),
+        is_unavailable: migration.source_stopped_at.is_some()
+            && migration.target_started_at.is_none()
+            && migration.cancelled_at.is_none(),
+        downtime: migration.downtime(now),
+        key_waits: (migration.key_waits.len(), longest_key_wait),
+        target_started_serving: migration.target_started_at.is_some(),
+        checksum_results: (migration.is_verified, migration.checksum_failures),
+        state: migration_status(migration, metrics),
+        percent_copied: percent_copied(migration),
+        bytes_per_second: migration.progress.rate(now).bytes_per_second,
+        time_remaining: migration.progress.eta(now),
+        phase: MigrationPhase::of(migration),
+        can_revert: can_revert(migration, metrics),
     }
 }

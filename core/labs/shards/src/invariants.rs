@@ -1,8 +1,11 @@
-//! Invariants: single ownership, convergence and snapshot consistency.
+//! This lab's own invariants: single ownership, convergence and snapshot consistency.
 //!
-//! A *group* is a Raft group that serves shards. A *configuration*, numbered by its epoch, assigns
-//! shards to groups. A node is *drained* once it has been told to give up its replicas. A group's
-//! `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it is up.
+//! `ShardCheckers` collects evidence while the run proceeds. This module turns that evidence into
+//! the verdict of an `expect` statement. A verdict is *vacuous* if the invariant held only because
+//! the run never put it to the test, as `one-owner` does in a run without migrations.
+//!
+//! A group's `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it
+//! is up. The [crate documentation](crate) defines the other terms.
 
 mod checkers;
 mod final_state;
@@ -14,7 +17,7 @@ mod unreachable_keys;
 use self::checkers::DualOwnership;
 pub use self::checkers::ShardCheckers;
 use super::Process;
-use super::configuration::ReplicaGroup;
+use super::configuration::{Configuration, ReplicaGroup, ShardId};
 use super::metrics::{MigrationRecord, ShardMetrics};
 use alloc::format;
 use alloc::string::String;
@@ -25,6 +28,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::{CheckInput, Invariant};
 use shardlab_sharding::display::{controller_command, group_name};
 
+/// An invariant that a scenario can expect of a sharded store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ShardInvariant {
     /// A shard is served by at most one group at a time.
@@ -55,8 +59,10 @@ fn is_target_fetching(record: &MigrationRecord) -> bool {
 fn ended_while_settling(input: CheckerInput<'_>) -> bool {
     let metrics = input.metrics;
     let mut newest_first = metrics.configurations.iter().rev();
-    let overdue = newest_first.find(|(issued_at, _)| input.now.since(*issued_at) > SETTLING_TIME);
-    let (Some((_, overdue)), Some(latest)) = (overdue, metrics.latest_config()) else {
+    // The newest configuration that is old enough to have taken effect.
+    let overdue = newest_first.find(|published| input.now.since(published.at) > SETTLING_TIME);
+    let overdue = overdue.map(|published| &published.config);
+    let (Some(overdue), Some(latest)) = (overdue, metrics.latest_config()) else {
         return false;
     };
     let is_up_to_date = |group: &ReplicaGroup| {
@@ -74,15 +80,26 @@ fn ended_while_settling(input: CheckerInput<'_>) -> bool {
         && unfinished.all(|record| record.epoch > overdue.epoch)
 }
 
+/// The first respect in which the cluster does not match its latest configuration.
 fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
+    let config = input.metrics.latest_config()?;
+    lagging_group(input, config)
+        .or_else(|| unserved_shard(input.metrics, config))
+        .or_else(|| replica_on_drained_node(input, config))
+        .or_else(|| unfinished_migration(input))
+        .or_else(|| leftover_shard(input, config))
+}
+
+fn is_lagging(metrics: &ShardMetrics, group: GroupId, config: &Configuration) -> bool {
+    metrics.groups.get(&group).is_none_or(|status| status.epoch < config.epoch)
+}
+
+/// Describes a group that has not adopted `config`, or whose disks have lost it.
+fn lagging_group(input: CheckerInput<'_>, config: &Configuration) -> Option<String> {
     let metrics = input.metrics;
-    let config = metrics.latest_config()?;
-    let is_lagging = |group: &&GroupId| {
-        metrics.groups.get(group).is_none_or(|status| status.epoch < config.epoch)
-    };
     let mut groups = config.groups.iter().map(|group| &group.id);
-    if let Some(group) = groups.find(is_lagging) {
-        let epoch = metrics.groups.get(group).map_or(0, |it| it.epoch);
+    if let Some(group) = groups.find(|group| is_lagging(metrics, **group, config)) {
+        let epoch = metrics.groups.get(group).map_or(0, |status| status.epoch);
         return Some(format!("g{} is still at configuration {epoch} of {}", group.0, config.epoch));
     }
     if let Some(stored_epochs) = &input.monitor.final_state.stored_epochs {
@@ -96,28 +113,39 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
             ));
         }
     }
-    let unserved = config.shards().find(|shard| {
+    None
+}
+
+fn unserved_shard(metrics: &ShardMetrics, config: &Configuration) -> Option<String> {
+    let is_served = |shard: &ShardId| {
         let owner = config.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
-        !owner
-            .is_some_and(|it| it.serving.contains_key(shard) && !it.awaited_shards.contains(shard))
-    });
-    if let Some(shard) = unserved {
-        return Some(format!("s{} is not served by its owner", shard.0));
-    }
-    let uses_drained_node = |group: &&ReplicaGroup| {
-        group.machines.iter().any(|it| config.topology.is_marked_for_drain(*it))
+        owner.is_some_and(|status| {
+            status.serving.contains(shard) && !status.awaited_shards.contains(shard)
+        })
     };
-    let group_on_drained_node = config.groups.iter().find(uses_drained_node).map(|it| it.id);
+    let shard = config.shards().find(|shard| !is_served(shard))?;
+    Some(format!("s{} is not served by its owner", shard.0))
+}
+
+fn replica_on_drained_node(input: CheckerInput<'_>, config: &Configuration) -> Option<String> {
+    let metrics = input.metrics;
+    let uses_drained_node = |group: &&ReplicaGroup| {
+        group.machines.iter().any(|node| config.topology.is_marked_for_drain(*node))
+    };
+    let group_on_drained_node = config.groups.iter().find(uses_drained_node).map(|group| group.id);
     let undeleted_replica = metrics
         .replicas_awaiting_deletion
         .iter()
         .find(|(group, node)| !input.monitor.final_state.is_replica_gone(*group, *node));
-    if let Some(group) = group_on_drained_node.or(undeleted_replica.map(|(group, _)| *group)) {
-        return Some(format!("g{} still has a replica on a drained node", group.0));
-    }
+    let group = group_on_drained_node.or(undeleted_replica.map(|(group, _)| *group))?;
+    Some(format!("g{} still has a replica on a drained node", group.0))
+}
+
+fn unfinished_migration(input: CheckerInput<'_>) -> Option<String> {
+    let metrics = input.metrics;
     // A migration that the groups skipped never ends, although it leaves no copy behind. Once a
     // group has skipped a configuration, an unfinished migration record thus proves nothing, and
-    // only the check of the disks below applies.
+    // only the check of the disks in `leftover_shard` applies.
     if !input.monitor.has_skipped_configuration
         && let Some(undeleted) = metrics.migrations.iter().find(|record| record.ended_at.is_none())
     {
@@ -126,18 +154,22 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
             undeleted.from.0, undeleted.shard.0
         ));
     }
-    if let Some(incomplete) = metrics.migrations.iter().find(|record| is_target_fetching(record)) {
-        return Some(format!(
-            "g{} has not received all of migrated shard s{}",
-            incomplete.to.0, incomplete.shard.0
-        ));
-    }
+    let incomplete = metrics.migrations.iter().find(|record| is_target_fetching(record))?;
+    Some(format!(
+        "g{} has not received all of migrated shard s{}",
+        incomplete.to.0, incomplete.shard.0
+    ))
+}
+
+/// Describes a shard that a group still serves or stores although it should be gone.
+fn leftover_shard(input: CheckerInput<'_>, config: &Configuration) -> Option<String> {
     // A source that splits a region after its handoff deletes only the left half, and a group
     // that skips a merge keeps a region that no longer exists.
     for (shard, servers) in input.monitor.serving_groups.iter() {
-        if let Some(group) =
-            servers.iter().find(|group| config.owner(*shard) != Some(**group) && !is_lagging(group))
-        {
+        let serves_wrongly = |group: &&GroupId| {
+            config.owner(*shard) != Some(**group) && !is_lagging(input.metrics, **group, config)
+        };
+        if let Some(group) = servers.iter().find(serves_wrongly) {
             return Some(format!("g{} still serves s{}, which it does not own", group.0, shard.0));
         }
     }
@@ -160,6 +192,19 @@ fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
         .map(|command| format!("\"{}\" {fate}", controller_command(command)))
         .chain(down_groups.map(|group| format!("{} is down", group_name(*group))))
         .collect()
+}
+
+fn describe_snapshot_reads(clusters: &[CheckerInput<'_>]) -> String {
+    if let Some(violation) = clusters.iter().find_map(|input| input.monitor.snapshot_violation()) {
+        return String::from(&*violation.message);
+    }
+    let reads: usize = clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
+    let matched = format!("{} matched the committed history", pluralize(reads, "snapshot read"));
+    let checkers = clusters.iter().filter_map(|input| input.monitor.snapshot_checker.as_ref());
+    match checkers.map(|checker| checker.refused_reads).sum::<u64>() {
+        0 => matched,
+        refused => format!("{matched}; not checked: {refused} refused as too old"),
+    }
 }
 
 impl Invariant<Process> for ShardInvariant {
@@ -219,7 +264,8 @@ impl Invariant<Process> for ShardInvariant {
             Self::Settled => {
                 // Splits, merges and replica moves also exercise convergence.
                 let has_changed = !metrics.migrations.is_empty()
-                    || metrics.split_merge_counts() != (0, 0)
+                    || metrics.split_count() > 0
+                    || metrics.merge_count() > 0
                     || metrics.replica_moves() > 0;
                 (!has_changed).then_some("no shard migration was started")
             }
@@ -240,10 +286,10 @@ impl Invariant<Process> for ShardInvariant {
         match self {
             Self::OneOwner => {
                 match clusters.iter().find_map(|input| input.monitor.dual_ownership) {
-                    Some(DualOwnership { shard, groups: (first, other), .. }) => {
+                    Some(DualOwnership { shard, first, second, .. }) => {
                         format!(
                             "g{} and g{} served s{} at the same time",
-                            first.0, other.0, shard.0
+                            first.0, second.0, shard.0
                         )
                     }
                     None => format!(
@@ -261,28 +307,7 @@ impl Invariant<Process> for ShardInvariant {
                     parts.join("; ")
                 }
             },
-            Self::SnapshotConsistency => {
-                match clusters.iter().find_map(|input| input.monitor.snapshot_violation()) {
-                    Some((message, _)) => String::from(&**message),
-                    None => {
-                        let reads: usize =
-                            clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
-                        let checkers = clusters
-                            .iter()
-                            .filter_map(|input| input.monitor.snapshot_checker.as_ref());
-                        let matched = format!(
-                            "{} matched the committed history",
-                            pluralize(reads, "snapshot read")
-                        );
-                        match checkers.map(|checker| checker.refused_reads).sum::<u64>() {
-                            0 => matched,
-                            refused => {
-                                format!("{matched}; not checked: {refused} refused as too old")
-                            }
-                        }
-                    }
-                }
-            }
+            Self::SnapshotConsistency => describe_snapshot_reads(clusters),
         }
     }
 
@@ -291,13 +316,14 @@ impl Invariant<Process> for ShardInvariant {
         match self {
             Self::OneOwner => clusters
                 .iter()
-                .filter_map(|input| input.monitor.dual_ownership.map(|it| it.seq))
+                .filter_map(|input| input.monitor.dual_ownership.map(|violation| violation.seq))
                 .collect(),
             Self::Settled => Vec::new(),
             Self::SnapshotConsistency => {
                 let violations =
                     clusters.iter().filter_map(|input| input.monitor.snapshot_violation());
-                let mut events: Vec<u32> = violations.flat_map(|(_, events)| *events).collect();
+                let mut events: Vec<u32> =
+                    violations.flat_map(|violation| violation.events).collect();
                 events.dedup();
                 events
             }

@@ -1,9 +1,9 @@
-//! Scenario keywords of the sharded key-value store, each with its help text.
+//! The scenario keywords of the sharded key-value store, each with its help text. The parser, the
+//! editor's completions and the language reference are built from these tables.
 //!
-//! Text after a colon is a usage example. A *group* is a Raft group that stores shards, and a
-//! *region* is a shard that covers a key range, as in TiKV. The controller publishes numbered
-//! *configurations*, which assign shards to groups. A *move* migrates a shard from its source group
-//! to its target group.
+//! In the help of an option, the text after a colon is a usage example. A metric has a name, a help
+//! text and the sentence that reports its value in a verdict. The [crate documentation](crate)
+//! defines the terms.
 
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::concat_keywords;

@@ -13,6 +13,28 @@
 //! transactions on the same controller and migration protocol.
 //!
 //! **Invariant:** the source deletes a shard only after the target has committed all of it.
+//!
+//! # Terms
+//!
+//! [`shardlab_sharding`] defines the terms of sharding and migration: shard, region, group,
+//! capacity, controller, configuration, epoch, adoption, owner, holder, source, target, chunk,
+//! cursor, round, cutover and handoff. This lab adds the following.
+//!
+//! - An *item* is one version of a key. Every write raises its shard's *version*, and the item that
+//!   it creates carries that number.
+//! - A request's `op` is its client's sequence number for it, which retries reuse. The
+//!   *deduplication table*, or *client state*, holds each client's latest `op` and its outcome.
+//! - A *dual write* is a client's write that the source also sends to the target during a
+//!   migration.
+//! - A *snapshot read* sees the data as of a timestamp. Old versions are discarded up to the *GC
+//!   horizon*, so reads below it are refused.
+//! - The *planner* runs on the controller's leader, and splits, merges and moves shards by itself.
+//!   *Load* is measured in operations per second.
+//! - *Preloaded* keys are those that a scenario's `load` statement stores before the run.
+//! - The *ledger* is the runtime's record of who holds each version of each key, from which it
+//!   counts lost and unavailable keys. It treats a whole group as one holder.
+//! - A *planted bug* is a deliberate error that a scenario can switch on to test the checkers.
+//! - `seq` is the sequence number of a trace event.
 #![no_std]
 
 extern crate alloc;

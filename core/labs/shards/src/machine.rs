@@ -1,4 +1,5 @@
-//! The `Machine` implementation, which dispatches to a server or a client.
+//! The state machine that the simulator runs on each node of this lab. It only dispatches to a
+//! server or a client, and leaves everything about disks to the Raft host.
 
 use super::app::ShardsApp;
 use super::message::{Message, Request, ShardEvent, Timer};
@@ -11,14 +12,17 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft::host::{Durable, Host, Write};
 use shardlab_runtime::client::{Client, NodeEvent, Reply};
 
+/// The interface through which a node emits its effects.
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
+/// The volatile state of a node. Storage nodes and controllers are both servers.
 #[derive(Clone, Debug)]
 pub enum Process {
     Server(Box<Server>),
     Client(Box<Client<ShardRouter>>),
 }
 
+/// The settings from which a node boots, which also decide its kind.
 #[derive(Clone, Debug)]
 pub enum Config {
     Server(Rc<ServerConfig>),

@@ -1,16 +1,16 @@
-//! Messages, timers, external requests and trace events.
+//! Everything that enters or leaves a node of this lab: messages, timers, the scenario's requests
+//! and trace events. Each type wraps its counterpart in `shardlab_sharding`, if it has one, and
+//! adds the client protocol and this lab's migration strategies.
 //!
-//! The controller publishes configurations, which assign shards to Raft groups and are numbered by
-//! *epoch*. A migration copies a shard in chunks from a *source* group to a *target* group; a
-//! `CopyCursor` says how far the copy has come. `tagged!` implements `Hash` with fixed variant
-//! numbers, which keeps the hash of a run's trace stable.
+//! `tagged!` implements `Hash` with fixed variant numbers, which keeps the hash of a run's trace
+//! stable. The [crate documentation](crate) defines the terms.
 
 use super::app::KvService;
 use super::chunk::CopyCursor;
 use super::configuration::ShardId;
 use super::controller::ControllerCommand;
 use super::data::ClientRequest;
-use super::region::balance::BalanceStep;
+use super::region::placement_driver::LeaderTransfer;
 use super::region::plan::{GroupReport, HoldReason};
 use super::routing_hint::RoutingHint;
 use alloc::boxed::Box;
@@ -23,11 +23,12 @@ use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
-use shardlab_sharding::cause::MoveCause;
 use shardlab_sharding::message::{HEADER_BYTES, ShardingTimer};
 use shardlab_storage::Key;
 
+/// A message of Raft, the controller or the migration protocol.
 pub type ShardingMessage = shardlab_sharding::message::ShardingMessage<KvService>;
+/// A trace event of Raft, the controller or the migration protocol.
 pub type ShardingEvent = shardlab_sharding::message::ShardingEvent<KvService>;
 
 /// A client request that a group passed on because it does not serve the shard.
@@ -58,10 +59,13 @@ impl Hash for ForwardedRequest {
     }
 }
 
-/// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
-/// In responses to clients, `op` is the request's sequence number.
+/// A message between two nodes.
+///
+/// The messages of a migration identify it by `shard` and `epoch`, and their `group` is the
+/// recipient. In responses to clients, `op` is the request's sequence number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Message {
+    /// A client's request to the leader of this group.
     Request(GroupId, Rc<ClientRequest>),
     Response {
         op: u32,
@@ -95,7 +99,8 @@ pub enum Message {
         version: u64,
         cursor: Box<CopyCursor>,
     },
-    /// Controller to server, with the latest epoch.
+    /// Controller to server: asks for a `LoadReport` on each group that it leads. `epoch` is the
+    /// latest.
     GetLoad {
         epoch: u32,
     },
@@ -201,6 +206,7 @@ impl Message {
     }
 }
 
+/// A timer of a client or, if it is `Sharding`, of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A client resends a rejected request.
@@ -246,6 +252,7 @@ tagged!(Request {
     3 SnapshotRead(a, b),
 });
 
+/// An event that a server records in the trace, for the timeline, the metrics and the checkers.
 #[derive(Clone, Debug)]
 pub enum ShardEvent {
     /// A client request was refused because `group` does not serve the shard.
@@ -268,9 +275,11 @@ pub enum ShardEvent {
     },
     /// The planner of splits, merges and moves declined to act, for these reasons.
     PlannerIdle(Rc<[HoldReason]>),
-    LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
+    /// The planner asked a group's leader to hand over to another node.
+    LeaderTransfer(Box<LeaderTransfer>),
     /// A snapshot read was rejected because its timestamp was this far ahead of the leader's clock.
     FutureTimestampRejected(Duration),
+    /// A request for a shard that is not served here was passed on instead of rejected.
     Forwarded {
         shard: ShardId,
         key: Key,

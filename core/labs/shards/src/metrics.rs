@@ -1,15 +1,15 @@
-//! Metrics derived from applied log entries.
+//! Derives this lab's metrics from the trace, without looking into the nodes.
 //!
-//! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
-//! than per node in the *ledger*, the runtime's record of who holds each key.
+//! Everything that matters to a group passes through its log, so `ShardMetrics` follows the applied
+//! entries. Each counts once, when the first replica applies it. From them it rebuilds the history
+//! of configurations and migrations, which the views and the invariants read too.
 //!
-//! A *configuration* is a version of the shard-to-group assignment, numbered by *epoch*; a shard
-//! and an epoch identify a migration. A *region* is a shard under range sharding. `seq` is the
-//! sequence number of a trace event.
+//! For example, `Configured` opens a [`MigrationRecord`] for each shard that changes owner. The
+//! source's `Adopted` starts its downtime, the target's `Installed` ends it, and the source's
+//! `Released` closes the record.
 //!
-//! A migration begins when the controller publishes a configuration (*configured*), which each Raft
-//! group then *adopts*. The source group sends the data in *chunks*. The shard is *installed* when
-//! the target starts serving it, and *released* when the source deletes its copy.
+//! The same entries tell the ledger which group holds each key. The [crate documentation](crate)
+//! defines the ledger, `seq` and the terms of migration.
 
 mod attribution;
 mod leaders;
@@ -17,7 +17,9 @@ mod regions;
 
 use super::app::{ApplyResult, KvOutput};
 use super::chunk::{InstalledShard, MigrationChunk};
-use super::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
+use super::configuration::{
+    CONTROLLER, ConfigChange, Configuration, MigrationId, ShardId, ShardMove,
+};
 use super::heat::LoadSeries;
 use super::message::{ShardEvent, ShardingEvent};
 use super::migration_control::MigrationControl;
@@ -26,13 +28,13 @@ use super::outage::OutageTracker;
 use super::progress::MigrationProgress;
 use super::region::plan::HoldReason;
 use super::store::{ConfigTransition, GroupBootstrap, OutgoingShard, StoreFeatures};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
+use shardlab_raft::{Index, Term};
 use shardlab_runtime::client::Outcome;
 use shardlab_runtime::client::metrics::CompletedOp;
 use shardlab_runtime::lab::{Alert, MetricsCollector};
@@ -41,12 +43,14 @@ use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_storage::Key;
 
+/// The history of one migration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MigrationRecord {
     pub shard: ShardId,
     pub epoch: u32,
     pub from: GroupId,
     pub to: GroupId,
+    /// When the controller published the configuration.
     pub decided_at: Time,
     /// When the source stopped serving.
     pub source_stopped_at: Option<Time>,
@@ -69,6 +73,31 @@ pub struct MigrationRecord {
 }
 
 impl MigrationRecord {
+    fn new(id: MigrationId, from: GroupId, to: GroupId, decided_at: Time) -> Self {
+        Self {
+            shard: id.shard,
+            epoch: id.epoch,
+            from,
+            to,
+            decided_at,
+            source_stopped_at: None,
+            target_started_at: None,
+            ended_at: None,
+            total_keys: 0,
+            copied_bytes: 0,
+            cancelled_at: None,
+            is_verified: false,
+            checksum_failures: 0,
+            progress: MigrationProgress::default(),
+            key_waits: BTreeMap::new(),
+        }
+    }
+
+    fn id(&self) -> MigrationId {
+        MigrationId { shard: self.shard, epoch: self.epoch }
+    }
+
+    /// How long neither group has served the shard.
     #[must_use]
     pub fn downtime(&self, now: Time) -> Duration {
         let Some(source_stopped_at) = self.source_stopped_at else { return Duration::ZERO };
@@ -80,19 +109,48 @@ impl MigrationRecord {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GroupStatus {
     pub epoch: u32,
-    pub serving: BTreeMap<ShardId, ()>,
+    pub serving: BTreeSet<ShardId>,
     /// Shards that the group owns but has not yet received.
     pub awaited_shards: Vec<ShardId>,
 }
 
+/// A configuration and the time at which the controller committed it.
+#[derive(Clone, Debug)]
+pub struct PublishedConfig {
+    pub at: Time,
+    pub config: Rc<Configuration>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Leader {
+    term: Term,
+    node: NodeId,
+}
+
+/// The wait of clients for a key that a migration makes unavailable.
+#[derive(Clone, Copy, Debug)]
+struct KeyWait {
+    since: Time,
+    migration: MigrationId,
+}
+
+/// The downtime of a migration, and the trace event that ended it.
+#[derive(Clone, Copy, Debug)]
+struct Downtime {
+    duration: Duration,
+    seq: u32,
+}
+
+/// Everything that the trace of one cluster has shown so far.
 #[derive(Clone, Debug, Default)]
 pub struct ShardMetrics {
     applied: AppliedIndexes,
-    pub configurations: Vec<(Time, Rc<Configuration>)>,
+    /// All configurations in order, starting at epoch 1.
+    pub configurations: Vec<PublishedConfig>,
     /// In decision order.
     pub migrations: Vec<MigrationRecord>,
     pub groups: Rc<BTreeMap<GroupId, GroupStatus>>,
-    leaders: BTreeMap<GroupId, (Term, NodeId)>,
+    leaders: BTreeMap<GroupId, Leader>,
     /// Targets of requested leadership transfers.
     pending_transfers: BTreeMap<GroupId, NodeId>,
     leader_moves: u64,
@@ -108,8 +166,7 @@ pub struct ShardMetrics {
     has_run_ended: bool,
     /// Requests for shards that the group did not serve.
     pub wrong_group_requests: u64,
-    /// Keys blocked by a migration: start of the wait, shard and epoch.
-    blocked_keys: BTreeMap<Key, (Time, (ShardId, u32))>,
+    blocked_keys: BTreeMap<Key, KeyWait>,
     /// Load over time, per shard.
     pub heat: LoadSeries,
     /// Load over time, per key. Used only under range sharding.
@@ -129,11 +186,11 @@ pub struct ShardMetrics {
     too_old_reads: u64,
     /// CPU time not attributable to a key.
     pub unattributed_cpu_time: Duration,
-    /// The longest downtime of a migration, and the `seq` of the event that ended it.
-    longest_downtime: Option<(Duration, u32)>,
+    longest_downtime: Option<Downtime>,
 }
 
-/// Synthetic node ID that represents a group in the ledger.
+/// The synthetic node ID that represents a group in the ledger. It is far above those of real
+/// nodes.
 #[must_use]
 pub fn ledger_id(group: GroupId) -> NodeId {
     NodeId((u32::MAX / 2).saturating_add(group.0))
@@ -142,7 +199,12 @@ pub fn ledger_id(group: GroupId) -> NodeId {
 impl ShardMetrics {
     #[must_use]
     pub fn latest_config(&self) -> Option<&Configuration> {
-        self.configurations.last().map(|(_, it)| &**it)
+        self.configurations.last().map(|published| &*published.config)
+    }
+
+    fn config_of_epoch(&self, epoch: u32) -> Option<&Configuration> {
+        let index = (epoch as usize).checked_sub(1)?;
+        self.configurations.get(index).map(|published| &*published.config)
     }
 
     /// Shards that no group with a reachable leader serves.
@@ -151,8 +213,8 @@ impl ShardMetrics {
             let mut with_leader =
                 self.groups.iter().filter(|(group, _)| self.has_reachable_leader(**group));
             // A group that has not yet adopted a split still serves both halves as one region.
-            with_leader.any(|(_, it)| {
-                it.serving.contains_key(shard) || self.serves_before_split(it, *shard)
+            with_leader.any(|(_, status)| {
+                status.serving.contains(shard) || self.serves_before_split(status, *shard)
             })
         };
         let shards = self.latest_config().into_iter().flat_map(Configuration::shards);
@@ -160,7 +222,7 @@ impl ShardMetrics {
     }
 
     pub fn completed_migrations(&self) -> impl Iterator<Item = &MigrationRecord> + Clone {
-        self.migrations.iter().filter(|it| it.target_started_at.is_some())
+        self.migrations.iter().filter(|record| record.target_started_at.is_some())
     }
 
     /// The per-second samples of the health gauges up to `now`. Samples that are due but not yet
@@ -189,9 +251,9 @@ impl ShardMetrics {
 
     /// Call before recording an event, so that it counts toward the right one-second sample.
     fn sample_gauges(&mut self, now: Time) {
-        if let Some((_, latest)) = self.configurations.last() {
+        if let Some(latest) = self.configurations.last() {
             self.monitor.sample_until(
-                &latest.groups,
+                &latest.config.groups,
                 /* is_throttled */ self.migration_control.rate_limit.is_some(),
                 now,
             );
@@ -209,6 +271,85 @@ impl ShardMetrics {
         newest_first.find(|record| record.shard == shard && record.epoch <= epoch)
     }
 
+    /// Records a log entry that no replica has applied before.
+    fn on_applied(
+        &mut self,
+        group: GroupId,
+        index: Index,
+        result: &ApplyResult,
+        at: Time,
+        seq: u32,
+        common: &mut CommonMetrics,
+    ) {
+        match result {
+            ApplyResult::Configured(next) => self.on_configured(next, at, seq, common),
+            ApplyResult::Bootstrapped(bootstrap) => self.on_bootstrapped(bootstrap, at, common),
+            ApplyResult::Service(KvOutput::Executed { is_duplicate: false, shard, outcome }) => {
+                self.record_operation(group, *shard, outcome, at, common);
+            }
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
+                self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
+                self.record_operation(group, read.shard, &read.outcome, at, common);
+            }
+            ApplyResult::Service(KvOutput::GarbageCollected { dropped_versions, .. }) => {
+                self.collected_versions += dropped_versions;
+            }
+            ApplyResult::Service(KvOutput::NotServed(_)) => {
+                // With forwarding, such a request may still be passed on. If it is rejected
+                // instead, a `ShardEvent::Rejected` counts it.
+                self.wrong_group_requests += u64::from(!self.features.forward_requests);
+            }
+            ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
+            ApplyResult::Installed(installed) => self.on_installed(installed, at, seq, common),
+            ApplyResult::Copied(chunk) => self.on_chunk(chunk, at, common),
+            ApplyResult::ChecksumMismatch(chunk) => self.on_checksum_mismatch(chunk),
+            ApplyResult::OutgoingAborted { shard, epoch, resumes_serving } => {
+                let migration = MigrationId { shard: *shard, epoch: *epoch };
+                self.on_aborted(group, migration, *resumes_serving, at);
+            }
+            ApplyResult::IncomingAborted { shard, .. } => {
+                self.group_mut(group).awaited_shards.retain(|other| other != shard);
+            }
+            ApplyResult::Released { outgoing, was_serving } => {
+                self.on_released(outgoing, *was_serving, at, common);
+            }
+            ApplyResult::Service(KvOutput::Executed { .. })
+            | ApplyResult::Rejected(..)
+            | ApplyResult::NoOp => {}
+        }
+        if group != CONTROLLER {
+            let bytes = common.ledger.usage(ledger_id(group)).bytes;
+            let is_client_operation = matches!(
+                result,
+                ApplyResult::Service(KvOutput::Executed { .. } | KvOutput::SnapshotRead(_))
+            );
+            self.monitor.record_commit(group, index, is_client_operation, bytes, at);
+        }
+        debug_assert!(group != CONTROLLER || !matches!(result, ApplyResult::Adopted(_)));
+    }
+
+    /// For a metric of an optional feature, a test of whether a cluster uses that feature.
+    fn feature_test(metric: &str) -> Option<fn(&Self) -> bool> {
+        let uses_feature: fn(&Self) -> bool = match metric {
+            "region-count" | "region-splits" | "region-merges" => Self::is_range_sharded,
+            "verified-moves" | "checksum-mismatches" => Self::has_compared_checksums,
+            "group-count" | "leader-moves" | "replica-moves" => {
+                |metrics: &Self| metrics.features.group_per_shard
+            }
+            "forwarded" => |metrics: &Self| metrics.features.forward_requests,
+            "collected-versions" | "snapshot-too-old" => {
+                |metrics: &Self| metrics.features.version_retention.is_some()
+            }
+            "group-load" => Self::is_auto_balanced,
+            _ => return None,
+        };
+        Some(uses_feature)
+    }
+
+    fn has_compared_checksums(&self) -> bool {
+        self.migrations.iter().any(|record| record.is_verified || record.checksum_failures > 0)
+    }
+
     fn on_configured(
         &mut self,
         next: &Rc<Configuration>,
@@ -218,34 +359,14 @@ impl ShardMetrics {
     ) {
         // If `next` cancels a shard's migration, this epoch identifies which one.
         let latest_migration_epoch =
-            |shard| Some(self.migrations.iter().rev().find(|it| it.shard == shard)?.epoch);
+            |shard| Some(self.migrations.iter().rev().find(|record| record.shard == shard)?.epoch);
         self.migration_control.apply(next, latest_migration_epoch);
         if let Some(latest) = self.latest_config() {
-            let migrations = latest.moves(next);
-            for (shard, from, to) in migrations {
+            let moves = latest.moves(next);
+            for ShardMove { shard, from, to } in moves {
                 let (Some(from), Some(to)) = (from, to) else { continue };
-                let epoch = next.epoch;
-                let (source_stopped_at, target_started_at, ended_at, total_keys, copied_bytes) =
-                    (None, None, None, 0, 0);
-                let key_waits = BTreeMap::new();
-                let decided_at = at;
-                self.migrations.push(MigrationRecord {
-                    shard,
-                    epoch,
-                    from,
-                    to,
-                    decided_at,
-                    source_stopped_at,
-                    target_started_at,
-                    ended_at,
-                    total_keys,
-                    copied_bytes,
-                    cancelled_at: None,
-                    is_verified: false,
-                    checksum_failures: 0,
-                    progress: MigrationProgress::default(),
-                    key_waits,
-                });
+                let id = MigrationId { shard, epoch: next.epoch };
+                self.migrations.push(MigrationRecord::new(id, from, to, at));
             }
         }
         if let ConfigChange::MoveReplica(group, [from, _to], MoveCause::NodeDraining) = next.reason
@@ -254,10 +375,10 @@ impl ShardMetrics {
         }
         // Forget replicas whose group no longer exists or has been placed on that node again.
         self.replicas_awaiting_deletion.retain(|(group, from)| {
-            next.group(*group).is_some_and(|it| !it.machines.contains(from))
+            next.group(*group).is_some_and(|placement| !placement.machines.contains(from))
         });
         self.hold_reasons = Rc::default();
-        self.configurations.push((at, next.clone()));
+        self.configurations.push(PublishedConfig { at, config: next.clone() });
         common.last_rebalance_seq = Some(seq);
     }
 
@@ -271,11 +392,11 @@ impl ShardMetrics {
         let started_late = self.outages.end_startup(bootstrap.group, at);
         let group = ledger_id(bootstrap.group);
         // The ledger treats the group as a node; mark that node as up.
-        common.ledger.set_running(group, true, at);
+        common.ledger.set_running(group, /* running */ true, at);
         let status = self.group_mut(bootstrap.group);
         status.epoch = bootstrap.initial_config.epoch;
         for (shard, _) in &bootstrap.shards {
-            status.serving.insert(*shard, ());
+            status.serving.insert(*shard);
         }
         // The ledger attributed the scenario's initial keys to a node; move them to the group.
         for (_, data) in &bootstrap.shards {
@@ -298,7 +419,7 @@ impl ShardMetrics {
             status.serving.remove(shard);
         }
         for shard in &transition.started {
-            status.serving.insert(*shard, ());
+            status.serving.insert(*shard);
         }
         // A region that a merge absorbs is stopped too, but does not migrate.
         let handed_off = transition.outgoing.iter().map(|(shard, _)| shard);
@@ -326,8 +447,7 @@ impl ShardMetrics {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
         let matches_key = |key: &Key| chunk.batch.items.iter().any(|item| item.key == *key);
-        let migration = (chunk.shard, chunk.epoch);
-        self.end_waits(migration, at, |key| {
+        self.end_waits(chunk.migration(), at, |key| {
             chunk.is_final || chunk.batch.requested_key.as_ref() == Some(key) || matches_key(key)
         });
     }
@@ -348,21 +468,21 @@ impl ShardMetrics {
             .migrations
             .iter()
             .rev()
-            .find(|it| it.shard == shard && it.source_stopped_at.is_some());
+            .find(|record| record.shard == shard && record.source_stopped_at.is_some());
         if let Some(record) =
             latest.filter(|record| awaits_fetch || record.target_started_at.is_none())
         {
-            let migration = (shard, record.epoch);
-            self.blocked_keys.entry(key.clone()).or_insert((at, migration));
+            let wait = KeyWait { since: at, migration: record.id() };
+            self.blocked_keys.entry(key.clone()).or_insert(wait);
         }
     }
 
     /// Starts timing a write that the source defers because the migration has paused writes.
     fn on_write_paused(&mut self, shard: ShardId, key: &Key, at: Time) {
-        let latest = self.migrations.iter().rev().find(|it| it.shard == shard);
+        let latest = self.migrations.iter().rev().find(|record| record.shard == shard);
         if let Some(record) = latest.filter(|record| record.target_started_at.is_none()) {
-            let migration = (shard, record.epoch);
-            self.blocked_keys.entry(key.clone()).or_insert((at, migration));
+            let wait = KeyWait { since: at, migration: record.id() };
+            self.blocked_keys.entry(key.clone()).or_insert(wait);
         }
     }
 
@@ -375,43 +495,35 @@ impl ShardMetrics {
 
     /// The longest wait still in progress, among migrations whose final chunk has not arrived.
     fn longest_open_wait(&self, now: Time) -> Duration {
-        let mut longest = Duration::ZERO;
-        for record in self
-            .migrations
-            .iter()
-            .filter(|record| record.ended_at.is_none() && !record.progress.has_final_chunk)
-        {
-            let pending = self
-                .blocked_keys
-                .values()
-                .filter(|(_, migration)| *migration == (record.shard, record.epoch));
-            longest = pending.map(|(since, _)| now.since(*since)).fold(longest, Duration::max);
-        }
-        longest
+        let is_copying = |migration: MigrationId| {
+            self.migrations.iter().any(|record| {
+                record.id() == migration
+                    && record.ended_at.is_none()
+                    && !record.progress.has_final_chunk
+            })
+        };
+        let open_waits = self.blocked_keys.values().filter(|wait| is_copying(wait.migration));
+        open_waits.map(|wait| now.since(wait.since)).max().unwrap_or(Duration::ZERO)
     }
 
     /// Ends a key's wait when a write to it succeeds, even if the migration is still running.
     fn end_migration_wait(&mut self, key: &Key, at: Time) {
-        if let Some((_, migration)) = self.blocked_keys.get(key).copied() {
+        if let Some(KeyWait { migration, .. }) = self.blocked_keys.get(key).copied() {
             self.end_waits(migration, at, |other| other == key);
         }
     }
 
-    fn end_waits(
-        &mut self,
-        migration: (ShardId, u32),
-        at: Time,
-        matches_key: impl Fn(&Key) -> bool,
-    ) {
+    /// Ends the waits for the migration's keys that match, and records their durations.
+    fn end_waits(&mut self, migration: MigrationId, at: Time, matches_key: impl Fn(&Key) -> bool) {
         let mut ended = Vec::new();
-        self.blocked_keys.retain(|key, (since, blocked_by)| {
-            let ends = *blocked_by == migration && matches_key(key);
+        self.blocked_keys.retain(|key, wait| {
+            let ends = wait.migration == migration && matches_key(key);
             if ends {
-                ended.push((key.clone(), at.since(*since)));
+                ended.push((key.clone(), at.since(wait.since)));
             }
             !ends
         });
-        let (shard, epoch) = migration;
+        let MigrationId { shard, epoch } = migration;
         let Some(record) = self.migration_mut(shard, epoch) else { return };
         for (key, wait) in ended {
             let longest = record.key_waits.entry(key).or_default();
@@ -428,7 +540,7 @@ impl ShardMetrics {
     ) {
         let InstalledShard { chunk, data, .. } = installed;
         let status = self.group_mut(chunk.to);
-        status.serving.insert(chunk.shard, ());
+        status.serving.insert(chunk.shard);
         status.awaited_shards.retain(|shard| *shard != chunk.shard);
         for item in data.items() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
@@ -436,8 +548,8 @@ impl ShardMetrics {
         if let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) {
             record.target_started_at = Some(at);
             let downtime = record.downtime(at);
-            if self.longest_downtime.is_none_or(|(longest, _)| downtime > longest) {
-                self.longest_downtime = Some((downtime, seq));
+            if self.longest_downtime.is_none_or(|longest| downtime > longest.duration) {
+                self.longest_downtime = Some(Downtime { duration: downtime, seq });
             }
         }
         self.on_chunk(chunk, at, common);
@@ -448,22 +560,24 @@ impl ShardMetrics {
     fn on_aborted(
         &mut self,
         group: GroupId,
-        (shard, epoch): (ShardId, u32),
+        MigrationId { shard, epoch }: MigrationId,
         resumes_serving: bool,
         at: Time,
     ) {
         let status = self.group_mut(group);
         if resumes_serving {
-            status.serving.insert(shard, ());
+            status.serving.insert(shard);
             status.awaited_shards.retain(|other| *other != shard);
         }
-        let affected =
-            self.migrations.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
+        let affected = self
+            .migrations
+            .iter_mut()
+            .filter(|record| record.shard == shard && record.epoch >= epoch);
         for record in affected.take(2) {
             (record.cancelled_at, record.ended_at) = (Some(at), Some(at));
         }
         // End the waits of all keys.
-        self.end_waits((shard, epoch), at, |_| true);
+        self.end_waits(MigrationId { shard, epoch }, at, |_| true);
     }
 
     fn on_released(
@@ -517,7 +631,7 @@ impl MetricsCollector for ShardMetrics {
                 return self.begin_wait(*shard, key, /* awaits_fetch */ true, at);
             }
             ShardEvent::Sharding(ShardingEvent::RoleChanged { group, role, term }) => {
-                return self.on_role_change(node, (*group, *role, *term), at);
+                return self.on_role_change(node, *group, *role, *term, at);
             }
             ShardEvent::PlannerIdle(hold_reasons) => {
                 (self.has_planner, self.hold_reasons) = (true, hold_reasons.clone());
@@ -525,69 +639,24 @@ impl MetricsCollector for ShardMetrics {
             }
             ShardEvent::LeaderTransfer(transfer) => {
                 // In a leader transfer, the step's `region` is the Raft group.
-                let (step, _cause) = &**transfer;
+                let step = transfer.step;
                 self.pending_transfers.insert(step.region, step.to);
                 return;
             }
             ShardEvent::Sharding(ShardingEvent::ReplicaRemoved(group)) => {
-                return self.replicas_awaiting_deletion.retain(|it| *it != (*group, node));
+                return self
+                    .replicas_awaiting_deletion
+                    .retain(|replica| *replica != (*group, node));
             }
             ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
             | ShardEvent::CommandReceived { .. }
             | ShardEvent::FutureTimestampRejected(_) => return,
         };
         self.sample_gauges(at);
-        self.monitor.record_apply((group, node), index);
-        if !self.applied.advance(group, index) {
-            return;
+        self.monitor.record_apply(group, node, index);
+        if self.applied.advance(group, index) {
+            self.on_applied(group, index, result, at, seq, common);
         }
-        match result {
-            ApplyResult::Configured(next) => self.on_configured(next, at, seq, common),
-            ApplyResult::Bootstrapped(bootstrap) => self.on_bootstrapped(bootstrap, at, common),
-            ApplyResult::Service(KvOutput::Executed { is_duplicate: false, shard, outcome }) => {
-                self.record_operation((group, *shard), outcome, at, common);
-            }
-            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
-                self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
-                self.record_operation((group, read.shard), &read.outcome, at, common);
-            }
-            ApplyResult::Service(KvOutput::GarbageCollected {
-                dropped_versions: count, ..
-            }) => {
-                self.collected_versions += count;
-            }
-            ApplyResult::Service(KvOutput::NotServed(_)) => {
-                // With forwarding, such a request may still be passed on. If it is rejected
-                // instead, a `ShardEvent::Rejected` counts it.
-                self.wrong_group_requests += u64::from(!self.features.forward_requests);
-            }
-            ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
-            ApplyResult::Installed(installed) => self.on_installed(installed, at, seq, common),
-            ApplyResult::Copied(chunk) => self.on_chunk(chunk, at, common),
-            ApplyResult::ChecksumMismatch(chunk) => self.on_checksum_mismatch(chunk),
-            ApplyResult::OutgoingAborted { shard, epoch, resumes_serving } => {
-                self.on_aborted(group, (*shard, *epoch), *resumes_serving, at);
-            }
-            ApplyResult::IncomingAborted { shard, .. } => {
-                self.group_mut(group).awaited_shards.retain(|other| other != shard);
-            }
-            ApplyResult::Released { outgoing, was_serving } => {
-                self.on_released(outgoing, *was_serving, at, common);
-            }
-            ApplyResult::Service(KvOutput::Executed { .. })
-            | ApplyResult::Rejected(..)
-            | ApplyResult::NoOp => {}
-        }
-        if group != CONTROLLER {
-            let bytes = common.ledger.usage(ledger_id(group)).bytes;
-            let is_client_operation = matches!(
-                result,
-                ApplyResult::Service(KvOutput::Executed { .. })
-                    | ApplyResult::Service(KvOutput::SnapshotRead(_))
-            );
-            self.monitor.record_commit((group, index), is_client_operation, bytes, at);
-        }
-        debug_assert!(group != CONTROLLER || !matches!(result, ApplyResult::Adopted(_)));
     }
 
     fn record_completion(
@@ -623,7 +692,7 @@ impl MetricsCollector for ShardMetrics {
 
     /// The `seq` of the trace event that best explains the metric.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
-        self.longest_downtime.filter(|_| name == "shard-downtime").map(|(_, seq)| seq)
+        self.longest_downtime.filter(|_| name == "shard-downtime").map(|downtime| downtime.seq)
     }
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
@@ -649,7 +718,7 @@ impl MetricsCollector for ShardMetrics {
         }
         let is_unexercised = match name {
             "shard-downtime" | "key-downtime" => {
-                self.migrations.iter().all(|it| it.source_stopped_at.is_none())
+                self.migrations.iter().all(|record| record.source_stopped_at.is_none())
             }
             _ => name == "shard-bytes",
         };
@@ -682,35 +751,9 @@ impl MetricsCollector for ShardMetrics {
     ) -> Option<Number> {
         let sum = |value_of: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(value_of).sum() };
         // Inapplicable metrics are absent rather than zero.
-        match name {
-            "region-count" | "region-splits" | "region-merges"
-                if !clusters.clone().any(Self::is_range_sharded) =>
-            {
-                return None;
-            }
-            "verified-moves" | "checksum-mismatches"
-                if !clusters
-                    .clone()
-                    .flat_map(|metrics| &metrics.migrations)
-                    .any(|it| it.is_verified || it.checksum_failures > 0) =>
-            {
-                return None;
-            }
-            "group-count" | "leader-moves" | "replica-moves"
-                if !clusters.clone().any(|metrics| metrics.features.group_per_shard) =>
-            {
-                return None;
-            }
-            "forwarded" if !clusters.clone().any(|metrics| metrics.features.forward_requests) => {
-                return None;
-            }
-            "collected-versions" | "snapshot-too-old"
-                if clusters.clone().all(|metrics| metrics.features.version_retention.is_none()) =>
-            {
-                return None;
-            }
-            "group-load" if !clusters.clone().any(Self::is_auto_balanced) => return None,
-            _ => {}
+        if Self::feature_test(name).is_some_and(|uses_feature| !clusters.clone().any(uses_feature))
+        {
+            return None;
         }
         Some(match name {
             "configurations" => Number::count(sum(&|metrics| metrics.configurations.len() as u64)),
@@ -718,31 +761,32 @@ impl MetricsCollector for ShardMetrics {
                 Number::count(sum(&|metrics| metrics.completed_migrations().count() as u64))
             }
             "cancelled-moves" => {
-                let is_cancelled = |it: &&MigrationRecord| it.cancelled_at.is_some();
+                let is_cancelled = |record: &&MigrationRecord| record.cancelled_at.is_some();
                 // Each cancellation marks a migration and its return move.
                 Number::count(sum(&|metrics| {
                     metrics.migrations.iter().filter(is_cancelled).count() as u64 / 2
                 }))
             }
             "verified-moves" => Number::count(sum(&|metrics| {
-                metrics.completed_migrations().filter(|it| it.is_verified).count() as u64
+                metrics.completed_migrations().filter(|record| record.is_verified).count() as u64
             })),
             "checksum-mismatches" => Number::count(sum(&|metrics| {
-                metrics.migrations.iter().map(|it| it.checksum_failures).sum()
+                metrics.migrations.iter().map(|record| record.checksum_failures).sum()
             })),
             // Bytes transferred by completed migrations.
             "shard-bytes" => Number::bytes(sum(&|metrics| {
-                metrics.completed_migrations().map(|it| it.copied_bytes).sum()
+                metrics.completed_migrations().map(|record| record.copied_bytes).sum()
             })),
             "shard-downtime" => {
-                let downtime = clusters
-                    .clone()
-                    .flat_map(|metrics| metrics.migrations.iter().map(|it| it.downtime(now).0));
+                let downtime = clusters.clone().flat_map(|metrics| {
+                    metrics.migrations.iter().map(|record| record.downtime(now).0)
+                });
                 Number::time(downtime.max().unwrap_or(0))
             }
             "key-downtime" => {
                 let migrations = clusters.clone().flat_map(|metrics| metrics.migrations.iter());
-                let waits = migrations.flat_map(|it| it.key_waits.values().map(|wait| wait.0));
+                let waits =
+                    migrations.flat_map(|record| record.key_waits.values().map(|wait| wait.0));
                 let ongoing = clusters.clone().map(|metrics| metrics.longest_open_wait(now).0);
                 Number::time(waits.chain(ongoing).max().unwrap_or(0))
             }
@@ -753,7 +797,8 @@ impl MetricsCollector for ShardMetrics {
             "write-outage" => {
                 let longest = clusters.clone().map(|metrics| metrics.outages.longest(now).0);
                 // Zero would suggest a healthy cluster even if every operation failed.
-                let all_failed = clusters.clone().any(|it| it.outages.have_all_operations_failed());
+                let all_failed =
+                    clusters.clone().any(|metrics| metrics.outages.have_all_operations_failed());
                 Number::time(longest.max().filter(|micros| *micros > 0 || !all_failed)?)
             }
             "keys-affected" => {
@@ -762,35 +807,35 @@ impl MetricsCollector for ShardMetrics {
                 Number::fraction(shares.max().unwrap_or(0))
             }
             "affected-directly" | "affected-indirectly" => {
-                // Failed or slow operations on groups with an outage (index 0) or on others (1).
-                let degraded = sum(&|metrics| {
-                    metrics.outages.degraded_ops[usize::from(name == "affected-indirectly")]
-                });
-                Number::fraction(fraction_millionths(
-                    degraded,
-                    sum(&|metrics| metrics.outages.operations).max(1),
-                ))
+                let degraded = if name == "affected-directly" {
+                    sum(&|metrics| metrics.outages.directly_affected_ops)
+                } else {
+                    sum(&|metrics| metrics.outages.indirectly_affected_ops)
+                };
+                let operations = sum(&|metrics| metrics.outages.operations);
+                Number::fraction(fraction_millionths(degraded, operations.max(1)))
             }
             "alerts" => Number::count(sum(&|metrics| {
-                metrics.alerts(now).iter().filter(|it| !it.is_resolved).count() as u64
+                metrics.alerts(now).iter().filter(|alert| !alert.is_resolved).count() as u64
             })),
             "unserved" => Number::count(sum(&|metrics| metrics.unserved_shards().count() as u64)),
             "region-count" => Number::count(sum(&|metrics| {
-                metrics.latest_config().map_or(0, |it| it.shards().count()) as u64
+                metrics.latest_config().map_or(0, |config| config.shards().count()) as u64
             })),
             "group-count" => Number::count(sum(&|metrics| {
-                metrics.latest_config().map_or(0, |it| it.groups.len()) as u64
+                metrics.latest_config().map_or(0, |config| config.groups.len()) as u64
             })),
             "leader-moves" => Number::count(sum(&|metrics| metrics.leader_moves)),
             "replica-moves" => Number::count(sum(&Self::replica_moves)),
-            "region-splits" => Number::count(sum(&|metrics| metrics.split_merge_counts().0)),
-            "region-merges" => Number::count(sum(&|metrics| metrics.split_merge_counts().1)),
+            "region-splits" => Number::count(sum(&Self::split_count)),
+            "region-merges" => Number::count(sum(&Self::merge_count)),
             "group-load" => {
                 // Without load there is no ratio, and zero would suggest a perfect balance.
                 let ratios = clusters.clone().map(|metrics| metrics.group_load_imbalance(now));
                 Number::ratio(ratios.max().filter(|ratio| *ratio > 0)?)
             }
             _ => {
+                // The remaining metrics are the peaks of the health gauges.
                 let gauge_index = GAUGES.iter().position(|gauge| gauge.metric == name)?;
                 let peak = |metrics: &Self| metrics.gauge_peak(gauge_index, now);
                 (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)

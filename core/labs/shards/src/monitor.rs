@@ -1,12 +1,18 @@
-//! Operational gauges, sampled once per second, and their alerts.
+//! The dashboard that an operator would watch: six health gauges and their alerts.
 //!
-//! A *group* is a Raft group that stores shards. Lag is derived from applied log entries, so a
-//! replica that catches up by snapshot still counts as lagging until it applies its next entry.
+//! `ShardMetrics` reports each operation, commit and copied chunk. Once per simulated second, the
+//! monitor reduces them to one value per gauge. An alert fires when a value rises above its
+//! threshold, and is resolved when it falls back. For example, if a follower stops applying entries
+//! while its group keeps committing, the lag grows by a second per sample, and alerts above 30 s.
+//!
+//! Lag is derived from applied log entries, so a replica that catches up by snapshot still counts
+//! as lagging until it applies its next entry.
 
 use super::configuration::ReplicaGroup;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::{Number, fraction_millionths, peak_to_mean_and_cv};
@@ -23,11 +29,13 @@ const LAG_RESOLUTION: Duration = Duration::millis(100);
 const MIN_OPS_PER_GROUP: u64 = 50;
 const P99_PERMILLE: u64 = 990;
 
+/// The definition of one health metric.
 #[derive(Clone, Copy, Debug)]
 pub struct Gauge {
     /// Name of the metric for the gauge's peak value.
     pub metric: &'static str,
     pub name: &'static str,
+    /// Attaches the gauge's unit to a raw value.
     pub to_number: fn(i64) -> Number,
     /// In the gauge's unit: microseconds, bytes, or millionths for ratios.
     pub threshold: i64,
@@ -77,13 +85,15 @@ pub const GAUGES: [Gauge; 6] = [
         threshold: 1_500_000,
     },
 ];
-/// Index into `GAUGES`.
+/// An index into `GAUGES`, as are the next two constants.
 pub const MIGRATION_RATE_INDEX: usize = 4;
 const P99: usize = 3;
 const HOTTEST_GROUP: usize = 5;
 
+/// The values of all gauges in one second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct GaugeSample {
+    /// In the order of [`GAUGES`].
     pub values: [i64; GAUGES.len()],
     /// Load exceeded 1.5 times the running mean while migrations were unthrottled.
     is_unthrottled_under_load: bool,
@@ -97,6 +107,7 @@ impl GaugeSample {
     }
 }
 
+/// The activity since the last sample.
 #[derive(Clone, Debug, Default)]
 struct IntervalStats {
     latency: Histogram,
@@ -110,6 +121,7 @@ struct GroupStats {
     bytes: u64,
     /// Client operations since the hottest-group gauge was last computed.
     load: u64,
+    /// The highest index that each replica has applied.
     applied: BTreeMap<NodeId, Index>,
     /// Commit times of entries that some replica may lack.
     commit_times: Vec<(Index, Time)>,
@@ -120,22 +132,28 @@ impl GroupStats {
     /// Time from the commit of the oldest entry that some replica has not applied to the latest
     /// commit. Forgets the commit times of entries that all replicas have applied.
     fn lag(&mut self, replicas: &[NodeId]) -> Duration {
-        let min_applied = replicas.iter().map(|it| self.applied.get(it).copied()).min().flatten();
+        // `None`, for a replica that has applied nothing, orders before every index.
+        let applied_indexes = replicas.iter().map(|node| self.applied.get(node).copied());
+        let min_applied = applied_indexes.min().flatten();
         self.commit_times.retain(|(index, _)| Some(*index) > min_applied);
-        self.commit_times.first().map_or(Duration::ZERO, |(_, at)| self.last_commit_at.since(*at))
+        self.commit_times
+            .first()
+            .map_or(Duration::ZERO, |(_, oldest)| self.last_commit_at.since(*oldest))
     }
 }
 
+/// The samples of one cluster so far, and the counters for the next one.
 #[derive(Clone, Debug, Default)]
 pub struct HealthMonitor {
     pub samples: Rc<Vec<GaugeSample>>,
     interval: IntervalStats,
     groups: BTreeMap<GroupId, GroupStats>,
+    /// The client operations in all earlier intervals.
     total_completed: u64,
 }
 
 impl HealthMonitor {
-    pub fn record_apply(&mut self, (group, node): (GroupId, NodeId), index: Index) {
+    pub fn record_apply(&mut self, group: GroupId, node: NodeId, index: Index) {
         let highest = self.groups.entry(group).or_default().applied.entry(node).or_default();
         *highest = index.max(*highest);
     }
@@ -143,7 +161,8 @@ impl HealthMonitor {
     /// `bytes` is the group's size after the entry.
     pub fn record_commit(
         &mut self,
-        (group, index): (GroupId, Index),
+        group: GroupId,
+        index: Index,
         is_client_operation: bool,
         bytes: u64,
         at: Time,
@@ -226,7 +245,9 @@ impl HealthMonitor {
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
             let (peak_to_mean, _) = peak_to_mean_and_cv(&loads);
             hottest_load = peak_to_mean;
-            groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
+            for group in groups {
+                self.groups.entry(group.id).or_default().load = 0;
+            }
         }
         // Whether this interval completed over 1.5 times the mean of the earlier ones.
         let is_busy = 2 * completed * self.samples.len() as u64 > 3 * self.total_completed;
@@ -247,30 +268,33 @@ impl HealthMonitor {
 
 /// The times at which alerts fire and clear.
 #[must_use]
-pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
+pub fn alerts(samples: &[GaugeSample]) -> Vec<Alert> {
     let (mut alerts, mut previous) = (Vec::new(), GaugeSample::default());
-    for (second, reading) in (1..).zip(readings) {
-        for (index, gauge) in GAUGES.iter().enumerate() {
-            let is_resolved = !reading.is_alerting(index);
-            // Report only changes of state.
-            if is_resolved == previous.is_alerting(index) {
-                let (name, format_value) = (gauge.name, |value| (gauge.to_number)(value).format());
-                let value = format_value(reading.values[index]);
-                let text = match (is_resolved, index) {
-                    (true, _) => format!("alert resolved: {name} {value}"),
-                    (false, MIGRATION_RATE_INDEX) => {
-                        format!("alert: {name} {value}/s, unthrottled under heavy client traffic")
-                    }
-                    (false, _) => {
-                        format!("alert: {name} {value}, above {}", format_value(gauge.threshold))
-                    }
-                };
-                alerts.push(Alert { at: Time(second * SAMPLE_INTERVAL.0), text, is_resolved });
+    for (second, sample) in (1..).zip(samples) {
+        for gauge in 0..GAUGES.len() {
+            if sample.is_alerting(gauge) != previous.is_alerting(gauge) {
+                alerts.push(Alert {
+                    at: Time(second * SAMPLE_INTERVAL.0),
+                    text: alert_text(sample, gauge),
+                    is_resolved: !sample.is_alerting(gauge),
+                });
             }
         }
-        previous = *reading;
+        previous = *sample;
     }
     alerts
+}
+
+fn alert_text(sample: &GaugeSample, gauge: usize) -> String {
+    let Gauge { name, to_number, threshold, .. } = GAUGES[gauge];
+    let value = to_number(sample.values[gauge]).format();
+    if !sample.is_alerting(gauge) {
+        format!("alert resolved: {name} {value}")
+    } else if gauge == MIGRATION_RATE_INDEX {
+        format!("alert: {name} {value}/s, unthrottled under heavy client traffic")
+    } else {
+        format!("alert: {name} {value}, above {}", to_number(threshold).format())
+    }
 }
 
 #[cfg(test)]
@@ -294,14 +318,14 @@ mod tests {
         for second in 0..45 {
             let (index, at) = (Index(second + 1), Time(second * SAMPLE_INTERVAL.0));
             monitor.sample_until(&groups(), is_throttled, at);
-            monitor.record_commit((group, index), is_client_op, /* bytes */ 0, at);
-            monitor.record_apply((group, NodeId(0)), index);
+            monitor.record_commit(group, index, is_client_op, /* bytes */ 0, at);
+            monitor.record_apply(group, NodeId(0), index);
             if !(5..40).contains(&second) {
-                monitor.record_apply((group, NodeId(1)), index);
+                monitor.record_apply(group, NodeId(1), index);
             }
         }
         let actual: Vec<_> =
-            alerts(&monitor.samples).into_iter().map(|it| (it.at.0, it.text)).collect();
+            alerts(&monitor.samples).into_iter().map(|alert| (alert.at.0, alert.text)).collect();
         let raised = (37_000_000, "alert: replication lag 31 s, above 30 s".into());
         assert_eq!(actual, [raised, (41_000_000, "alert resolved: replication lag 0 ms".into())]);
     }
@@ -313,7 +337,8 @@ mod tests {
         for second in 1..=10 {
             for _ in 0..10 {
                 monitor.record_commit(
-                    (GroupId(1), Index(1)),
+                    GroupId(1),
+                    Index(1),
                     is_client_op,
                     /* bytes */ 0,
                     Time::ZERO,
@@ -323,7 +348,7 @@ mod tests {
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));
         }
         let hottest_load: Vec<i64> =
-            monitor.samples.iter().map(|it| it.values[HOTTEST_GROUP]).collect();
+            monitor.samples.iter().map(|sample| sample.values[HOTTEST_GROUP]).collect();
         // Only the tenth sample has enough operations. One of two groups has them all: 2x the mean.
         assert_eq!(hottest_load[8..], [0, 2_000_000]);
     }

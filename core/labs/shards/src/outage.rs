@@ -1,4 +1,11 @@
-//! Duration and blast radius of outages: periods in which a Raft group has no leader.
+//! Measures the duration and the blast radius of outages, the periods in which a Raft group has no
+//! leader.
+//!
+//! Sharding should confine a failure to the keys of one group. To show how well it does, the
+//! tracker notes which keys a group serves when its outage begins, and counts them if the outage
+//! lasts over a second. For example, if one of four equal groups is leaderless for 3 s, 25 % of the
+//! keys are affected. Failed and slow operations are counted separately for the groups that had an
+//! outage and for the others, whose clients may have been stuck behind them.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -11,11 +18,11 @@ use shardlab_storage::Key;
 /// Outages and operations that last longer than this count as user-visible.
 const IMPACT_THRESHOLD: Duration = Duration::seconds(1);
 
+/// The outages of one cluster and their effects so far.
 #[derive(Clone, Debug, Default)]
 pub struct OutageTracker {
-    /// Preloaded keys, each flagged once an outage of its group has ended after lasting longer than
-    /// `IMPACT_THRESHOLD`. Tracked by key because shards split and merge.
-    keys: Rc<Vec<(Key, bool)>>,
+    /// The preloaded keys. Outages are tracked by key because shards split and merge.
+    keys: Rc<Vec<TrackedKey>>,
     affected_key_count: u64,
     ongoing: BTreeMap<GroupId, Outage>,
     /// Initial shard owners that have yet to serve. Every run begins with an election, so startup
@@ -24,11 +31,20 @@ pub struct OutageTracker {
     longest: Duration,
     has_answered_operation: bool,
     /// Groups that have had an outage, however short.
-    affected_groups: BTreeMap<GroupId, ()>,
+    affected_groups: BTreeSet<GroupId>,
     /// Number of recorded operations, degraded or not.
     pub operations: u64,
-    /// Failed or slow operations since the first outage: on affected groups, and on others.
-    pub degraded_ops: [u64; 2],
+    /// Failed or slow operations on groups that have had an outage.
+    pub directly_affected_ops: u64,
+    /// All other failed or slow operations since the first outage.
+    pub indirectly_affected_ops: u64,
+}
+
+#[derive(Clone, Debug)]
+struct TrackedKey {
+    key: Key,
+    /// An outage of the key's group has ended after lasting longer than `IMPACT_THRESHOLD`.
+    was_affected: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -42,7 +58,7 @@ impl OutageTracker {
     /// Adds a group's preloaded keys. `is_affected` says whether its startup was already an outage.
     pub fn register_keys(&mut self, keys: impl Iterator<Item = Key>, is_affected: bool) {
         for key in keys {
-            Rc::make_mut(&mut self.keys).push((key, is_affected));
+            Rc::make_mut(&mut self.keys).push(TrackedKey { key, was_affected: is_affected });
             self.affected_key_count += u64::from(is_affected);
         }
     }
@@ -61,7 +77,7 @@ impl OutageTracker {
     /// Counts the groups that are still starting as affected, once startup has become an outage.
     pub fn check_startup(&mut self, now: Time) {
         if self.startup_outage(now).is_some() {
-            self.affected_groups.extend(self.starting.iter().map(|group| (*group, ())));
+            self.affected_groups.extend(&self.starting);
         }
     }
 
@@ -88,14 +104,16 @@ impl OutageTracker {
         self.operations > 0 && !self.has_answered_operation
     }
 
+    /// Starts an outage of the keys that the group `owns`, unless it is already in one.
     pub fn begin(&mut self, group: GroupId, owns: impl Fn(&Key) -> bool, at: Time) {
         let indexed = (0..).zip(&*self.keys);
         let new_outage = || {
-            let affected = indexed.filter(|(_, (key, affected))| !affected && owns(key));
+            let affected =
+                indexed.filter(|(_, tracked)| !tracked.was_affected && owns(&tracked.key));
             Outage { since: at, keys: affected.map(|(index, _)| index).collect() }
         };
         self.ongoing.entry(group).or_insert_with(new_outage);
-        self.affected_groups.insert(group, ());
+        self.affected_groups.insert(group);
     }
 
     /// `group` is `None` for an operation scattered across groups; `elapsed` is `None` for a
@@ -107,8 +125,12 @@ impl OutageTracker {
             && elapsed.is_none_or(|elapsed| elapsed > IMPACT_THRESHOLD)
         {
             let is_on_affected_group =
-                group.is_some_and(|group| self.affected_groups.contains_key(&group));
-            self.degraded_ops[usize::from(!is_on_affected_group)] += 1;
+                group.is_some_and(|group| self.affected_groups.contains(&group));
+            if is_on_affected_group {
+                self.directly_affected_ops += 1;
+            } else {
+                self.indirectly_affected_ops += 1;
+            }
         }
     }
 
@@ -122,8 +144,10 @@ impl OutageTracker {
         let keys = Rc::make_mut(&mut self.keys);
         for index in outage.keys.iter() {
             // A key that migrated may have been counted by another outage.
-            if let Some((_, affected @ false)) = keys.get_mut(*index as usize) {
-                *affected = true;
+            if let Some(tracked) = keys.get_mut(*index as usize)
+                && !tracked.was_affected
+            {
+                tracked.was_affected = true;
                 self.affected_key_count += 1;
             }
         }
@@ -131,17 +155,18 @@ impl OutageTracker {
 
     #[must_use]
     pub fn longest(&self, now: Time) -> Duration {
-        let ongoing = self.ongoing.values().map(|it| now.since(it.since));
+        let ongoing = self.ongoing.values().map(|outage| now.since(outage.since));
         ongoing.chain(self.startup_outage(now)).max().unwrap_or_default().max(self.longest)
     }
 
     /// Share of preloaded keys unwritable for over a second, in millionths.
     #[must_use]
     pub fn unwritable_keys_ppm(&self, now: Time) -> i64 {
-        let ongoing = self.ongoing.values().filter(|it| now.since(it.since) > IMPACT_THRESHOLD);
+        let ongoing =
+            self.ongoing.values().filter(|outage| now.since(outage.since) > IMPACT_THRESHOLD);
         let key_count = self.keys.len() as u64;
         let affected =
-            self.affected_key_count + ongoing.map(|it| it.keys.len() as u64).sum::<u64>();
+            self.affected_key_count + ongoing.map(|outage| outage.keys.len() as u64).sum::<u64>();
         fraction_millionths(affected.min(key_count), key_count.max(1))
     }
 }

@@ -1,8 +1,10 @@
 //! Tells the checkers where the preloaded keys are before their groups have started.
 //!
-//! Every initial member of a group is set up with the group's preloaded keys. They reach its Raft log
-//! only with the group's first command, `Bootstrap`, which must wait for an election. Until a member
-//! has that entry, its initial copy stands in for its log, unless its disk has been wiped.
+//! Every initial member of a group is set up with the group's preloaded keys. They reach its Raft
+//! log only with the group's first command, `Bootstrap`, which must wait for an election. Until a
+//! member has that entry, its initial copy stands in for its log, unless its disk has been wiped.
+//!
+//! The [crate documentation](crate) defines preloaded keys and the ledger.
 
 use super::metrics::ledger_id;
 use super::replication::acknowledged_disk;

@@ -1,8 +1,9 @@
-//! Migration progress, throughput and estimated completion time.
+//! Estimates the progress, the rate and the remaining time of a migration, for display.
 //!
-//! A shard is copied in rounds. The first round copies every key, starting from version 0; each
-//! later round copies the writes made since the previous one began. A chunk's `start` and `end` are
-//! the copy's cursors before and after it, and `from_version` is where the cursor's round starts.
+//! Only the first round of a copy, which sends every key, has a known size. Progress is therefore
+//! the share of keys that this round has delivered, and the remaining time assumes that the rate of
+//! the last second continues. For example, with 20 of 40 keys copied at 20 keys per second, one
+//! second remains. The [crate documentation](crate) defines rounds and chunks.
 
 use super::chunk::MigrationChunk;
 use alloc::collections::VecDeque;
@@ -11,21 +12,39 @@ use shardlab_base::{Duration, Time};
 /// Sliding window for the rate.
 const WINDOW: Duration = Duration::seconds(1);
 
+const MICROS_PER_SECOND: u64 = 1_000_000;
+
+/// The speed of a copy during the last `WINDOW`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CopyRate {
+    /// Counts only the keys of the first round.
+    pub keys_per_second: u64,
+    pub bytes_per_second: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct RecentChunk {
+    arrived_at: Time,
+    keys: u64,
+    bytes: u64,
+}
+
+/// The chunks that the target of one migration has committed, in summary.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MigrationProgress {
     pub copied_keys: u64,
     pub total_keys: u64,
     pub first_round_done: bool,
     pub has_final_chunk: bool,
-    /// Arrival time, keys and bytes of recent chunks.
-    recent: VecDeque<(Time, u64, u64)>,
+    recent: VecDeque<RecentChunk>,
     started_at: Option<Time>,
 }
 
 impl MigrationProgress {
     pub fn add(&mut self, chunk: &MigrationChunk, at: Time) {
         self.total_keys = chunk.total_items;
-        // Catch-up rounds, dual writes and on-demand fetches do not count towards copied keys.
+        // Only the first round starts at version 0. Catch-up rounds, dual writes and on-demand
+        // fetches do not count towards copied keys.
         let is_first_round = chunk.start.from_version == 0
             && !chunk.batch.is_dual_write
             && chunk.batch.requested_key.is_none();
@@ -34,29 +53,30 @@ impl MigrationProgress {
         self.first_round_done |= is_first_round && chunk.end.from_version > 0;
         self.has_final_chunk |= chunk.is_final;
         self.started_at = self.started_at.or(Some(at));
-        self.recent.push_back((at, keys, chunk.bytes()));
-        while self.recent.front().is_some_and(|(arrived_at, ..)| at.since(*arrived_at) > WINDOW) {
+        self.recent.push_back(RecentChunk { arrived_at: at, keys, bytes: chunk.bytes() });
+        while self.recent.front().is_some_and(|oldest| at.since(oldest.arrived_at) > WINDOW) {
             self.recent.pop_front();
         }
     }
 
-    /// Keys and bytes per second.
     #[must_use]
-    pub fn key_and_byte_rates(&self, now: Time) -> (u64, u64) {
-        let recent = self.recent.iter().filter(|(at, ..)| now.since(*at) <= WINDOW);
-        let (keys, bytes) = recent.fold((0, 0), |(key_sum, byte_sum), (_, keys, bytes)| {
-            (key_sum + keys, byte_sum + bytes)
-        });
-        let Some(started_at) = self.started_at else { return (0, 0) };
+    pub fn rate(&self, now: Time) -> CopyRate {
+        let Some(started_at) = self.started_at else { return CopyRate::default() };
         let elapsed_micros = now.since(started_at).min(WINDOW).0.max(1);
-        (keys * 1_000_000 / elapsed_micros, bytes * 1_000_000 / elapsed_micros)
+        let per_second = |amount: u64| amount * MICROS_PER_SECOND / elapsed_micros;
+        let recent = || self.recent.iter().filter(|chunk| now.since(chunk.arrived_at) <= WINDOW);
+        CopyRate {
+            keys_per_second: per_second(recent().map(|chunk| chunk.keys).sum()),
+            bytes_per_second: per_second(recent().map(|chunk| chunk.bytes).sum()),
+        }
     }
 
     /// Time left in the first round at the current rate; `None` if it copied no keys recently.
     #[must_use]
     pub fn eta(&self, now: Time) -> Option<Duration> {
-        let (rate, _) = self.key_and_byte_rates(now);
-        (rate > 0).then(|| Duration((self.total_keys - self.copied_keys) * 1_000_000 / rate))
+        let rate = self.rate(now).keys_per_second;
+        (rate > 0)
+            .then(|| Duration((self.total_keys - self.copied_keys) * MICROS_PER_SECOND / rate))
     }
 }
 
@@ -96,7 +116,7 @@ mod tests {
         progress.add(&chunk, Time(1_000_000));
         progress.add(&chunk, Time(1_500_000));
         let now = Time(2_000_000);
-        assert_eq!((progress.copied_keys, progress.key_and_byte_rates(now).0), (20, 20));
+        assert_eq!((progress.copied_keys, progress.rate(now).keys_per_second), (20, 20));
         assert_eq!(progress.eta(now), Some(Duration::seconds(1)));
         // Stalled.
         assert_eq!(progress.eta(Time(9_000_000)), None);

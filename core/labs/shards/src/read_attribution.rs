@@ -1,4 +1,5 @@
-//! Attributes messages to client reads, for the `messages-per-read` metric.
+//! Tells the runtime which messages are a client's requests and their responses, so that it can
+//! compute the `messages-per-read` metric.
 
 use super::key_value::Hooks;
 use super::{Message, Process};

@@ -8,9 +8,11 @@
 //! initial copy of them (`preload.rs`).
 //!
 //! Raft acknowledges a write once a majority has it, so a run that ends under load usually catches
-//! some follower a few entries behind. That is no failure to replicate if the write is recent and all
-//! members of its group are running and connected. Their logs must also be intact, because a node
-//! notices and repairs corruption only when it restarts.
+//! some follower a few entries behind. That is no failure to replicate if the write is recent and
+//! all members of its group are running and connected. Their logs must also be intact, because a
+//! node notices and repairs corruption only when it restarts.
+//!
+//! The [crate documentation](crate) defines the ledger and preloaded keys.
 
 use super::configuration::CONTROLLER;
 use super::data::ShardData;
@@ -82,7 +84,8 @@ pub(super) fn raft_membership(
     (!members.voters.is_empty()).then(|| Rc::clone(members))
 }
 
-/// A deleted key is under-replicated only while some replica still has an older value.
+/// The keys whose acknowledged version is on fewer running nodes than a group has replicas. A
+/// deleted key counts only while some replica still has an older value.
 pub(super) fn under_replicated(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
@@ -92,6 +95,7 @@ pub(super) fn under_replicated(
         Config::Client(_) => None,
     })?;
     let replicas = initial_groups.first()?.machines.len();
+    // Rebuild the state of every running replica.
     let mut groups: BTreeMap<GroupId, Vec<Rc<ReplicaState>>> = disks_by_group(cluster)
         .iter()
         .map(|(group, disks)| (*group, replay_group(disks)))
@@ -114,6 +118,7 @@ pub(super) fn under_replicated(
         // The value that replaced a misplaced write may be older and yet have a higher version.
         (!has_enough || ledger.is_reported_lost(key)) && (!is_deleted || has_value(key))
     };
+    // In these groups, a missing copy is merely on its way.
     let healthy: Vec<GroupId> = groups
         .keys()
         .copied()
@@ -209,6 +214,7 @@ pub(super) struct LostDelete {
     pub(super) old_value: Item,
 }
 
+/// The acknowledged deletes that none of the `states` has, although some still has the old value.
 pub(super) fn lost_deletes(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) -> Vec<LostDelete> {
     let lost_delete = |item: &Item| {
         let ack = ledger.latest_ack(&item.key).filter(|ack| ack.is_tombstone)?;
@@ -239,6 +245,7 @@ fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
     local.chain(state.store.outgoing_shards().map(|outgoing| &*outgoing.data))
 }
 
+/// The state of each of one group's replicas, without the entries that its newest log has replaced.
 fn replay_group(disks: &[Durable<ShardsApp>]) -> Vec<Rc<ReplicaState>> {
     let Some(newest) = disks.iter().max_by_key(|disk| disk.log.last()) else { return Vec::new() };
     disks.iter().map(|disk| replay(disk, &newest.log)).collect()
@@ -261,9 +268,13 @@ fn replay(disk: &Durable<ShardsApp>, newest: &Log<ShardsApp>) -> Rc<ReplicaState
     state
 }
 
+/// Whether the replica has this version of the key or a later one, even in a frozen shard.
 fn stores(state: &ReplicaState, key: &Key, version: Version) -> bool {
     let store = &state.store;
     let local = store.configuration().and_then(|config| store.shard(config.shard(key)));
-    let shards = store.outgoing_shards().map(|it| &it.data).chain(local.map(|it| &it.data));
+    let shards = store
+        .outgoing_shards()
+        .map(|outgoing| &outgoing.data)
+        .chain(local.map(|shard| &shard.data));
     shards.filter_map(|data| data.item(key)).any(|item| item.version >= version)
 }

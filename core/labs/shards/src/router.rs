@@ -1,36 +1,41 @@
-//! Client routing: key to shard to group to leader.
+//! A client's routing: from a key to its shard, to that shard's group, and to the group's leader.
 //!
-//! On rejection the client refreshes its cached configuration and retries with the same sequence
-//! number, so the request executes once wherever the shard is. A shard's *owner* is the group that
-//! the configuration assigns it to, but until its migration ends a previous owner, the *holder*,
-//! may still serve it. The client tries that group if a rejection names it (`RoutingHint`), or if
-//! the owner is down.
+//! The client caches a configuration and a guess at each leader. Both may be out of date, which is
+//! safe because a group rejects what it does not serve. The client then corrects its cache and
+//! retries with the same sequence number, so the request executes once wherever the shard is.
 //!
-//! A scan proceeds in *rounds*: each asks one region, or all shards under hash partitioning.
+//! For example, s0 moves from g1 to g2. g1 answers `NotServed`, so the client fetches the new
+//! configuration and asks a replica of g2. That one answers `NotLeader` and names the leader, which
+//! executes the request.
 //!
-//! A region is a shard of a range-partitioned store; hash-partitioned stores have none. An
-//! `op: u32` is an operation's sequence number.
+//! Until a migration ends, a previous owner may still serve the shard. The client tries that group
+//! if a rejection names it (`RoutingHint`), or if the owner is down.
+//!
+//! A scan proceeds in *rounds*: each asks one region, or all shards under hash sharding. The [crate
+//! documentation](crate) defines the other terms.
 
 use super::breaker::CircuitBreaker;
 use super::configuration::{Configuration, ReplicaGroup, ShardId};
 use super::data::{ClientId, ClientRequest, MvccTimestamp};
 use super::machine::{Process, ProcessContext};
 use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
-use super::routing_hint::{Rejections, RoutingHint};
+use super::routing_hint::{Rejection, Rejections};
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
     self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
-    Router, ScanCursor, ValueCache,
+    Router, ScanCursor, ScanRows, ValueCache,
 };
 use shardlab_storage::Key;
 
+/// The runtime's client settings, together with those of this router.
 pub type ClientConfig = client::Config<RouterConfig>;
 
+/// The settings of a client's router.
 #[derive(Clone, Debug)]
 pub struct RouterConfig {
     pub controllers: Rc<[NodeId]>,
@@ -41,11 +46,14 @@ pub struct RouterConfig {
     pub read_staleness: Option<Duration>,
 }
 
+/// A client's knowledge of the cluster. The runtime's client calls it to send each operation and to
+/// interpret each reply.
 #[derive(Clone, Debug)]
 pub struct ShardRouter {
     settings: RouterConfig,
     client: ClientId,
     configuration: Rc<Configuration>,
+    /// The presumed leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
     /// Shards currently routed to a previous owner.
     route_overrides: BTreeMap<ShardId, ReplicaGroup>,
@@ -59,6 +67,7 @@ pub struct ShardRouter {
     timeout: Duration,
 }
 
+/// The routing state of an operation that has not completed.
 #[derive(Clone, Debug)]
 pub struct PendingRequest {
     request: Rc<ClientRequest>,
@@ -68,7 +77,7 @@ pub struct PendingRequest {
     /// The progress of a scan; `None` for other operations.
     scan: Option<Box<ScanCursor>>,
     /// Groups with an outstanding scan request.
-    unanswered: BTreeMap<GroupId, ()>,
+    unanswered: BTreeSet<GroupId>,
     /// The `NotServed` replies to this request, from which the next group to try is chosen.
     rejections: BTreeMap<ShardId, Rejections>,
 }
@@ -76,6 +85,15 @@ pub struct PendingRequest {
 /// Every so many redirects, the client backs off instead of retrying at once.
 const REDIRECTS_PER_BACKOFF: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::millis(10);
+
+impl PendingRequest {
+    /// Retries at once if there is a new place to try, except that every few redirects it backs
+    /// off, in case they form a cycle.
+    fn retry_delay(&self, has_new_target: bool) -> Option<Duration> {
+        let is_immediate = has_new_target && !self.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
+        (!is_immediate).then_some(RETRY_BACKOFF)
+    }
+}
 
 impl ShardRouter {
     #[must_use]
@@ -98,7 +116,10 @@ impl ShardRouter {
     }
 
     fn serving_group(&self, shard: ShardId) -> Option<GroupId> {
-        self.route_overrides.get(&shard).map(|it| it.id).or_else(|| self.configuration.owner(shard))
+        self.route_overrides
+            .get(&shard)
+            .map(|holder| holder.id)
+            .or_else(|| self.configuration.owner(shard))
     }
 
     fn serving_group_of_key(&self, key: &Key) -> Option<GroupId> {
@@ -108,34 +129,35 @@ impl ShardRouter {
     /// The nodes that host the group's replicas. Also finds removed groups that still serve a
     /// shard.
     fn machines(&self, group: GroupId) -> Option<Rc<[NodeId]>> {
-        let overridden = || self.route_overrides.values().find(|it| it.id == group);
-        self.configuration.group(group).or_else(overridden).map(|it| it.machines.clone())
+        let overridden = || self.route_overrides.values().find(|holder| holder.id == group);
+        self.configuration.group(group).or_else(overridden).map(|found| found.machines.clone())
     }
 
-    /// Records a rejection by a group that has reached configuration number `epoch`, and reroutes
-    /// the shard. Returns true if there is a previous owner to try.
+    /// Records a rejection and reroutes the shard. Returns true if there is a previous owner to
+    /// try.
     fn follow_hint(
         &mut self,
         pending: &mut PendingRequest,
-        (epoch, hint): (u32, Rc<RoutingHint>),
+        rejection: Rejection,
         now: Time,
     ) -> bool {
         let key = pending.scan.as_ref().map_or(&pending.request.operation.key, |scan| &scan.from);
-        let (shard, rejected_by) = (self.region(key).unwrap_or(hint.shard), hint.group);
-        let hinted_holder = pending.rejections.entry(shard).or_default().next_target(
-            epoch,
-            hint,
-            self.configuration.epoch,
-        );
+        let shard = self.region(key).unwrap_or(rejection.hint.shard);
+        let rejected_by = rejection.hint.group;
+        let rejections = pending.rejections.entry(shard).or_default();
+        let hinted_holder = rejections.next_target(rejection, self.configuration.epoch);
         // Skip a group whose circuit breaker is open. The current owner needs no override.
-        let holder = hinted_holder
-            .filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
-        let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
+        let holder = hinted_holder.filter(|holder| {
+            self.breaker.open_groups(now).all(|open_group| open_group != holder.id)
+        });
+        let holder = holder.filter(|holder| Some(holder.id) != self.configuration.owner(shard));
         // The remembered previous owner no longer serves the shard; replace it with the holder.
-        if self.previous_owners.get(&shard).is_some_and(|it| it.id == rejected_by) {
+        if self.previous_owners.get(&shard).is_some_and(|previous| previous.id == rejected_by) {
             let previous_owners = Rc::make_mut(&mut self.previous_owners);
             previous_owners.remove(&shard);
-            holder.into_iter().for_each(|next| drop(previous_owners.insert(shard, next.clone())));
+            if let Some(holder) = holder {
+                previous_owners.insert(shard, holder.clone());
+            }
         }
         match holder {
             Some(holder) => {
@@ -150,7 +172,7 @@ impl ShardRouter {
     }
 
     fn clear_overrides(&mut self, group: GroupId) {
-        self.route_overrides.retain(|_, it| it.id != group);
+        self.route_overrides.retain(|_, holder| holder.id != group);
     }
 
     fn on_timeout(&mut self, group: GroupId, now: Time) {
@@ -161,7 +183,11 @@ impl ShardRouter {
 
     /// Routes the shards of a down group to their previous owners.
     fn fall_back_to_previous_owners(&mut self, group: GroupId) {
-        if !self.configuration.group(group).is_some_and(|it| self.breaker.is_group_suspected(it)) {
+        if !self
+            .configuration
+            .group(group)
+            .is_some_and(|owner| self.breaker.is_group_suspected(owner))
+        {
             return;
         }
         for (shard, previous) in self.previous_owners.iter() {
@@ -184,8 +210,67 @@ impl ShardRouter {
 
     fn on_response(&mut self, key: &Key, responder: NodeId) {
         let shard = self.configuration.shard(key);
-        self.serving_group(shard).into_iter().for_each(|group| self.breaker.record_success(group));
+        if let Some(group) = self.serving_group(shard) {
+            self.breaker.record_success(group);
+        }
         self.confirm_owner(shard, responder);
+    }
+
+    /// Adds one group's rows to a scan. Returns `None` if the response is of no use.
+    fn on_scan_response(
+        &mut self,
+        pending: &mut PendingRequest,
+        rows: &ScanRows,
+        responder: NodeId,
+    ) -> Option<ResponseAction<[Outcome; 1]>> {
+        let scan = pending.scan.as_mut()?;
+        scan.add_response(rows)?;
+        let mut covered_shards = rows.partitions.iter().map(|index| ShardId(*index as u16));
+        for shard in covered_shards.clone() {
+            self.confirm_owner(shard, responder);
+        }
+        let group = covered_shards.next().and_then(|shard| self.serving_group(shard));
+        if let Some(group) = group {
+            self.breaker.record_success(group);
+        }
+        let config = &self.configuration;
+        let is_round_complete = config.regions.is_some()
+            || config.shards().all(|shard| scan.has_responded(shard.0.into()));
+        if is_round_complete {
+            pending.unanswered.clear();
+            return Some(scan.finish_round(rows));
+        }
+        // The group may have answered for only some of the shards expected of it. Removing it from
+        // `unanswered` makes `send` ask for the rest, and the resulting rejection refreshes the
+        // routing.
+        pending.unanswered.remove(&group?).then_some(ResponseAction::Continue)
+    }
+
+    /// Updates the guess at the group's leader, and returns how long to wait before retrying.
+    fn on_not_leader(
+        &mut self,
+        pending: &mut PendingRequest,
+        group: GroupId,
+        leader: Option<NodeId>,
+        now: Time,
+    ) -> Option<Duration> {
+        pending.redirects += 1;
+        // A group that stays leaderless for a whole timeout counts as timed out.
+        if now.since(pending.timeout_started_at) >= self.timeout {
+            pending.timeout_started_at = now;
+            self.on_timeout(group, now);
+        }
+        pending.unanswered.remove(&group);
+        if let Some(leader) = leader {
+            self.leaders.insert(group, leader);
+        } else {
+            self.rotate_leader(group);
+        }
+        let delay = pending.retry_delay(leader.is_some());
+        if delay.is_some() {
+            self.clear_overrides(group);
+        }
+        delay
     }
 
     /// Remembers the old owner of each reassigned shard, unless an even earlier one is remembered,
@@ -194,17 +279,19 @@ impl ShardRouter {
         let previous = core::mem::replace(&mut self.configuration, next);
         for shard in previous.shards() {
             let (old_owner, new_owner) = (previous.owner(shard), self.configuration.owner(shard));
-            let has_earlier_owner =
-                || self.previous_owners.get(&shard).is_some_and(|it| Some(it.id) != new_owner);
-            if let Some(old_owner) = old_owner
-                .filter(|_| old_owner != new_owner && !has_earlier_owner())
-                .and_then(|it| previous.group(it))
+            let earlier_owner = self.previous_owners.get(&shard);
+            let keeps_earlier_owner =
+                earlier_owner.is_some_and(|earlier| Some(earlier.id) != new_owner);
+            if old_owner != new_owner
+                && !keeps_earlier_owner
+                && let Some(old_owner) = old_owner.and_then(|id| previous.group(id))
             {
                 Rc::make_mut(&mut self.previous_owners).insert(shard, old_owner.clone());
             }
         }
     }
 
+    /// The key's region; `None` under hash sharding.
     fn region(&self, key: &Key) -> Option<ShardId> {
         self.configuration.regions.as_ref().map(|regions| regions.region(key.text()))
     }
@@ -228,16 +315,19 @@ impl ShardRouter {
     /// The groups still needed in this round of a scan, each with one shard that has not answered.
     fn scan_targets(&self, scan: &ScanCursor) -> BTreeMap<GroupId, ShardId> {
         let region = self.region(&scan.from);
-        let is_wanted =
-            |shard: &ShardId| region.map_or(!scan.has_responded(shard.0.into()), |it| it == *shard);
+        let is_wanted = |shard: &ShardId| match region {
+            Some(region) => *shard == region,
+            None => !scan.has_responded(shard.0.into()),
+        };
         let shards = self.configuration.shards().filter(is_wanted);
         shards.filter_map(|shard| Some((self.serving_group(shard)?, shard))).collect()
     }
 
+    /// Guesses that the group's next replica is its leader.
     fn rotate_leader(&mut self, group: GroupId) {
         let Some(machines) = self.machines(group) else { return };
         let current = self.leaders.get(&group);
-        let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        let index = machines.iter().position(|node| Some(node) == current).unwrap_or(0);
         if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {
             self.leaders.insert(group, *next);
         }
@@ -323,7 +413,7 @@ impl Router for ShardRouter {
         let staleness =
             staleness.or(self.settings.read_staleness).filter(|_| client_op.kind.is_read());
         let timestamp = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
-        let (scan, unanswered) = (ScanCursor::for_op(client_op), BTreeMap::new());
+        let (scan, unanswered) = (ScanCursor::for_op(client_op), BTreeSet::new());
         PendingRequest {
             request: Rc::new(ClientRequest {
                 client: self.client,
@@ -351,25 +441,22 @@ impl Router for ShardRouter {
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         let timestamp = operation.route_state.request.timestamp;
         if let PendingRequest { scan: Some(scan), unanswered, .. } = &mut operation.route_state {
-            for (group, shard) in self.scan_targets(scan).iter() {
-                if unanswered.insert(*group, ()).is_none() {
-                    let (client_op, region) =
-                        (Op::scan(scan.from.clone(), scan.remaining_rows), Some(*shard));
-                    self.send_to_leader(
-                        *group,
-                        Rc::new(ClientRequest {
-                            client: self.client,
-                            op,
-                            operation: client_op,
-                            region,
-                            timestamp,
-                        }),
-                        ctx,
-                    );
+            for (group, shard) in self.scan_targets(scan) {
+                let is_first_request = unanswered.insert(group);
+                if is_first_request {
+                    let request = ClientRequest {
+                        client: self.client,
+                        op,
+                        operation: Op::scan(scan.from.clone(), scan.remaining_rows),
+                        region: Some(shard),
+                        timestamp,
+                    };
+                    self.send_to_leader(group, Rc::new(request), ctx);
                 }
             }
             return;
         }
+        // A split or merge may have changed the key's region since the last attempt.
         let region = self.region(&operation.route_state.request.operation.key);
         if operation.route_state.request.region != region {
             Rc::make_mut(&mut operation.route_state.request).region = region;
@@ -390,31 +477,8 @@ impl Router for ShardRouter {
     ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
         match message {
             Message::Response { op, outcome: Outcome::Rows(rows) } => {
-                let PendingRequest { scan: Some(scan), unanswered, .. } =
-                    &mut in_flight.get_mut(&op)?.route_state
-                else {
-                    return None;
-                };
-                scan.add_response(&rows)?;
-                // `rows.partitions` lists the shards that the response covers.
-                rows.partitions
-                    .iter()
-                    .for_each(|part| self.confirm_owner(ShardId(*part as u16), from));
-                let config = &self.configuration;
-                let owner =
-                    rows.partitions.first().and_then(|it| self.serving_group(ShardId(*it as u16)));
-                owner.into_iter().for_each(|group| self.breaker.record_success(group));
-                if config.regions.is_some()
-                    || config.shards().all(|shard| scan.has_responded(shard.0.into()))
-                {
-                    unanswered.clear();
-                    return Some((op, scan.finish_round(&rows)));
-                }
-                // The group may have answered for only some of the shards expected of it. Removing
-                // it from `unanswered` makes `send` ask for the rest, and the resulting rejection
-                // refreshes the routing.
-                unanswered.remove(&owner?)?;
-                Some((op, ResponseAction::Continue))
+                let pending = &mut in_flight.get_mut(&op)?.route_state;
+                Some((op, self.on_scan_response(pending, &rows, from)?))
             }
             Message::Response { op, outcome } => {
                 self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
@@ -426,33 +490,16 @@ impl Router for ShardRouter {
                 if self.leaders.get(&group) != Some(&from) {
                     return None;
                 }
-                pending.redirects += 1;
-                // A group that stays leaderless for a whole timeout counts as timed out.
-                if ctx.now.since(pending.timeout_started_at) >= self.timeout {
-                    pending.timeout_started_at = ctx.now;
-                    self.on_timeout(group, ctx.now);
-                }
-                pending.unanswered.remove(&group);
-                match leader {
-                    Some(leader) => drop(self.leaders.insert(group, leader)),
-                    None => self.rotate_leader(group),
-                }
-                let immediately =
-                    leader.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
-                if !immediately {
-                    self.clear_overrides(group);
-                }
-                Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
+                let delay = self.on_not_leader(pending, group, leader, ctx.now);
+                Some((op, ResponseAction::Redirect(delay)))
             }
             Message::NotServed { op, epoch, hint } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
-                pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
+                pending.unanswered.retain(|group| self.leaders.get(group) != Some(&from));
                 self.refresh_config(ctx);
-                let has_alternative = self.follow_hint(pending, (epoch, hint), ctx.now);
+                let has_alternative = self.follow_hint(pending, Rejection { epoch, hint }, ctx.now);
                 pending.redirects += u32::from(has_alternative);
-                let immediately =
-                    has_alternative && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
-                Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
+                Some((op, ResponseAction::Redirect(pending.retry_delay(has_alternative))))
             }
             Message::Sharding(ShardingMessage::Configurations(list)) => {
                 if let Some(latest) = list.last()
@@ -487,28 +534,27 @@ impl Router for ShardRouter {
 
     /// After a timeout, either the leader or the owner may have changed, so both are refreshed.
     fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        operation.route_state.timeout_started_at = ctx.now;
-        let mut unanswered = core::mem::take(&mut operation.route_state.unanswered);
-        if let (None, Some(group)) = (
-            &operation.route_state.scan,
-            self.serving_group_of_key(&operation.route_state.request.operation.key),
-        ) {
-            unanswered.insert(group, ());
+        let pending = &mut operation.route_state;
+        pending.timeout_started_at = ctx.now;
+        let mut silent_groups = core::mem::take(&mut pending.unanswered);
+        if pending.scan.is_none() {
+            silent_groups.extend(self.serving_group_of_key(&pending.request.operation.key));
         }
-        for group in unanswered.keys() {
-            self.rotate_leader(*group);
-            self.on_timeout(*group, ctx.now);
+        for group in silent_groups {
+            self.rotate_leader(group);
+            self.on_timeout(group, ctx.now);
         }
         self.refresh_config(ctx);
     }
 
     fn should_fail_fast(&self, [op]: &[Op; 1], now: Time) -> bool {
         let scatters = self.configuration.needs_scatter(op.kind);
-        let is_needed = |group: GroupId| match scatters {
-            true => {
+        let is_needed = |group: GroupId| {
+            if scatters {
                 self.configuration.shards().any(|shard| self.serving_group(shard) == Some(group))
+            } else {
+                self.serving_group_of_key(&op.key) == Some(group)
             }
-            false => self.serving_group_of_key(&op.key) == Some(group),
         };
         self.breaker.open_groups(now).any(is_needed)
     }

@@ -1,7 +1,12 @@
-//! The key-value protocol of a server, on top of [`shardlab_sharding::Server`].
+//! The client protocol of a server, on top of [`shardlab_sharding::Server`].
 //!
-//! A request's `op` is the client's sequence number for it, which the response echoes. A
-//! `(ShardId, u32)` key identifies a migration by shard and epoch.
+//! A group's leader proposes each request to its log, reads included, and responds when the entry
+//! is applied. The shard is checked twice: on arrival, to reject a misrouted request cheaply, and
+//! on applying, because the shard may have been handed off in between.
+//!
+//! During a migration, a request may instead wait for its key (`blocked`), wait for the target
+//! (`dual_write`) or be passed to another group (`forward`). The [crate documentation](crate)
+//! defines the terms.
 
 mod blocked;
 mod callbacks;
@@ -11,8 +16,7 @@ mod planner;
 
 use super::app::{ApplyResult, KvCommand, KvOutput, KvService, ShardCommand, ShardsApp};
 use super::bugs::BugSet;
-use super::chunk::MigrationChunk;
-use super::configuration::ShardId;
+use super::configuration::{MigrationId, ShardId};
 use super::data::{ClientRequest, MvccTimestamp};
 use super::machine::ProcessContext;
 use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
@@ -30,12 +34,40 @@ use shardlab_raft::host::{Durable, GroupId};
 use shardlab_runtime::client::{OpKind, Outcome, Reply};
 use shardlab_storage::Item;
 
+/// A storage or controller node of this lab.
 pub type Server = shardlab_sharding::Server<KvService, KvHandler>;
+/// The part of a server's settings that `shardlab_sharding` reads.
 pub type ShardingConfig = shardlab_sharding::build::ServerConfig<KvService>;
 
 /// A request and the node that awaits its response.
-pub type PendingRequest = (NodeId, Rc<ClientRequest>);
+#[derive(Clone, Debug)]
+pub struct PendingRequest {
+    client: NodeId,
+    request: Rc<ClientRequest>,
+}
 
+/// A client's request, with the group that received it and the shard that it concerns.
+#[derive(Clone, Debug)]
+struct RoutedRequest {
+    client: NodeId,
+    group: GroupId,
+    shard: ShardId,
+    request: Rc<ClientRequest>,
+}
+
+impl RoutedRequest {
+    /// Whether both are attempts at the same operation of the same client.
+    fn is_same_operation(&self, other: &Self) -> bool {
+        self.client == other.client && self.request.op == other.request.op
+    }
+
+    /// Handles the request again from the start, in a later step.
+    fn retry(self, server: &mut Server) {
+        server.defer(self.group, PendingRequest { client: self.client, request: self.request });
+    }
+}
+
+/// The settings of one server, which do not change during a run.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     /// The keys loaded before the run, for the runtime to read. Empty on all nodes but one.
@@ -48,23 +80,27 @@ pub struct ServerConfig {
     pub sharding: Rc<ShardingConfig>,
 }
 
+/// A server's volatile state besides that of the shared sharding layer.
 #[derive(Clone, Debug)]
 pub struct KvHandler {
     config: Rc<ServerConfig>,
     /// Requests waiting for a key or shard to arrive.
     blocked: Vec<blocked::BlockedRequest>,
     /// Writes to migrating shards that are streamed to their new owners.
-    streams: BTreeMap<(ShardId, u32), WriteStream>,
+    streams: BTreeMap<MigrationId, WriteStream>,
+    /// At a source: the writes whose response waits for the target.
     unacked_dual_writes: Vec<dual_write::PendingDualWrite>,
-    incoming_dual_writes: Vec<(NodeId, Rc<MigrationChunk>)>,
+    /// At a target: the dual writes that are proposed but not yet applied.
+    incoming_dual_writes: Vec<dual_write::IncomingDualWrite>,
     /// Start of each shard's pre-cutover write pause.
     writes_paused_since: BTreeMap<(GroupId, ShardId), Time>,
-    paused_writes: Vec<dual_write::PausedWrite>,
+    paused_writes: Vec<RoutedRequest>,
     load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
     /// Decides on automatic splits, merges and moves from the servers' load reports.
     planner: planner::Planner,
 }
 
+/// A server turns requests away while this many are in its logs but not yet applied.
 const MAX_IN_FLIGHT: usize = 10_000;
 
 /// Bounds how far a read's timestamp may be ahead of the leader's clock, as in CockroachDB, because
@@ -118,6 +154,7 @@ impl KvHandler {
         server.schedule_tasks(ctx);
     }
 
+    /// Proposes a client's request, unless it must be rejected, forwarded or held.
     fn handle_request(
         server: &mut Server,
         client: NodeId,
@@ -133,7 +170,7 @@ impl KvHandler {
         };
         let clock_offset = client_request
             .timestamp
-            .map_or(Duration::ZERO, |at| Time(at.to_duration().0).since(ctx.wall));
+            .map_or(Duration::ZERO, |read_ts| Time(read_ts.to_duration().0).since(ctx.wall));
         if clock_offset > MAX_CLOCK_OFFSET {
             ctx.trace(ShardEvent::FutureTimestampRejected(clock_offset));
             return ctx.send(
@@ -142,42 +179,29 @@ impl KvHandler {
             );
         }
         let store = &replica.state().store;
-        let shard = store.configuration().map(|_| KvService::shard_for(store, client_request));
-        match shard {
-            Some(shard) if store.serves(shard) => {
-                let is_scan = matches!(client_request.operation.kind, OpKind::Scan(_));
-                // A migration's target may serve a shard before all its keys have arrived.
-                if !is_scan
-                    && KvService::pending_fetch_source(store, shard, &client_request.operation.key)
-                        .is_some()
-                {
-                    return Self::block_on_key(server, client, (group, shard), client_request, ctx);
-                }
-                if server.handler.defer_if_paused(client, (group, shard), client_request, ctx) {
-                    return;
-                }
-            }
-            Some(shard) if server.handler.should_forward(client_request) => {
-                return Self::forward_or_queue(
-                    server,
-                    client,
-                    (group, shard),
-                    client_request,
-                    None,
-                    ctx,
-                );
-            }
-            _ => {
-                let (shard, key) =
-                    (shard.unwrap_or_default(), client_request.operation.key.clone());
-                ctx.send(client, Self::not_served_reply(server, client_request, group, shard));
-                ctx.trace(ShardEvent::Rejected { group, shard, key });
-                return;
-            }
+        if store.configuration().is_none() {
+            // The group is not bootstrapped yet, so it cannot even tell the key's shard.
+            return Self::reject(server, client, group, ShardId::default(), client_request, ctx);
         }
-        if let Some(shard) = shard {
-            server.handler.record_load((group, shard), &client_request.operation.key, ctx);
+        let shard = KvService::shard_for(store, client_request);
+        let routed = RoutedRequest { client, group, shard, request: client_request.clone() };
+        if !store.serves(shard) {
+            if server.handler.should_forward(client_request) {
+                return Self::forward_or_queue(server, routed, /* previous_hop */ None, ctx);
+            }
+            return Self::reject(server, client, group, shard, client_request, ctx);
         }
+        // A migration's target may serve a shard before all its keys have arrived.
+        let key = &client_request.operation.key;
+        let is_scan = matches!(client_request.operation.kind, OpKind::Scan(_));
+        if !is_scan && KvService::pending_fetch_source(store, shard, key).is_some() {
+            return Self::block_on_key(server, routed, ctx);
+        }
+        if server.handler.defer_if_paused(&routed, ctx) {
+            return;
+        }
+
+        server.handler.record_load(group, shard, key, ctx);
         let mut entry = client_request.clone();
         if server.handler.config.features.version_retention.is_some()
             && !client_request.operation.kind.is_read()
@@ -186,7 +210,21 @@ impl KvHandler {
             Rc::make_mut(&mut entry).timestamp =
                 Some(MvccTimestamp::before(ctx.wall, /* offset */ Duration::ZERO));
         }
-        server.propose_now(group, KvCommand::Client(entry), (client, client_request.clone()), ctx);
+        let pending = PendingRequest { client, request: routed.request };
+        server.propose_now(group, KvCommand::Client(entry), pending, ctx);
+    }
+
+    /// Tells the client that the group does not serve the shard.
+    fn reject(
+        server: &Server,
+        client: NodeId,
+        group: GroupId,
+        shard: ShardId,
+        request: &ClientRequest,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        ctx.send(client, Self::not_served_reply(server, request, group, shard));
+        ctx.trace(ShardEvent::Rejected { group, shard, key: request.operation.key.clone() });
     }
 
     #[cold]
@@ -204,6 +242,8 @@ impl KvHandler {
         ctx.send(client, Message::NotLeader { op, group, leader });
     }
 
+    /// Answers the client of an applied entry. `pending` is `None` unless the entry was proposed
+    /// here.
     fn respond(
         server: &mut Server,
         group: GroupId,
@@ -211,12 +251,11 @@ impl KvHandler {
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let waiter = pending.as_ref().map(|(client, request)| (*client, request.op));
         // `mirror_write` returns true if the response must wait for a migration's target.
-        if Self::mirror_write(server, group, waiter, result, ctx) {
+        if Self::mirror_write(server, group, pending.as_ref(), result, ctx) {
             return;
         }
-        let Some((client, client_request)) = pending else { return };
+        let Some(PendingRequest { client, request: client_request }) = pending else { return };
         let op = client_request.op;
         match result {
             ApplyResult::Service(KvOutput::Executed { outcome, .. }) => {
@@ -229,7 +268,7 @@ impl KvHandler {
             ApplyResult::Service(KvOutput::NotServed(_))
                 if server.handler.should_forward(&client_request) =>
             {
-                server.defer(group, (client, client_request));
+                server.defer(group, PendingRequest { client, request: client_request });
             }
             ApplyResult::Service(KvOutput::NotServed(shard)) => {
                 ctx.send(client, Self::not_served_reply(server, &client_request, group, *shard));
@@ -252,11 +291,17 @@ impl KvHandler {
     fn receive(server: &mut Server, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::DualWriteAck { group, shard, epoch, version, cursor } => {
-                Self::on_dual_write_ack(server, (shard, epoch), (version, *cursor), ctx);
+                Self::on_dual_write_ack(
+                    server,
+                    MigrationId { shard, epoch },
+                    version,
+                    *cursor,
+                    ctx,
+                );
                 server.reconcile(group, ctx);
             }
             Message::Fetch { group, shard, epoch, key } => {
-                Self::on_fetch(server, from, group, (shard, epoch), &key, ctx);
+                Self::on_fetch(server, from, group, MigrationId { shard, epoch }, &key, ctx);
             }
             Message::GetLoad { epoch } => Self::on_get_load(server, from, epoch, ctx),
             Message::TransferLeader { group, to, term } => {
@@ -280,9 +325,10 @@ impl KvHandler {
 
     /// Handles the message at once if it is addressed to this server.
     fn deliver(server: &mut Server, to: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
-        match to == ctx.id {
-            true => Self::receive(server, to, message, ctx),
-            false => ctx.send(to, message),
+        if to == ctx.id {
+            Self::receive(server, to, message, ctx);
+        } else {
+            ctx.send(to, message);
         }
     }
 
@@ -291,13 +337,13 @@ impl KvHandler {
     fn propose_gc(server: &mut Server, ctx: &ProcessContext<'_>) {
         let Some(retention) = server.handler.config.features.version_retention else { return };
         // MVCC timestamps are in milliseconds, and `retention` is in microseconds.
-        let (oldest_ms, step_ms) =
-            (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 1_000 / 4).max(1));
+        let oldest_ms = MvccTimestamp::before(ctx.wall, retention).0;
+        let step_ms = (retention.0 / 1_000 / 4).max(1);
         let horizon = MvccTimestamp(oldest_ms - oldest_ms % step_ms);
         let has_garbage = |group: &GroupId| {
             server
                 .local_leader(*group)
-                .is_some_and(|it| KvService::has_garbage(&it.state().store, horizon))
+                .is_some_and(|replica| KvService::has_garbage(&replica.state().store, horizon))
         };
         let groups: Vec<GroupId> =
             server.replicas().map(|(group, _)| group).filter(has_garbage).collect();

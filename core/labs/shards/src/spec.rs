@@ -1,9 +1,9 @@
-//! Parses cluster options such as `5 machines, 3 groups, 10 shards, 3 replicas`.
+//! Parses the options of a scenario's `shards` statement, such as `5 machines, 3 groups, 10 shards,
+//! 3 replicas`, into a [`Spec`].
 //!
-//! A group is a Raft group that owns shards. `10 shards` selects hash sharding, and `10 regions`
-//! selects range sharding: a region is a shard that covers a key range.
-//!
-//! The option `snapshot` concerns Raft snapshots, whereas `reads snapshot` concerns MVCC snapshots.
+//! `10 shards` selects hash sharding, and `10 regions` selects range sharding. The option
+//! `snapshot` concerns Raft snapshots, whereas `reads snapshot` concerns MVCC snapshots. The [crate
+//! documentation](crate) defines the terms.
 
 use super::configuration::MAX_SHARDS;
 use super::region::merge::RegionLimits;
@@ -24,14 +24,19 @@ const MAX_INITIAL_GROUPS: u64 = 100;
 const MAX_REPLICAS: u64 = 9;
 const MAX_INITIAL_REGIONS: u64 = 500;
 const MIN_POLL_INTERVAL: Duration = Duration::millis(5);
+/// The upper limit of options that are sizes.
+const MAX_OPTION_BYTES: u64 = 1_000_000_000;
 
 pub(super) const MVCC_REQUIRED: &str =
     "snapshot reads require MVCC; enable it as in `shards 3 regions, versions 5s`";
 
+/// The description of a sharded store, from which the runtime builds a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
+    /// The number of storage nodes. The controllers are additional ones.
     pub machines: u32,
     pub groups: u32,
+    /// The initial number of hash shards or regions.
     pub shards: u32,
     /// Range sharding instead of hash sharding.
     pub by_range: bool,
@@ -76,6 +81,28 @@ pub(super) fn parse_snapshot_age(reader: &mut Reader<'_, '_>) -> ParseResult<Dur
     Ok(staleness)
 }
 
+fn parse_strategy(reader: &mut Reader<'_, '_>) -> ParseResult<MigrationStrategy> {
+    let keyword = reader.peek_text();
+    let Some((strategy, ..)) = STRATEGIES.iter().find(|(_, known, _)| *known == keyword) else {
+        let keywords: Vec<&str> = STRATEGIES.iter().map(|(_, keyword, _)| *keyword).collect();
+        return reader.expected_next(&format!("one of `{}`", keywords.join("`, `")));
+    };
+    reader.next_token();
+    Ok(*strategy)
+}
+
+fn parse_balance_mode(reader: &mut Reader<'_, '_>) -> ParseResult<BalanceMode> {
+    let keyword = match reader.peek_text() {
+        "apart" => "group-per-shard", // Old links use this alias.
+        keyword => keyword,
+    };
+    let Some((mode, _)) = BALANCE_MODES.iter().find(|(_, known)| *known == keyword) else {
+        return reader.expected_next("one of `load`, `count`, `size`, `group-per-shard`, `off`");
+    };
+    reader.next_token();
+    Ok(*mode)
+}
+
 const DEFAULT_LIMITS: RegionLimits = RegionLimits {
     split_bytes: 64 << 10,
     split_load: 100,
@@ -109,6 +136,7 @@ impl Default for Spec {
 }
 
 impl Spec {
+    /// Reads one of the comma-separated options.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match reader.peek_text() {
             "election" | "heartbeat" => self.timing.parse_option(reader)?,
@@ -123,16 +151,7 @@ impl Spec {
             }
             "moves" | "move" => {
                 reader.next_token();
-                let keyword = reader.peek_text();
-                let Some((strategy, ..)) =
-                    STRATEGIES.iter().find(|(_, known, _)| *known == keyword)
-                else {
-                    let keywords: Vec<&str> =
-                        STRATEGIES.iter().map(|(_, keyword, _)| *keyword).collect();
-                    return reader.expected_next(&format!("one of `{}`", keywords.join("`, `")));
-                };
-                self.strategy = *strategy;
-                reader.next_token();
+                self.strategy = parse_strategy(reader)?;
             }
             "verify" => {
                 reader.next_token();
@@ -141,8 +160,7 @@ impl Spec {
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                self.max_log_bytes =
-                    reader.bytes("a maximum log size", /* high */ 1_000_000_000)?;
+                self.max_log_bytes = reader.bytes("a maximum log size", MAX_OPTION_BYTES)?;
                 if self.max_log_bytes < 100 {
                     return reader.expected("a maximum log size of at least 100B");
                 }
@@ -169,12 +187,18 @@ impl Spec {
             "split-size" => {
                 reader.next_token();
                 self.limits.split_bytes =
-                    reader.bytes("a maximum region size", /* high */ 1_000_000_000)?;
+                    reader.bytes("a maximum region size", MAX_OPTION_BYTES)?;
+                // Two mergeable regions then fill at most half of a region.
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
             "split-load" => {
                 reader.next_token();
-                if !reader.line().tokens.iter().any(|it| matches!(it.raw, "region" | "regions")) {
+                if !reader
+                    .line()
+                    .tokens
+                    .iter()
+                    .any(|token| matches!(token.raw, "region" | "regions"))
+                {
                     reader.warn(String::from(
                         "`split-load` has no effect on hash shards; use \
                      regions, as in `shards 1 region, split-load 100/s`",
@@ -187,17 +211,7 @@ impl Spec {
             }
             "balance" => {
                 reader.next_token();
-                let keyword = match reader.peek_text() {
-                    "apart" => "group-per-shard", // Legacy alias.
-                    keyword => keyword,
-                };
-                let Some((balance, _)) = BALANCE_MODES.iter().find(|(_, known)| *known == keyword)
-                else {
-                    return reader
-                        .expected_next("one of `load`, `count`, `size`, `group-per-shard`, `off`");
-                };
-                self.balance = Some(*balance);
-                reader.next_token();
+                self.balance = Some(parse_balance_mode(reader)?);
             }
             _ => return self.parse_count(reader),
         }
@@ -255,11 +269,8 @@ impl Spec {
     /// does none of these. Regions split and merge even with balancing off.
     #[must_use]
     pub fn planner_policy(&self) -> Option<PlannerPolicy> {
-        let balance = self.balance.unwrap_or(if self.by_range {
-            BalanceMode::Load
-        } else {
-            BalanceMode::Off
-        });
+        let default_mode = if self.by_range { BalanceMode::Load } else { BalanceMode::Off };
+        let balance = self.balance.unwrap_or(default_mode);
         let is_automatic = self.by_range || balance != BalanceMode::Off;
         is_automatic.then_some(PlannerPolicy { limits: self.limits, balance })
     }
@@ -274,6 +285,7 @@ impl Spec {
         }
     }
 
+    /// Checks the options against each other, once all have been read.
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if self.version_retention.is_some() && !self.by_range {
             return reader.fail(String::from(
@@ -328,10 +340,10 @@ mod tests {
         let policy = |text| parse(text).expect("options should parse").planner_policy();
         assert_eq!(policy("10 shards"), None);
         assert_eq!(
-            policy("10 shards, balance count").map(|it| it.balance),
+            policy("10 shards, balance count").map(|policy| policy.balance),
             Some(BalanceMode::Count)
         );
-        assert_eq!(policy("1 region").map(|it| it.balance), Some(BalanceMode::Load));
+        assert_eq!(policy("1 region").map(|policy| policy.balance), Some(BalanceMode::Load));
         let custom = policy("balance off, 1 region, split-size 40kB, split-load 50/s");
         let custom = custom.expect("range sharding should enable the planner");
         assert_eq!((custom.balance, custom.limits.split_load), (BalanceMode::Off, 50));

@@ -1,4 +1,8 @@
-//! Key-value operations on the replicated state of a data group.
+//! Executes key-value requests on the replicated state of a data group.
+//!
+//! `shardlab_sharding` defines that state, and decides which shards the group serves. The functions
+//! here and in the submodules run when a log entry is applied, so every replica gets the same
+//! result. The [crate documentation](crate) defines the terms.
 
 #[cfg(test)]
 mod cancel_tests;
@@ -11,7 +15,7 @@ mod tests;
 
 use super::app::KvService;
 use super::bugs::BugSet;
-use super::configuration::ShardId;
+use super::configuration::{MigrationId, ShardId};
 use super::data::{ClientRequest, ExecResult};
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
@@ -24,13 +28,20 @@ pub use self::incoming::CopyState;
 pub use self::mvcc::SnapshotRead;
 pub use shardlab_sharding::store::{ConfigTransition, ShardPhase};
 
+/// The initial state of a data group.
 pub type GroupBootstrap = shardlab_sharding::store::GroupBootstrap<KvService>;
+/// The shards of one data group.
 pub type GroupStore = shardlab_sharding::store::GroupStore<KvService>;
+/// A partial copy of a shard at the target of a migration.
 pub type IncomingShard = shardlab_sharding::store::IncomingShard<KvService>;
+/// The effect of a chunk on the target.
 pub type InstallResult = shardlab_sharding::store::InstallResult<KvService>;
+/// A shard that a group owns or serves.
 pub type LocalShard = shardlab_sharding::store::LocalShard<KvService>;
+/// A shard that its source is sending.
 pub type OutgoingShard = shardlab_sharding::store::OutgoingShard<KvService>;
 
+/// The optional behaviours that a scenario has switched on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreFeatures {
     /// `None` disables MVCC.
@@ -56,39 +67,38 @@ impl GroupState {
     }
 }
 
+/// The result of a request, and the shard that produced it.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    pub shard: ShardId,
+    pub result: ExecResult,
+}
+
 impl KvService {
     /// The group to fetch `key` from, if the shard is served but the key has not arrived.
     #[must_use]
     pub fn pending_fetch_source(store: &GroupStore, shard: ShardId, key: &Key) -> Option<GroupId> {
         let local = store.shards.get(&shard)?;
         let ShardPhase::Fetching(from) = local.phase else { return None };
-        let copy = store.incoming.get(&(shard, store.epoch()));
-        let has_key = |it: &IncomingShard| {
-            it.cursor.has_backfilled(key) || it.state.fetched.contains_key(key)
+        let copy = store.incoming.get(&MigrationId { shard, epoch: store.epoch() });
+        // A key that is missing although the copy has covered it does not exist.
+        let has_key = |copy: &IncomingShard| {
+            copy.cursor.has_backfilled(key) || copy.state.fetched.contains(key)
         };
         (local.data.item(key).is_none() && !copy.is_some_and(has_key)).then_some(from)
     }
 
     /// Executes a request. Fails with the shard ID if the key cannot be served here.
-    pub fn execute(
-        store: &mut GroupStore,
-        request: &ClientRequest,
-    ) -> Result<(ShardId, ExecResult), ShardId> {
-        let shard = Self::shard_for(store, request);
+    pub fn execute(store: &mut GroupStore, request: &ClientRequest) -> Result<Execution, ShardId> {
+        let (shard, key) = (Self::shard_for(store, request), &request.operation.key);
         if let OpKind::Scan(count) = request.operation.kind {
-            return Ok((
-                shard,
-                ExecResult::Executed(
-                    Self::scan(store, shard, &request.operation.key, count).ok_or(shard)?,
-                ),
-            ));
+            let rows = Self::scan(store, shard, key, count).ok_or(shard)?;
+            return Ok(Execution { shard, result: ExecResult::Executed(rows) });
         }
-        if !store.serves(shard)
-            || Self::pending_fetch_source(store, shard, &request.operation.key).is_some()
-        {
+        if !store.serves(shard) || Self::pending_fetch_source(store, shard, key).is_some() {
             return Err(shard);
         }
         let local = store.shards.get_mut(&shard).ok_or(shard)?;
-        Ok((shard, Rc::make_mut(&mut local.data).apply(request)))
+        Ok(Execution { shard, result: Rc::make_mut(&mut local.data).apply(request) })
     }
 }

@@ -1,12 +1,20 @@
-//! Strategies for migrating a shard from a *source* replica group to a *target* group.
+//! The five strategies for migrating a shard. They trade the time for which it is unavailable
+//! against the cost to clients while it moves.
 //!
-//! All strategies copy in *rounds*. The first round scans the whole shard, and each later one scans
-//! the keys written since the previous one began. A `CopyCursor` tracks the progress: its
-//! `round` counts the completed rounds, and its `last_key` is `None` between rounds.
-//! Each write raises the shard's *version*; a round copies the versions from `from_version` on.
+//! | Strategy | While the source serves | After it stops |
+//! | --- | --- | --- |
+//! | stop-copy | Nothing is sent. | The whole shard is sent. |
+//! | catch-up | The shard is copied in rounds. | The last writes are sent. |
+//! | on-demand | Nothing is sent. | The target serves at once and fetches keys. |
+//! | dual-write | Writes go to both groups during the copy. | Unacknowledged writes are sent. |
+//! | atomic-slot | A stream of writes follows the copy. | Little but the handoff is left. |
 //!
-//! Strategies differ in when the source stops serving and in what is sent first. The target is
-//! unaware of the strategy.
+//! For example, a shard that takes 10 s to copy is unavailable for 10 s under stop-copy. Under
+//! catch-up, it is unavailable only while the last few kilobytes are sent.
+//!
+//! Each strategy is a [`MigrationProtocol`], which the source asks when to stop serving and what to
+//! send next. The target need not know the strategy, because each chunk says what it holds. The
+//! `chunk` module explains the cursor, and the [crate documentation](crate) defines the terms.
 
 use super::app::KvService;
 use super::chunk::{CopyCursor, KvBatch};
@@ -21,6 +29,7 @@ use shardlab_storage::Item;
 /// `AtomicSlot` pauses writes once the uncopied data fits in this size.
 const PAUSE_LAG_BYTES: u64 = 16 << 10;
 
+/// The contents of the next chunk.
 pub type CopyStep = shardlab_sharding::catch_up::CopyStep<KvService>;
 
 /// A final batch without items that claims all keys were copied. Planted bugs use it to lose
@@ -38,12 +47,14 @@ pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> CopyStep {
     CopyStep::new(data, KvBatch::default(), end, /* stopped */ true)
 }
 
+/// The decisions in which the strategies differ. Implementations have no state.
 pub trait MigrationProtocol {
     /// True if the source may stop serving. `target_ready` means that the target has adopted the
     /// configuration that assigns it the shard.
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool;
 
-    /// `stopped` means that the source no longer serves the shard, so its data is frozen.
+    /// The step after `cursor`, or `None` if there is nothing to send now. `stopped` means that the
+    /// source no longer serves the shard, so its data is frozen.
     fn next_batch(
         &self,
         source: CopySource<'_>,
@@ -57,19 +68,23 @@ pub trait MigrationProtocol {
         false
     }
 
+    /// Whether each write must also commit at the target before its client is answered.
     fn uses_dual_writes(&self) -> bool {
         false
     }
 
+    /// Whether the source keeps its writes in a [`WriteStream`].
     fn uses_stream(&self) -> bool {
         false
     }
 
+    /// Whether writes should pause so that the copy can catch up completely.
     fn should_pause_writes(&self, _: &ShardData, _: &CopyCursor, _target_ready: bool) -> bool {
         false
     }
 }
 
+/// The data from which a source builds its next batch.
 #[derive(Clone, Copy, Debug)]
 pub struct CopySource<'d> {
     pub data: &'d ShardData,
@@ -138,19 +153,17 @@ impl MigrationProtocol for OnDemand {
         max_bytes: u64,
     ) -> Option<CopyStep> {
         let data = source.data;
-        match (stopped, cursor.round) {
-            (false, _) => None,
-            (true, 0) => {
-                // The handoff state goes first, without keys, so that the target can start serving.
-                let end = CopyCursor { round: 1, ..CopyCursor::default() };
-                let handoff = Some(Rc::new(data.handoff_state()));
-                Some(CopyStep { batch: KvBatch::default(), end, handoff, is_final: false })
-            }
-            (true, _) => Some(CopyStep {
-                handoff: None,
-                ..CopyStep::scan(data, cursor, stopped, max_bytes)?
-            }),
+        if !stopped {
+            return None;
         }
+        if cursor.round == 0 {
+            // The handoff state goes first, without keys, so that the target can start serving.
+            let end = CopyCursor { round: 1, ..CopyCursor::default() };
+            let handoff = Some(Rc::new(data.handoff_state()));
+            return Some(CopyStep { batch: KvBatch::default(), end, handoff, is_final: false });
+        }
+        let backfill = CopyStep::scan(data, cursor, stopped, max_bytes)?;
+        Some(CopyStep { handoff: None, ..backfill })
     }
 }
 
@@ -199,7 +212,7 @@ impl MigrationProtocol for AtomicSlot {
         // the cursor. Even with a limit of 0 bytes, a batch holds one key if any is left.
         let is_caught_up =
             |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.is_caught_up_with(data);
-        target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)
+        target_ready && data.next_batch(cursor, /* max_bytes */ 0).is_some_and(is_caught_up)
     }
 
     fn next_batch(
@@ -234,6 +247,7 @@ impl MigrationProtocol for AtomicSlot {
     }
 }
 
+/// The strategy that a scenario selects with the option `moves`. See [`STRATEGIES`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[repr(u8)]
 pub enum MigrationStrategy {

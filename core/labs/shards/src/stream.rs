@@ -1,8 +1,12 @@
-//! Ordered buffer of the writes to a shard since its migration began. The buffer lives in the
-//! memory of the source group's leader; a new leader starts empty.
+//! Buffers the writes to a migrating shard in order, for the `atomic-slot` strategy.
 //!
-//! A migration copies in rounds: round 0 sends every key, and each later round sends the writes
-//! since the previous round began. The buffer serves those later rounds without a shard scan.
+//! After the first round of a copy, only recent writes remain to be sent, and finding them by
+//! scanning the shard is wasteful. The source's leader therefore keeps them in memory. For example,
+//! if the target's cursor is at version 6 and the buffer holds 5 to 8, the next batch is 6 to 8.
+//!
+//! The buffer is only an optimization. If it lacks the next write, as after a change of leader or
+//! an overflow, the copy falls back to scanning. The [crate documentation](crate) defines versions,
+//! rounds and cursors.
 
 use super::chunk::CopyCursor;
 use super::data::is_next_version;
@@ -13,6 +17,7 @@ use shardlab_storage::Item;
 /// On overflow the buffer resets and the copy continues from the shard itself.
 const MAX_STREAM_BYTES: u64 = 1 << 20;
 
+/// The latest writes to one shard that its target has not acknowledged.
 #[derive(Clone, Debug, Default)]
 pub struct WriteStream {
     /// Consecutive writes without gaps. A version combines a timestamp with the shard's write
@@ -23,6 +28,7 @@ pub struct WriteStream {
 }
 
 impl WriteStream {
+    /// Appends a write. After a gap or an overflow, the buffer starts again with this write.
     pub fn push(&mut self, item: &Item) {
         let is_contiguous = self
             .items
@@ -35,6 +41,7 @@ impl WriteStream {
         self.items.push_back(item.clone());
     }
 
+    /// Drops the writes below `version`, which the target has.
     pub fn truncate_before(&mut self, version: u64) {
         while let Some(item) = self.items.pop_front_if(|item| item.version.0 < version) {
             self.bytes -= item.bytes();
@@ -66,15 +73,13 @@ impl WriteStream {
         }
         let last_version = batch.last()?.version.0;
         // The target now has the shard as of `to_version`, and the copy resumes at `from_version`.
-        Some((
-            batch,
-            CopyCursor {
-                from_version: last_version + 1,
-                to_version: last_version,
-                last_key: None,
-                ..*cursor
-            },
-        ))
+        let end = CopyCursor {
+            from_version: last_version + 1,
+            to_version: last_version,
+            last_key: None,
+            ..*cursor
+        };
+        Some((batch, end))
     }
 }
 

@@ -1,4 +1,5 @@
-//! A view model of where each group runs, and how large and busy each shard is.
+//! A view model of where each group runs, and how large and busy each shard is. The page combines
+//! it with the `inspect` module's view to draw the cluster.
 
 use crate::Process;
 use crate::configuration::ShardId;
@@ -11,7 +12,7 @@ use shardlab_raft::Role;
 use shardlab_runtime::session::Session;
 use shardlab_sharding::display::group_name;
 
-/// The maps are keyed by group or shard name.
+/// The placement and load of one cluster. The maps are keyed by group or shard name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct UsageView {
     /// The last configured machines of each group, including those that are down.
@@ -24,13 +25,14 @@ pub struct UsageView {
     pub is_range_sharded: bool,
 }
 
+/// Returns `None` unless the cluster with this index is a sharded store.
 #[must_use]
 pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     let view = session.lab_view::<Process>(cluster)?;
     let metrics = view.lab_metrics()?;
     let mut groups = BTreeMap::new();
-    for (_, configuration) in metrics.configurations.iter() {
-        groups.extend(configuration.groups.iter().map(|it| (it.id, &it.machines)));
+    for published in &metrics.configurations {
+        groups.extend(published.config.groups.iter().map(|group| (group.id, &group.machines)));
     }
     let (mut replicas, mut leaders, mut key_counts) =
         (Vec::new(), BTreeMap::new(), BTreeMap::new());
@@ -40,19 +42,19 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
         }
     }
     // Newer replicas overwrite the entries of older ones.
-    replicas.sort_by_key(|(.., it)| (it.node().term(), it.node().applied_index()));
+    replicas.sort_by_key(|(.., replica)| (replica.node().term(), replica.node().applied_index()));
     for (node, group, replica) in replicas {
         if replica.node().role() == Role::Leader {
             leaders.insert(group_name(group), session.node_name(node));
         }
-        key_counts.extend(replica.state().store.shards().map(|(id, it)| (id, it.data.key_count())));
+        key_counts
+            .extend(replica.state().store.shards().map(|(id, local)| (id, local.data.key_count())));
     }
     let members = groups.into_iter().map(|(id, machines)| {
-        (group_name(id), machines.iter().map(|it| session.node_name(*it)).collect())
+        (group_name(id), machines.iter().map(|node| session.node_name(*node)).collect())
     });
     let named = |(shard, count): (ShardId, u64)| (format!("s{}", shard.0), count);
-    // `recent_ops` covers two seconds.
-    let rates = metrics.recent_ops(session.now()).into_iter().map(|(id, count)| (id, count / 2));
+    let rates = metrics.ops_per_second(session.now()).into_iter();
     Some(UsageView {
         members: members.collect(),
         leaders,

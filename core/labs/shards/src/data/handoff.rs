@@ -1,12 +1,15 @@
-//! Shard metadata transferred at handoff, when a migrating shard passes from its source Raft group
-//! to the target. Most of it is per client, so it can be chunked by client ID.
+//! The state besides keys that a migration's target needs before it can serve a shard.
+//!
+//! The source sends it after it has stopped serving, when it can no longer change. Most of it is
+//! the deduplication table, which grows with the number of clients. A large table is therefore sent
+//! ahead in several chunks, in the order of client IDs. The [crate documentation](crate) defines
+//! the terms.
 
-use super::{ClientId, ReadWindow, ShardData};
+use super::{ClientId, DedupEntry, ReadWindow, ShardData};
 use crate::chunk::checksum;
 use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
-use shardlab_runtime::client::Outcome;
 
 /// The size that the simulation charges for one deduplication entry.
 pub(super) const DEDUP_ENTRY_BYTES: u64 = 20;
@@ -32,17 +35,17 @@ pub struct HandoffState {
 impl HandoffState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        let uses_mvcc = self.read_window != ReadWindow::default();
         self.client_states.bytes()
             + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
-            + if self.read_window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
+            + if uses_mvcc { READ_WINDOW_BYTES } else { 0 }
     }
 }
 
 /// The deduplication entries of a set of clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientStates {
-    /// Sequence number and outcome of each client's latest request.
-    dedup_table: BTreeMap<ClientId, (u32, Outcome)>,
+    dedup_table: BTreeMap<ClientId, DedupEntry>,
 }
 
 impl ClientStates {

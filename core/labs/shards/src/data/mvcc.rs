@@ -1,12 +1,16 @@
-//! Timestamps, snapshot reads and garbage collection on a `shardlab_mvcc::VersionHistory`.
+//! Snapshot reads within one shard: timestamps, old versions and their garbage collection.
 //!
-//! A version is the leader's clock in milliseconds times `LOGICAL_RANGE`, plus a per-region write
-//! counter. A read raises `max_read_ts`, and later writes are pushed above it regardless of clock
-//! skew. This is CockroachDB's timestamp cache with one entry per region. The `ReadWindow` survives
-//! splits, merges and migrations.
+//! A read at a timestamp must return the same value every time, but a leader with a slow clock
+//! could later write below that timestamp. Each read therefore raises `max_read_ts`, and later
+//! writes are pushed above it. This is CockroachDB's timestamp cache, with one entry per region. It
+//! survives splits, merges and migrations.
 //!
-//! A region is a shard that holds a key range. An `Item` is one version of a key. `ShardData` keeps
-//! each key's newest item in `items`, and the superseded ones in `mvcc`.
+//! For example, after a read at 90 ms, a write by a leader whose clock shows 40 ms gets the
+//! timestamp 91 ms. Its version is that timestamp times `LOGICAL_RANGE`, plus a counter of the
+//! shard's writes.
+//!
+//! `ShardData` keeps each key's newest item in `items`, and the superseded ones in `mvcc`. The
+//! [crate documentation](crate) defines items and the GC horizon.
 //!
 //! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
@@ -27,7 +31,7 @@ use shardlab_storage::{Item, Key, Value, Version};
 /// Modulus of the write counter within a version.
 const LOGICAL_RANGE: u64 = 1_000_000;
 
-/// Wall-clock time in milliseconds.
+/// A wall-clock time in milliseconds, at which data is read or written.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -73,6 +77,14 @@ pub struct ReadWindow {
     pub max_read_ts: MvccTimestamp,
 }
 
+/// The number and simulated size of a shard's superseded versions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HistorySize {
+    pub versions: u64,
+    pub bytes: u64,
+}
+
+/// The superseded versions of a shard's keys.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct MvccState {
     /// Each item is recorded under the version of its successor.
@@ -85,17 +97,24 @@ pub(super) struct MvccState {
 
 impl MvccState {
     fn record(&mut self, item: Rc<Item>, successor: Version) {
-        (self.count, self.bytes) = (self.count + 1, self.bytes + item.bytes());
+        self.count += 1;
+        self.bytes += item.bytes();
         if let Some(replaced) = self.superseded.record(item.key.clone(), successor, item) {
-            (self.count, self.bytes) = (self.count - 1, self.bytes - replaced.bytes());
+            self.count -= 1;
+            self.bytes -= replaced.bytes();
         }
     }
 
     /// Links `item` between its neighbors, because a migration delivers versions in any order.
     fn insert(&mut self, item: Rc<Item>, newest: Version) {
+        // The first entry that is superseded after `item` was written, with its successor's
+        // version.
         match self.superseded.versions_after(&item.key, item.version).first().cloned() {
+            // `item` directly precedes the key's newest version.
             None => self.record(item, newest),
+            // `item` is older than all recorded versions.
             Some((_, newer)) if newer.version > item.version => self.record(item, newer.version),
+            // `item` lies between a recorded version and its successor.
             Some((successor, older)) if older.version < item.version => {
                 self.record(older, item.version);
                 self.record(item, successor);
@@ -115,6 +134,7 @@ impl ShardData {
         chain.iter().map(|(_, item)| &**item)
     }
 
+    /// All versions of the key whose newest item is given, oldest first.
     pub fn versions<'d>(&'d self, newest: &'d Item) -> impl Iterator<Item = &'d Item> + Clone {
         self.old_versions(&newest.key).chain([newest])
     }
@@ -129,10 +149,10 @@ impl ShardData {
         checksum(self.all_versions())
     }
 
-    /// The number of superseded versions, and their size in bytes.
     #[must_use]
-    pub fn history_size(&self) -> (u64, u64) {
-        self.mvcc.as_ref().map_or((0, 0), |history| (history.count, history.bytes))
+    pub fn history_size(&self) -> HistorySize {
+        let Some(mvcc) = &self.mvcc else { return HistorySize::default() };
+        HistorySize { versions: mvcc.count, bytes: mvcc.bytes }
     }
 
     #[must_use]
@@ -160,14 +180,15 @@ impl ShardData {
 
     /// The version for a write at `now`: above the last write (`self.version`) and every read.
     pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
-        let (next, timestamp_ms) =
-            (self.version + 1, now.0.max(self.read_window.max_read_ts.0 + 1));
-        next.max(timestamp_ms * LOGICAL_RANGE + next % LOGICAL_RANGE)
+        let next = self.version + 1;
+        let timestamp_ms = now.0.max(self.read_window.max_read_ts.0 + 1);
+        let write_counter = next % LOGICAL_RANGE;
+        next.max(timestamp_ms * LOGICAL_RANGE + write_counter)
     }
 
     /// Keeps a superseded version. The key's newest version must already be stored.
     pub(super) fn retain_version(&mut self, item: Rc<Item>) {
-        let Some(newest) = self.item(&item.key).map(|it| it.version) else { return };
+        let Some(newest) = self.item(&item.key).map(|stored| stored.version) else { return };
         Rc::make_mut(self.mvcc.get_or_insert_default()).insert(item, newest);
     }
 
@@ -199,37 +220,42 @@ impl ShardData {
         self.collect_garbage()
     }
 
-    /// Raises `max_read_ts` to `at`, or returns `None` if `at` is below the GC horizon.
-    fn record_read(&mut self, at: MvccTimestamp) -> Option<()> {
-        (at >= self.read_window.gc_horizon)
-            .then(|| self.read_window.max_read_ts = self.read_window.max_read_ts.max(at))
+    /// Raises `max_read_ts` to `read_ts`, or returns `None` if `read_ts` is below the GC horizon.
+    fn record_read(&mut self, read_ts: MvccTimestamp) -> Option<()> {
+        if read_ts < self.read_window.gc_horizon {
+            return None;
+        }
+        self.read_window.max_read_ts = self.read_window.max_read_ts.max(read_ts);
+        Some(())
     }
 
-    /// Reads `key` as of `at` and raises `max_read_ts`. `None` if `at` is below the GC horizon.
-    pub fn get_at(&mut self, key: &Key, at: MvccTimestamp) -> Option<Outcome> {
-        self.record_read(at)?;
-        let found =
-            self.item(key).and_then(|newest| visible_version(self.mvcc.as_deref(), newest, at));
+    /// Reads `key` as of `read_ts` and raises `max_read_ts`. `None` if `read_ts` is below the GC
+    /// horizon.
+    pub fn get_at(&mut self, key: &Key, read_ts: MvccTimestamp) -> Option<Outcome> {
+        self.record_read(read_ts)?;
+        let found = self
+            .item(key)
+            .and_then(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));
         Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone()))))
     }
 
     /// Like `get_at`, for up to `count` keys in lexicographic order, starting at `from`.
-    pub fn scan_at(&mut self, from: &Key, count: u16, at: MvccTimestamp) -> Option<Vec<Item>> {
-        self.record_read(at)?;
+    pub fn scan_at(&mut self, from: &Key, count: u16, read_ts: MvccTimestamp) -> Option<Vec<Item>> {
+        self.record_read(read_ts)?;
         let newest_items = self.items.iter_in_text_order(from.text());
-        let found =
-            newest_items.filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, at));
+        let found = newest_items
+            .filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));
         Some(found.take(count.into()).cloned().collect())
     }
 }
 
-/// The version that a read at `at` sees; `None` if the key was absent or deleted then.
+/// The version that a read at `read_ts` sees; `None` if the key was absent or deleted then.
 fn visible_version<'i>(
     mvcc: Option<&'i MvccState>,
     newest: &'i Item,
-    at: MvccTimestamp,
+    read_ts: MvccTimestamp,
 ) -> Option<&'i Item> {
-    let snapshot = at.last_version();
+    let snapshot = read_ts.last_version();
     let superseded = mvcc.and_then(|mvcc| mvcc.superseded.visible_at(&newest.key, snapshot));
     let item = superseded.map_or(newest, |item| item);
     // The history has no entry for the absence that precedes a key's first version.
@@ -243,7 +269,7 @@ mod tests {
     use crate::data::ClientRequest;
     use shardlab_runtime::client::Op;
 
-    fn put(data: &mut ShardData, key: &str, value: &str, at: u64) {
+    fn put(data: &mut ShardData, key: &str, value: &str, write_ts: u64) {
         let operation = Op::put(Key::new(key), Value::Text(value.into()));
         data.apply(&ClientRequest {
             // A new client ID for each write avoids deduplication.
@@ -252,12 +278,12 @@ mod tests {
             op: 1,
             operation,
             region: None,
-            timestamp: Some(MvccTimestamp(at)),
+            timestamp: Some(MvccTimestamp(write_ts)),
         });
     }
 
-    fn get(data: &mut ShardData, key: &str, at: u64) -> Option<alloc::string::String> {
-        data.get_at(&Key::new(key), MvccTimestamp(at)).map(|outcome| match outcome {
+    fn get(data: &mut ShardData, key: &str, read_ts: u64) -> Option<alloc::string::String> {
+        data.get_at(&Key::new(key), MvccTimestamp(read_ts)).map(|outcome| match outcome {
             Outcome::Found(item) => item.value.format(),
             _ => "nothing".into(),
         })
@@ -265,9 +291,9 @@ mod tests {
 
     fn three_versions() -> ShardData {
         let mut data = ShardData::default();
-        for (value, at) in [("a", 10), ("b", 20), ("c", 30)] {
-            put(&mut data, "x", value, at);
-            put(&mut data, "y", value, at + 1);
+        for (value, write_ts) in [("a", 10), ("b", 20), ("c", 30)] {
+            put(&mut data, "x", value, write_ts);
+            put(&mut data, "y", value, write_ts + 1);
         }
         data
     }
@@ -275,8 +301,8 @@ mod tests {
     #[test]
     fn snapshot_is_readable_until_gc() {
         let mut data = three_versions();
-        let found = [9, 10, 29, 30].map(|at| get(&mut data, "x", at));
-        assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
+        let found = [9, 10, 29, 30].map(|read_ts| get(&mut data, "x", read_ts));
+        assert_eq!(found, ["nothing", "a", "b", "c"].map(|value| Some(value.into())));
         // GC drops version "a" of both keys; "b" is still visible at the horizon.
         assert_eq!(
             data.advance_read_window(ReadWindow {
@@ -301,14 +327,18 @@ mod tests {
     #[test]
     fn ingest_tolerates_reordered_and_duplicate_versions() {
         let data = three_versions();
-        let items: Vec<_> = data.all_versions().filter(|it| it.key.text() == "x").collect();
+        let items: Vec<_> = data.all_versions().filter(|item| item.key.text() == "x").collect();
         for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
             let mut copy = ShardData::default();
             for _ in 0..2 {
-                copy.ingest(&order.map(|it| items[it].clone()), /* keep_versions */ true);
-                let found = [9, 19, 20, 30].map(|at| get(&mut copy, "x", at));
-                assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
-                assert_eq!(copy.history_size(), (2, items[0].bytes() + items[1].bytes()));
+                copy.ingest(
+                    &order.map(|index| items[index].clone()),
+                    /* keep_versions */ true,
+                );
+                let found = [9, 19, 20, 30].map(|read_ts| get(&mut copy, "x", read_ts));
+                assert_eq!(found, ["nothing", "a", "b", "c"].map(|value| Some(value.into())));
+                let bytes = items[0].bytes() + items[1].bytes();
+                assert_eq!(copy.history_size(), HistorySize { versions: 2, bytes });
             }
         }
     }
@@ -317,9 +347,7 @@ mod tests {
     fn versions_survive_split_merge_and_copy() {
         let data = three_versions();
         let (mut left, right) = data.split_at("y");
-        let ((left_old_versions, _), (right_old_versions, _)) =
-            (left.history_size(), right.history_size());
-        assert_eq!((left_old_versions, right_old_versions), (2, 2));
+        assert_eq!([left.history_size().versions, right.history_size().versions], [2, 2]);
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.is_caught_up_with(&left) {

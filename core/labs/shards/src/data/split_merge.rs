@@ -1,10 +1,12 @@
-//! Splitting and merging shard contents.
+//! Divides a region's contents at a key, and combines those of two regions.
 //!
-//! Both halves inherit the deduplication table, because its entries do not record their keys, and
-//! the version counter, so that each key's versions keep increasing.
+//! Only the keys can be divided. Both halves inherit the whole deduplication table, because its
+//! entries do not record their keys. They also inherit the version counter, so that each key's
+//! versions keep increasing, and the read window, so that snapshot reads stay repeatable. A merge
+//! takes the later value of each of the three.
 //!
-//! They also inherit the `read_window`: the GC horizon and the maximum read timestamp. `digest` is
-//! a running hash of the applied changes, by which replicas are compared.
+//! For example, a client writes `b`, the region splits at `m`, and the client retries. The left
+//! half still has the entry, so the write is not executed twice.
 
 use super::ShardData;
 use alloc::rc::Rc;
@@ -13,7 +15,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_storage::{Item, Value};
 
 impl ShardData {
-    /// `key` belongs to the right half.
+    /// Returns the left and the right half. `key` belongs to the right one.
     #[must_use]
     pub fn split_at(&self, key: &str) -> (Self, Self) {
         let half = |is_right: bool| {
@@ -24,7 +26,7 @@ impl ShardData {
             data.digest = StableHasher::of(&(self.digest, key, is_right));
             data
         };
-        (half(false), half(true))
+        (half(/* is_right */ false), half(/* is_right */ true))
     }
 
     fn copy_keys(&mut self, other: &Self, in_range: impl Fn(&&Item) -> bool) {
@@ -40,9 +42,9 @@ impl ShardData {
     pub fn absorb(&mut self, other: &Self) {
         self.copy_keys(other, |_| true);
         self.advance_read_window(other.read_window);
-        for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
-            if self.dedup_table.get(client).is_none_or(|(known_op, _)| known_op < op) {
-                self.dedup_table.insert(*client, (*op, outcome.clone()));
+        for (client, entry) in other.dedup_table.to_map().iter() {
+            if self.dedup_table.get(client).is_none_or(|known| known.op < entry.op) {
+                self.dedup_table.insert(*client, entry.clone());
             }
         }
         self.version = self.version.max(other.version);
@@ -62,8 +64,7 @@ impl ShardData {
     #[must_use]
     pub fn live_and_history_bytes(&self) -> u64 {
         let live = self.items().filter(|item| item.value != Value::Tombstone);
-        let (_, old_version_bytes) = self.history_size();
-        live.map(Item::bytes).sum::<u64>() + old_version_bytes
+        live.map(Item::bytes).sum::<u64>() + self.history_size().bytes
     }
 }
 

@@ -8,7 +8,7 @@
 //! it, so its line lies a third of the way down the second row.
 
 use super::{HeatGrid, HeatMap, LoadSeries, MigrationMark, RowRange, Viewport};
-use crate::metrics::ShardMetrics;
+use crate::metrics::{PublishedConfig, ShardMetrics};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -129,13 +129,13 @@ impl HeatMap {
 fn migration_marks(metrics: &ShardMetrics, rows: &KeyRows<'_>) -> Vec<MigrationMark> {
     let mut marks = Vec::new();
     for migration in metrics.completed_migrations() {
-        let mut configs = metrics.configurations.iter().map(|(_, config)| config);
+        let mut configs = metrics.configurations.iter().map(|published| &published.config);
         if let Some(at) = migration.target_started_at
             && let Some(config) = configs.find(|config| config.epoch == migration.epoch)
             && let Some(regions) = &config.regions
-            && let Some((start, end)) = regions.bounds(migration.shard)
+            && let Some(range) = regions.bounds(migration.shard)
         {
-            let migrated_rows = rows.rows_between(start, end.map(|end| &**end));
+            let migrated_rows = rows.rows_between(range.start, range.end.map(|end| &**end));
             marks.extend(migrated_rows.map(|row| MigrationMark { row, at }));
         }
     }
@@ -152,9 +152,10 @@ fn boundaries(metrics: &ShardMetrics, rows: &KeyRows<'_>) -> Vec<RegionBoundary>
     let mut live_since: BTreeMap<&str, Time> = BTreeMap::new();
     let mut boundaries = Vec::new();
     let mut previous_table = None;
-    for (at, config) in &metrics.configurations {
+    for PublishedConfig { at, config } in &metrics.configurations {
         let Some(table) = config.regions.as_ref() else { continue };
-        if previous_table.replace(table) == Some(table) {
+        let is_unchanged = previous_table.replace(table) == Some(table);
+        if is_unchanged {
             continue;
         }
         // The first region starts at the top of the key space, and needs no line.

@@ -1,11 +1,18 @@
-//! The monitor that feeds trace events to the checkers.
+//! The monitor that observes a run and collects the evidence for its verdicts.
 //!
-//! It also updates `common.ledger`, which tracks the holders of each key to count lost and
-//! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
+//! It checks single ownership itself, by following which groups serve each shard. For example, if
+//! g2 starts serving s0 before g1 has stopped, it records a `DualOwnership`. The other checks are
+//! in the sibling modules, to which it passes each applied log entry once.
+//!
+//! It also keeps the ledger truthful. The ledger treats a group as one holder, identified by
+//! `ledger_id`, and assumes that it keeps whatever it has stored. After damage to a disk, the
+//! monitor therefore replays the surviving logs, and tells the ledger which writes are gone.
+//!
+//! The [crate documentation](crate) defines the ledger and the terms of migration.
 
 use super::final_state::{FinalState, unexecuted_commands};
 use super::misplaced_writes::MisplacedWrites;
-use super::snapshots::SnapshotChecker;
+use super::snapshots::{SnapshotChecker, SnapshotViolation};
 use super::stuck_groups::has_stuck_key;
 use super::unreachable_keys::{
     PassSchedule, has_write, newest_store, replaces_lost_write, up_to_date_stores,
@@ -44,7 +51,8 @@ const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DualOwnership {
     pub(super) shard: ShardId,
-    pub(super) groups: (GroupId, GroupId),
+    pub(super) first: GroupId,
+    pub(super) second: GroupId,
     /// The trace event at which the second group started serving.
     pub(super) seq: u32,
 }
@@ -54,13 +62,16 @@ pub(super) struct DualOwnership {
 pub struct ShardCheckers {
     /// Each group's highest applied index, so that an entry is checked once, not once per replica.
     applied: AppliedIndexes,
+    /// The groups that serve each shard now. More than one is a violation.
     pub(super) serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     pub(super) dual_ownership: Option<DualOwnership>,
+    /// The nodes that the controller last assigned to each group.
     group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.
     pub(super) snapshot_checker: Option<SnapshotChecker>,
     misplaced_writes: MisplacedWrites,
-    /// Regions that a group kept although a merge had abolished them. Their keys are already dropped.
+    /// Regions that a group kept although a merge had abolished them. Their keys are already
+    /// dropped.
     unmerged_regions: BTreeSet<(GroupId, ShardId)>,
     latest_config: Option<Rc<Configuration>>,
     /// A group has skipped a configuration, so the migrations that the groups perform may differ
@@ -73,7 +84,8 @@ pub struct ShardCheckers {
     pub(crate) has_stuck_key: bool,
     /// The ledger was last told of some misplaced or unreachable write that is lost.
     has_reported_loss: bool,
-    /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
+    /// The node to which the runtime attributes the preloaded keys, although it stores none of
+    /// them.
     preload_node: Option<NodeId>,
     /// The operator commands that the scenario has issued, by ID.
     commands: Rc<BTreeMap<u64, Rc<ControllerCommand>>>,
@@ -115,13 +127,12 @@ fn changes_shards(result: &ApplyResult) -> bool {
 }
 
 impl ShardCheckers {
-    /// The violation's message and the sequence numbers of its trace events.
-    pub(super) fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
+    pub(super) fn snapshot_violation(&self) -> Option<&SnapshotViolation> {
         self.snapshot_checker.as_ref()?.violation.as_ref()
     }
 
     pub(super) fn snapshot_read_count(&self) -> usize {
-        self.snapshot_checker.as_ref().map_or(0, |it| it.reads.len())
+        self.snapshot_checker.as_ref().map_or(0, |checker| checker.reads.len())
     }
 
     /// Whether some keys lack copies, but only because the end of the run interrupted replication.
@@ -174,6 +185,7 @@ impl ShardCheckers {
         }
     }
 
+    /// Tells the ledger which groups are up.
     fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in &self.group_nodes {
             let is_up = self.is_up(*group, machines, cluster);
@@ -188,6 +200,7 @@ impl ShardCheckers {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
+        // The start of a node counts as a fault, so the first calls also learn the initial layout.
         if let Some(Config::Server(config)) = cluster.config(node) {
             if self.group_nodes.is_empty() {
                 let groups = config.sharding.layout.initial_config.groups.iter();
@@ -198,7 +211,7 @@ impl ShardCheckers {
                 record_holders(cluster, &config.sharding, &config.preloaded, &mut common.ledger);
             }
         }
-        // A fault must be judged by the real holders alone.
+        // The preload node stores no keys, so it must not hide a loss at their real holders.
         if let Some(holder) = self.preload_node.filter(|node| common.ledger.usage(*node).keys > 0) {
             common.ledger.reset_from_disk(holder, core::iter::empty(), cluster.now());
         }
@@ -344,12 +357,12 @@ impl ShardCheckers {
         let mut lost_keys = self.misplaced_writes.lost_keys();
         lost_keys.extend(self.unreachable_keys.iter().cloned());
         let has_loss = !lost_keys.is_empty();
-        let is_news = has_loss || self.has_reported_loss;
+        let needs_report = has_loss || self.has_reported_loss;
         self.has_reported_loss = has_loss;
-        if is_news {
+        if needs_report {
             common.ledger.report_lost(lost_keys);
         }
-        is_news
+        needs_report
     }
 
     /// Marks a group's keys as lost if no node still has the group's replica on disk. During a
@@ -369,6 +382,36 @@ impl ShardCheckers {
                 );
             }
         }
+    }
+
+    /// Runs all checks on a log entry that no replica has applied before.
+    fn check_entry(
+        &mut self,
+        group: GroupId,
+        result: &ApplyResult,
+        meta: EventMeta,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        let violations = |checkers: &Self| {
+            [checkers.dual_ownership.is_some(), checkers.snapshot_violation().is_some()]
+        };
+        let before = violations(self);
+        self.on_applied(group, result, meta);
+        let mut metrics_changed = false;
+        if let ApplyResult::Adopted(transition) = result {
+            let config = &transition.configuration;
+            metrics_changed |=
+                self.drop_unmerged_regions(group, config, cluster, &mut common.ledger);
+        }
+        if changes_shards(result) {
+            self.owner_passes.record_change();
+        }
+        if self.owner_passes.is_due(meta.seq) {
+            self.check_all_owners(cluster, &common.ledger);
+        }
+        metrics_changed |= self.report_misplaced_writes(common);
+        MonitorResult { violated: before != violations(self), metrics_changed }
     }
 
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
@@ -406,10 +449,14 @@ impl ShardCheckers {
                 outcome: Outcome::Written(item),
                 ..
             }) => {
-                self.snapshot_checker.iter_mut().for_each(|it| it.record_write(item, seq));
+                if let Some(checker) = &mut self.snapshot_checker {
+                    checker.record_write(item, seq);
+                }
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
-                self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
+                if let Some(checker) = &mut self.snapshot_checker {
+                    checker.check_read(read, seq);
+                }
             }
             // The group switched to a new configuration.
             ApplyResult::Adopted(transition) => {
@@ -449,7 +496,7 @@ impl ShardCheckers {
         if let Some(other) = groups.iter().find(|other| **other != group)
             && self.dual_ownership.is_none()
         {
-            self.dual_ownership = Some(DualOwnership { shard, groups: (*other, group), seq });
+            self.dual_ownership = Some(DualOwnership { shard, first: *other, second: group, seq });
         }
         groups.push(group);
     }
@@ -480,25 +527,7 @@ impl Monitor<Process> for ShardCheckers {
                 if !self.applied.advance(*group, *index) {
                     return MonitorResult::default();
                 }
-                let violations = |checkers: &Self| {
-                    (checkers.dual_ownership.is_some(), checkers.snapshot_violation().is_some())
-                };
-                let before = violations(self);
-                self.on_applied(*group, result, meta);
-                let mut metrics_changed = false;
-                if let ApplyResult::Adopted(transition) = result {
-                    let config = &transition.configuration;
-                    metrics_changed |=
-                        self.drop_unmerged_regions(*group, config, cluster, &mut common.ledger);
-                }
-                if changes_shards(result) {
-                    self.owner_passes.record_change();
-                }
-                if self.owner_passes.is_due(meta.seq) {
-                    self.check_all_owners(cluster, &common.ledger);
-                }
-                metrics_changed |= self.report_misplaced_writes(common);
-                MonitorResult { violated: before != violations(self), metrics_changed }
+                self.check_entry(*group, result, meta, cluster, common)
             }
             Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {
                 role: Role::Leader,
@@ -509,6 +538,7 @@ impl Monitor<Process> for ShardCheckers {
                 }
                 MonitorResult::default()
             }
+            // The new leader's first entry may have overwritten the last copy of a write.
             Observation::WriteCompleted if self.new_leaders.contains(&meta.node) => {
                 self.new_leaders.remove(&meta.node);
                 self.drop_lost_keys(cluster, common);

@@ -1,9 +1,11 @@
 //! What the cluster's disks say at the end of the run.
 //!
-//! The other checkers follow trace events, and so learn only of what has happened. A wiped disk or a
-//! forgotten command emits no such event. Without a last look at the disks, a cluster would still
-//! count as settled after it had lost every replica. A disk that loses its latest writes can also undo
-//! what the events reported, such as the installation of a shard.
+//! The other checkers follow trace events, and so learn only of what has happened. A wiped disk or
+//! a forgotten command emits no such event. Without a last look at the disks, a cluster would still
+//! count as settled after it had lost every replica. A disk that loses its latest writes can also
+//! undo what the events reported, such as the installation of a shard.
+//!
+//! The [crate documentation](crate) defines groups, epochs and migrations.
 
 use crate::configuration::CONTROLLER;
 use crate::controller::ControllerCommand;
@@ -32,6 +34,7 @@ pub(super) struct FinalState {
 }
 
 impl FinalState {
+    /// Records the nodes on which each of the `groups` still exists.
     pub(super) fn find_replicas(
         &mut self,
         groups: impl Iterator<Item = GroupId>,
@@ -47,8 +50,8 @@ impl FinalState {
         }
     }
 
-    /// Whether `node` is known to have no replica of `group`. A wiped node never reports a deletion,
-    /// because it has nothing left to delete.
+    /// Whether `node` is known to have no replica of `group`. A wiped node never reports a
+    /// deletion, because it has nothing left to delete.
     pub(super) fn is_replica_gone(&self, group: GroupId, node: NodeId) -> bool {
         self.replica_nodes.get(&group).is_some_and(|nodes| !nodes.contains(&node))
     }
@@ -80,6 +83,7 @@ pub(super) fn unexecuted_commands(
         Process::Client(_) => None,
     };
     let stored = logs.states(CONTROLLER);
+    // A command counts if a majority of the disks, or any running replica, has processed it.
     let is_executed = |id: u64| {
         let mut running = cluster.nodes().filter_map(running_replica);
         let copies = stored.iter().filter(|state| state.controller.has_processed(id)).count();

@@ -1,19 +1,21 @@
 //! Finds acknowledged writes that are lost because they were executed in the wrong place.
 //!
-//! The ledger knows which group holds which version of a key, and assumes that a group keeps what it
-//! has written. That is not so if the group had no right to the shard. For example, under the
+//! The ledger knows which group holds which version of a key, and assumes that a group keeps what
+//! it has written. That is not so if the group had no right to the shard. For example, under the
 //! planted bug `serve-early`, the target of a migration accepts a write and then replaces the shard
 //! with the source's copy. Versions do not reveal this, because the two groups count independently.
 //!
-//! The checker therefore remembers each write to a shard that its group does not own or still awaits.
-//! The write is *discarded* when the shard is replaced or deleted without it, which also happens if
-//! the migration is cancelled. A write to a region that does not cover its key is discarded at once,
-//! since no correctly routed request finds it there. A write is lost once it is both discarded and
-//! acknowledged, in either order.
+//! The checker therefore remembers each write to a shard that its group does not own or still
+//! awaits. The write is *discarded* when the shard is replaced or deleted without it, which also
+//! happens if the migration is cancelled. A write to a region that does not cover its key is
+//! discarded at once, since no correctly routed request finds it there. A write is lost once it is
+//! both discarded and acknowledged, in either order.
 //!
 //! Under `keep-serving`, a source may split a region that it has already handed off. The migration
-//! deletes only the left half, so the right half is *orphaned*: the source serves it indefinitely, but
-//! its writes never reach the owner. They are therefore discarded at once as well.
+//! deletes only the left half, so the right half is *orphaned*: the source serves it indefinitely,
+//! but its writes never reach the owner. They are therefore discarded at once as well.
+//!
+//! The [crate documentation](crate) defines the ledger, planted bugs and the terms of migration.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{ConfigChange, Configuration, ShardId};
@@ -33,6 +35,7 @@ struct ShardCopy {
     shard: ShardId,
 }
 
+/// A write that its group had no right to execute.
 #[derive(Clone, Debug)]
 struct MisplacedWrite {
     item: Rc<Item>,
@@ -105,6 +108,7 @@ impl MisplacedWrites {
         self.handed_off.contains(&copy) || self.orphaned.contains(&copy)
     }
 
+    /// Updates the copies that `group` serves without owning them, as it adopts a configuration.
     fn track_orphans(&mut self, group: GroupId, transition: &ConfigTransition) {
         let copy = |shard: ShardId| ShardCopy { group, shard };
         if let ConfigChange::Split { left, right, .. } = transition.configuration.reason

@@ -1,8 +1,12 @@
-//! Snapshot read checker. A read must match the writes up to its timestamp. Once it is answered, no
-//! write to a key that it covered may commit at or below that timestamp.
+//! Checks that snapshot reads are correct and repeatable.
 //!
-//! The checker retains every committed write, so range splits and garbage collection do not affect
-//! it. Trace events are identified by their sequence number, `seq`.
+//! The checker keeps its own history of every committed write, which splits and garbage collection
+//! do not affect. It compares each read with that history. It also remembers the reads, because a
+//! later write can make one wrong in hindsight.
+//!
+//! For example, a read as of 90 ms finds x = 1. If x = 2 then commits with the timestamp 40 ms, the
+//! same read would now return 2, which is a violation. Trace events are identified by their
+//! sequence number, `seq`.
 
 use crate::data::MvccTimestamp;
 use crate::store::SnapshotRead;
@@ -31,28 +35,43 @@ impl KeyHistory {
     fn visible_at(&self, read_ts: MvccTimestamp) -> Option<&Item> {
         let mut newest_first = self.items.iter().rev();
         let last = newest_first.find(|(commit_ts, _)| *commit_ts <= read_ts).map(|(_, item)| item);
-        last.filter(|it| it.value != Value::Tombstone)
+        last.filter(|item| item.value != Value::Tombstone)
     }
 }
 
+/// A snapshot read that was not refused.
+#[derive(Clone, Debug)]
+pub(super) struct AnsweredRead {
+    read: Rc<SnapshotRead>,
+    seq: u32,
+    /// The highest timestamp of this read and all earlier ones, which bounds a backward search.
+    max_read_ts: MvccTimestamp,
+}
+
+/// A read that disagrees with the committed writes.
+#[derive(Clone, Debug)]
+pub(super) struct SnapshotViolation {
+    pub(super) message: Rc<str>,
+    /// The `seq` of the read, and of the write that later committed into its snapshot. If there is
+    /// no such write, both are the read's.
+    pub(super) events: [u32; 2],
+}
+
+/// The writes and snapshot reads of one cluster, and the first violation among them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SnapshotChecker {
     writes: CowMap<KeyHistory>,
-    /// Each answered read, the sequence number of its trace event, and the highest timestamp of
-    /// that read and all earlier ones.
-    pub(super) reads: CowLog<(Rc<SnapshotRead>, u32, MvccTimestamp)>,
+    pub(super) reads: CowLog<AnsweredRead>,
     /// Reads that covered a key which had been written. Only these count as evidence, because even
     /// a store that ignores timestamps finds nothing under any other key.
     pub(super) reads_of_written_keys: u64,
     /// Reads that were refused, because their versions had been garbage-collected.
     pub(super) refused_reads: u64,
-    /// The first violation's message, and the trace sequence numbers of the read and of the write
-    /// that later committed into its snapshot. If there is no such write, both are the read's.
-    pub(super) violation: Option<(Rc<str>, [u32; 2])>,
+    pub(super) violation: Option<SnapshotViolation>,
 }
 
 fn format_value(item: Option<&Item>) -> String {
-    item.map_or_else(|| String::from("nothing"), |it| it.value.format())
+    item.map_or_else(|| String::from("nothing"), |item| item.value.format())
 }
 
 /// Compares the items that a read `found` with the histories of the keys that it covered. Both are
@@ -100,17 +119,22 @@ impl SnapshotChecker {
             return;
         }
         // Search the answered reads, newest first, until all remaining ones have lower timestamps.
-        let mut candidate_reads =
-            self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= commit_ts);
-        if let Some((read, read_seq, _)) =
-            candidate_reads.find(|(it, ..)| it.read_ts >= commit_ts && it.covers(key))
-        {
-            let (key, at, read) = (key.text(), commit_ts.to_duration(), read.read_ts.to_duration());
-            let message = format!("{key} was read as of {read}, and then written as of {at}");
-            self.violation.get_or_insert((message.into(), [*read_seq, seq]));
+        let newest_first = self.reads.iter_from(0).rev();
+        let mut candidates = newest_first.take_while(|answered| answered.max_read_ts >= commit_ts);
+        let invalidated = candidates
+            .find(|answered| answered.read.read_ts >= commit_ts && answered.read.covers(key));
+        if let Some(answered) = invalidated {
+            let (read_ts, write_ts) =
+                (answered.read.read_ts.to_duration(), commit_ts.to_duration());
+            let key = key.text();
+            let message =
+                format!("{key} was read as of {read_ts}, and then written as of {write_ts}").into();
+            self.violation
+                .get_or_insert(SnapshotViolation { message, events: [answered.seq, seq] });
         }
     }
 
+    /// Compares a read with the writes so far, and remembers it for later ones.
     pub(super) fn check_read(&mut self, read: &Rc<SnapshotRead>, seq: u32) {
         let key = &read.operation.key;
         let found: &[Item] = match &read.outcome {
@@ -132,13 +156,14 @@ impl SnapshotChecker {
         self.reads_of_written_keys += u64::from(!covered.is_empty());
         let violation = first_mismatch(&covered, found, read.read_ts);
         if let Some(message) = violation {
-            self.violation.get_or_insert((message.into(), [seq, seq]));
+            self.violation
+                .get_or_insert(SnapshotViolation { message: message.into(), events: [seq, seq] });
         }
         let max_read_ts = self
             .reads
             .last()
-            .map_or(read.read_ts, |(.., max_read_ts)| read.read_ts.max(*max_read_ts));
-        self.reads.push((read.clone(), seq, max_read_ts));
+            .map_or(read.read_ts, |previous| read.read_ts.max(previous.max_read_ts));
+        self.reads.push(AnsweredRead { read: read.clone(), seq, max_read_ts });
     }
 }
 

@@ -2,8 +2,10 @@
 //!
 //! A source hands off a shard under the epoch that it adopts, and the target accepts only the epoch
 //! that it has adopted itself. The two can disagree under the planted bug `skip-configuration`. For
-//! example, if g2 adopts epoch 2 and awaits s0, but g1 jumps from epoch 1 to 3, no handoff of epoch 2
-//! will ever exist. g2 is then *stuck*: it cannot advance, so it receives no later shard either.
+//! example, if g2 adopts epoch 2 and awaits s0, but g1 jumps from epoch 1 to 3, no handoff of epoch
+//! 2 will ever exist. g2 is then *stuck*: it cannot advance, so it receives no later shard either.
+//!
+//! The [crate documentation](crate) defines epochs, handoffs and planted bugs.
 
 use crate::configuration::{Configuration, ShardId};
 use crate::store::{GroupStore, ShardPhase};
@@ -65,6 +67,8 @@ pub(super) fn has_stuck_key<'k>(
             .flat_map(|store| store.outgoing_shards())
             .filter(|handoff| handoff.data.item(key).is_some())
             .max_by_key(|handoff| handoff.epoch);
+        // A frozen key is blocked if its target is stuck at an earlier epoch. Any other key is
+        // blocked if it lies in the very shard that is awaited in vain.
         let blocks_key = |wait: &FutileWait| match newest_handoff {
             Some(handoff) => handoff.to == wait.target && handoff.epoch > wait.epoch,
             None => shard_in(stores[&wait.target]) == Some(wait.shard),

@@ -11,12 +11,14 @@
 //! for the acknowledged one, whether or not it was itself acknowledged.
 //!
 //! An owner that never saw the lost write counts its versions independently. For example, x = 1 is
-//! lost at version 5, and the owner then stores x = 2 at version 3. Once that write is acknowledged,
-//! it replaces the lost one despite its lower version. The same happens in a group whose disks have
-//! all lost their latest entries, because its version counter is lost with them.
+//! lost at version 5, and the owner then stores x = 2 at version 3. Once that write is
+//! acknowledged, it replaces the lost one despite its lower version. The same happens in a group
+//! whose disks have all lost their latest entries, because its version counter is lost with them.
 //!
 //! A key is examined when its write is acknowledged. All keys are examined after a group has gained
 //! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
+//!
+//! The [crate documentation](crate) defines the ledger, owners and versions.
 
 use crate::Process;
 use crate::configuration::Configuration;
@@ -82,7 +84,8 @@ pub(super) fn update_unreachable_keys<'k>(
     }
 }
 
-/// Whether the owner's `store` holds `item` in place of an acknowledged write with a higher version.
+/// Whether the owner's `store` holds `item` in place of an acknowledged write with a higher
+/// version.
 pub(super) fn replaces_lost_write(store: &GroupStore, item: &Item, ack: LatestAck) -> bool {
     let shard = store.configuration().and_then(|config| store.shard(config.shard(&item.key)));
     lacks_write(store, &item.key, ack) == Some(true)
@@ -106,7 +109,8 @@ fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
     // A delete needs no tombstone as long as the key has no value.
     let item = shard.data.item(key);
     let has_value = item.is_some_and(|item| item.value != Value::Tombstone);
-    Some(item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone))
+    let is_outdated = item.is_none_or(|item| item.version < ack.version);
+    Some(is_outdated && (has_value || !ack.is_tombstone))
 }
 
 /// The store of each of the `groups` that has a running replica with all of the `applied` entries.

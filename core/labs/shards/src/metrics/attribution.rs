@@ -1,8 +1,9 @@
-//! Attributes operations and CPU time to shards and keys. The time spent handling a message is
-//! divided evenly among its units of work: requests, migrated items or Raft log entries.
+//! Attributes operations and CPU time to shards and keys, for the heat map.
 //!
-//! In `ShardMetrics`, `heat` is the load over time per shard, and `key_heat` per key.
-//! `unattributed_cpu_time` is the CPU time that belongs to no key.
+//! The simulator reports only the time spent on a whole message. That time is divided evenly among
+//! the message's units of work: requests, migrated items or Raft log entries. For example, if an
+//! append of three entries takes 90 µs, the key of each is charged 30 µs. Time that belongs to no
+//! key, such as that of a heartbeat, goes to `unattributed_cpu_time`.
 
 use super::{ShardMetrics, ledger_id};
 use crate::app::KvCommand;
@@ -51,9 +52,11 @@ fn keys(message: &Message) -> Vec<Option<&Key>> {
 }
 
 impl ShardMetrics {
+    /// Records an operation that `group` has executed, in the heat map and in the ledger.
     pub(super) fn record_operation(
         &mut self,
-        (group, shard): (GroupId, ShardId),
+        group: GroupId,
+        shard: ShardId,
         outcome: &Outcome,
         at: Time,
         common: &mut CommonMetrics,
@@ -90,8 +93,10 @@ impl ShardMetrics {
         }
     }
 
+    /// Divides the time spent handling `message` among its keys.
     pub fn record_cpu(&mut self, message: &Message, elapsed: Duration, at: Time) {
         let (keys, mut remaining_micros) = (keys(message), elapsed.0);
+        // Dividing what remains, rather than the total, loses nothing to rounding.
         for (remaining_units, key) in (1..=keys.len() as u64).rev().zip(keys) {
             let share = Duration(remaining_micros / remaining_units);
             remaining_micros -= share.0;

@@ -1,6 +1,10 @@
-//! Tracks the leader of each Raft group, and the outages during which a group has none.
+//! Tracks the leader of each Raft group, and reports to the `OutageTracker` when a group has none.
+//!
+//! A leader that crashes or is cut off emits no event in which it steps down. Besides changes of
+//! role, this module therefore follows faults and partitions. For example, an outage begins when
+//! the leader's node is paused, and ends when it resumes or a leader of a later term is elected.
 
-use super::ShardMetrics;
+use super::{Leader, ShardMetrics};
 use crate::configuration::Configuration;
 use crate::{Config, Process};
 use alloc::vec::Vec;
@@ -12,6 +16,7 @@ use shardlab_sim::Fault;
 use shardlab_storage::Key;
 
 impl ShardMetrics {
+    /// Notes the initial owners of shards, which are unavailable until their first election.
     pub(crate) fn on_startup(&mut self, initial_config: &Configuration) {
         let owners = initial_config.owners.iter().flatten().copied();
         self.outages.begin_startup(owners.filter(|group| !self.groups.contains_key(group)));
@@ -20,19 +25,21 @@ impl ShardMetrics {
     pub(super) fn on_role_change(
         &mut self,
         node: NodeId,
-        (group, role, term): (GroupId, Role, Term),
+        group: GroupId,
+        role: Role,
+        term: Term,
         at: Time,
     ) {
         let current_leader = self.leaders.get(&group).copied();
         if role == Role::Leader {
-            if current_leader.is_none_or(|(leader_term, _)| leader_term < term) {
-                self.leaders.insert(group, (term, node));
+            if current_leader.is_none_or(|leader| leader.term < term) {
+                self.leaders.insert(group, Leader { term, node });
                 self.needs_partition_check = true;
                 self.outages.end(group, at);
                 // Count a leader move if a requested leadership transfer had this node as target.
                 self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
             }
-        } else if current_leader.is_some_and(|(_, leader)| leader == node) {
+        } else if current_leader.is_some_and(|leader| leader.node == node) {
             self.leaders.remove(&group);
             self.begin_outage(group, at);
         }
@@ -40,14 +47,14 @@ impl ShardMetrics {
 
     /// Marks the keys of the shards that the group serves as unavailable.
     fn begin_outage(&mut self, group: GroupId, at: Time) {
-        let Some(status) = self.groups.get(&group).filter(|it| it.serving.keys().next().is_some())
+        let Some(status) = self.groups.get(&group).filter(|status| !status.serving.is_empty())
         else {
             return;
         };
-        // `configurations` holds every (time, shard configuration) in order, from epoch 1.
-        let config = self.configurations.get((status.epoch as usize).wrapping_sub(1));
+        // Epoch `n` is at index `n - 1`.
+        let adopted = self.configurations.get((status.epoch as usize).wrapping_sub(1));
         let serves_key = |key: &Key| {
-            config.is_some_and(|(_, config)| status.serving.contains_key(&config.shard(key)))
+            adopted.is_some_and(|adopted| status.serving.contains(&adopted.config.shard(key)))
         };
         self.outages.begin(group, serves_key, at);
     }
@@ -56,20 +63,11 @@ impl ShardMetrics {
     #[cold]
     pub fn update_partitioned_leaders(&mut self, cluster: &ClusterView<'_, Process>) {
         let mut partitioned = Vec::new();
-        for (group, (_, leader)) in self.leaders.iter().filter(|_| cluster.has_partitions()) {
-            let is_unreachable =
-                |node: &NodeId| node != leader && cluster.are_partitioned(*leader, *node);
-            // A group that was removed from the configuration serves until its shards have
-            // migrated, so take its members from the newest configuration that lists it.
-            let replica_group =
-                self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
-            let lacks_quorum = replica_group.is_some_and(|it| {
-                2 * it.machines.iter().filter(|it| is_unreachable(it)).count() >= it.machines.len()
-            });
-            let is_client = |it: &NodeId| matches!(cluster.config(*it), Some(Config::Client(_)));
-            let mut clients = cluster.nodes().filter(is_client).peekable();
-            if lacks_quorum || clients.peek().is_some() && clients.all(|it| is_unreachable(&it)) {
-                partitioned.push(*group);
+        if cluster.has_partitions() {
+            for (group, leader) in &self.leaders {
+                if self.is_cut_off(*group, leader.node, cluster) {
+                    partitioned.push(*group);
+                }
             }
         }
         for group in &partitioned {
@@ -82,15 +80,39 @@ impl ShardMetrics {
         }
     }
 
+    fn is_cut_off(
+        &self,
+        group: GroupId,
+        leader: NodeId,
+        cluster: &ClusterView<'_, Process>,
+    ) -> bool {
+        let is_unreachable =
+            |node: &NodeId| *node != leader && cluster.are_partitioned(leader, *node);
+        // A group that was removed from the configuration serves until its shards have
+        // migrated, so take its members from the newest configuration that lists it.
+        let mut newest_first = self.configurations.iter().rev();
+        let replica_group = newest_first.find_map(|published| published.config.group(group));
+        let lacks_quorum = replica_group.is_some_and(|replica_group| {
+            let members = &replica_group.machines;
+            2 * members.iter().copied().filter(is_unreachable).count() >= members.len()
+        });
+        let is_client = |node: &NodeId| matches!(cluster.config(*node), Some(Config::Client(_)));
+        let mut clients = cluster.nodes().filter(is_client).peekable();
+        lacks_quorum || (clients.peek().is_some() && clients.all(|client| is_unreachable(&client)))
+    }
+
     /// True if the leader is running and reachable.
     pub(super) fn has_reachable_leader(&self, group: GroupId) -> bool {
-        let is_running =
-            self.leaders.get(&group).is_some_and(|(_, node)| !self.paused_nodes.contains(node));
+        let is_running = self
+            .leaders
+            .get(&group)
+            .is_some_and(|leader| !self.paused_nodes.contains(&leader.node));
         is_running && !self.groups_with_unreachable_leader.contains(&group)
     }
 
+    /// Begins or ends an outage for each group that `node` leads.
     pub fn on_fault(&mut self, node: NodeId, fault: Fault, at: Time) {
-        let led_groups = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
+        let led_groups = self.leaders.iter().filter(|(_, leader)| leader.node == node);
         let led_groups: Vec<GroupId> = led_groups.map(|(group, _)| *group).collect();
         match fault {
             Fault::Paused => self.paused_nodes.push(node),

@@ -1,8 +1,9 @@
-//! Region and load balance metrics.
+//! The metrics of range sharding and of load balance.
 //!
-//! A *region* is a shard under range sharding. Each Raft group adopts the cluster's configurations
-//! at its own pace; `configurations[n - 1]` holds the time and configuration of epoch `n`. `heat`
-//! and `key_heat` count accesses over time, per shard and per key.
+//! Splits and merges change the shard to which a key belongs, and each group adopts them at its own
+//! pace. To tell whether a group serves a key, this module therefore looks the key up in the
+//! configuration of that group's own epoch. The [crate documentation](crate) defines regions,
+//! epochs and adoption.
 
 use super::{GroupStatus, MigrationRecord, ShardMetrics};
 use crate::configuration::{ConfigChange, ShardId};
@@ -15,24 +16,35 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-const RECENT_WINDOW: Duration = Duration::seconds(2);
+const RECENT_WINDOW_SECONDS: u64 = 2;
+const RECENT_WINDOW: Duration = Duration::seconds(RECENT_WINDOW_SECONDS);
 
 impl ShardMetrics {
     #[must_use]
-    pub fn split_merge_counts(&self) -> (u64, u64) {
-        let count = |predicate: fn(&ConfigChange) -> bool| {
-            self.configurations.iter().filter(|(_, it)| predicate(&it.reason)).count() as u64
-        };
-        (
-            count(|reason| matches!(reason, ConfigChange::Split { .. })),
-            count(|reason| matches!(reason, ConfigChange::Merge { .. })),
-        )
+    pub fn split_count(&self) -> u64 {
+        self.count_changes(|change| matches!(change, ConfigChange::Split { .. }))
+    }
+
+    #[must_use]
+    pub fn merge_count(&self) -> u64 {
+        self.count_changes(|change| matches!(change, ConfigChange::Merge { .. }))
     }
 
     #[must_use]
     pub fn replica_moves(&self) -> u64 {
-        let configs = self.configurations.iter();
-        configs.filter(|(_, it)| matches!(it.reason, ConfigChange::MoveReplica(..))).count() as u64
+        self.count_changes(|change| matches!(change, ConfigChange::MoveReplica(..)))
+    }
+
+    fn count_changes(&self, is_counted: fn(&ConfigChange) -> bool) -> u64 {
+        self.configurations.iter().filter(|published| is_counted(&published.config.reason)).count()
+            as u64
+    }
+
+    /// The mean rate of reads and writes per shard during the last `RECENT_WINDOW`.
+    #[must_use]
+    pub fn ops_per_second(&self, now: Time) -> BTreeMap<ShardId, u64> {
+        let counts = self.recent_ops(now).into_iter();
+        counts.map(|(shard, count)| (shard, count / RECENT_WINDOW_SECONDS)).collect()
     }
 
     /// Reads and writes per shard during the last `RECENT_WINDOW`.
@@ -60,35 +72,29 @@ impl ShardMetrics {
     /// key of `shard`. That region is the parent of `shard` until the group adopts the split.
     pub(super) fn serves_before_split(&self, group: &GroupStatus, shard: ShardId) -> bool {
         let table = self.latest_config().and_then(|config| config.regions.as_ref());
-        let Some((start_key, _)) = table.and_then(|table| table.bounds(shard)) else {
-            return false;
-        };
-        let config = self.configurations.get((group.epoch as usize).wrapping_sub(1));
-        let region = config.and_then(|(_, it)| Some(it.regions.as_ref()?.region(start_key)));
-        region.is_some_and(|region| group.serving.contains_key(&region))
+        let Some(range) = table.and_then(|table| table.bounds(shard)) else { return false };
+        let adopted_table =
+            self.config_of_epoch(group.epoch).and_then(|config| config.regions.as_ref());
+        adopted_table.is_some_and(|table| group.serving.contains(&table.region(range.start)))
     }
 
     /// Whether the group that gave away `outgoing` has since received `key` back and still stores
     /// it. The group either serves the key, possibly in another region, or is giving it away again
     /// and has not yet deleted its copy.
     pub(super) fn has_reacquired(&self, outgoing: &OutgoingShard, key: &Key) -> bool {
-        let shard_at = |epoch: u32| {
-            let config = self.configurations.get((epoch as usize).checked_sub(1)?);
-            config.map(|(_, it)| it.shard(key))
-        };
+        let shard_at = |epoch: u32| self.config_of_epoch(epoch).map(|config| config.shard(key));
         let source_still_stores_key = |migration: &MigrationRecord| {
             let is_outgoing = migration.source_stopped_at.is_some() && migration.ended_at.is_none();
             is_outgoing
                 && migration.from == outgoing.from
                 && shard_at(migration.epoch) == Some(migration.shard)
         };
-        let status = self.groups.get(&outgoing.from);
-        status.is_some_and(|it| {
-            shard_at(it.epoch).is_some_and(|shard| it.serving.contains_key(&shard))
-        }) || self
-            .migrations
-            .iter()
-            .any(|it| it.epoch > outgoing.epoch && source_still_stores_key(it))
+        let serves_key = self.groups.get(&outgoing.from).is_some_and(|status| {
+            shard_at(status.epoch).is_some_and(|shard| status.serving.contains(&shard))
+        });
+        let mut later_migrations =
+            self.migrations.iter().filter(|migration| migration.epoch > outgoing.epoch);
+        serves_key || later_migrations.any(source_still_stores_key)
     }
 
     /// Adds an operation to `key_heat`. An outcome that names no key, such as "not found", counts
@@ -97,15 +103,15 @@ impl ShardMetrics {
         let Some(regions) = self.latest_config().and_then(|config| config.regions.as_ref()) else {
             return;
         };
-        let (key, is_write, bytes) = match outcome {
-            Outcome::Written(item) => (item.key.text().into(), true, item.bytes()),
-            Outcome::Found(item) => (item.key.text().into(), false, item.bytes()),
-            Outcome::Rows(rows) => (rows.from.text().into(), false, rows.bytes()),
+        let (key, bytes) = match outcome {
+            Outcome::Written(item) | Outcome::Found(item) => (item.key.text().into(), item.bytes()),
+            Outcome::Rows(rows) => (rows.from.text().into(), rows.bytes()),
             _ => match regions.bounds(shard) {
-                Some((start_key, _)) => (start_key.clone(), false, 0),
+                Some(range) => (range.start.clone(), 0),
                 None => return,
             },
         };
+        let is_write = matches!(outcome, Outcome::Written(_));
         self.key_heat.record_access(at, key, is_write, bytes);
     }
 
@@ -128,6 +134,7 @@ impl ShardMetrics {
 mod tests {
     use super::*;
     use crate::configuration::Configuration;
+    use crate::metrics::{Leader, PublishedConfig};
     use alloc::rc::Rc;
     use shardlab_base::NodeId;
     use shardlab_raft::Term;
@@ -140,7 +147,7 @@ mod tests {
     fn metrics_after_right_half_returns() -> ShardMetrics {
         let (g1, g2) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = RegionTable::evenly_split(/* keys */ Vec::new(), /* regions */ 1);
-        let (split, ..) = whole.split("m", ShardId(1)).expect("key should not be a boundary yet");
+        let split = whole.split("m", ShardId(1)).expect("key should not be a boundary yet").table;
         let (old, new) = (ShardId(0), ShardId(1));
         // Per epoch: the change, the owner of each shard, and the region boundaries.
         let steps: [(ConfigChange, &[Option<GroupId>], &RegionTable); 4] = [
@@ -165,10 +172,10 @@ mod tests {
                 regions,
                 topology: crate::topology::Topology::default(),
             };
-            metrics.configurations.push((Time(0), Rc::new(next)));
+            metrics.configurations.push(PublishedConfig { at: Time(0), config: Rc::new(next) });
         }
         metrics.group_mut(GroupId(1)).epoch = 4;
-        metrics.group_mut(GroupId(1)).serving.insert(new, ());
+        metrics.group_mut(GroupId(1)).serving.insert(new);
         metrics
     }
 
@@ -187,7 +194,7 @@ mod tests {
         metrics
             .outages
             .register_keys(["a", "x"].into_iter().map(Key::new), /* is_affected */ false);
-        metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
+        metrics.leaders.insert(GroupId(1), Leader { term: Term(1), node: NodeId(5) });
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
         // Two seconds after its leader crashed, g1's key "x" is unwritable, but g2's "a" is not:
         // half of the keys, in millionths.
@@ -200,7 +207,7 @@ mod tests {
         // The split (epoch 3) is the latest configuration, but g2 is still in epoch 2.
         metrics.configurations.truncate(3);
         let group = metrics.group_mut(GroupId(2));
-        (group.epoch, group.serving) = (2, BTreeMap::from_iter([(ShardId(0), ())]));
+        (group.epoch, group.serving) = (2, [ShardId(0)].into());
         let group = metrics.group_mut(GroupId(2)).clone();
         assert!(metrics.serves_before_split(&group, ShardId(1)));
     }

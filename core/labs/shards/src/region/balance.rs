@@ -1,16 +1,25 @@
 //! Greedy load balancing, one step at a time.
 //!
-//! A step is taken only if the target ends up less loaded than the source was, so a hot region
-//! cannot bounce forever. Transferring ownership to an existing replica is preferred to moving
-//! data.
+//! Load changes while data moves, so a complete plan would be outdated before it was carried out.
+//! The balancer instead picks the best single step that takes a region off the busiest store, and
+//! is asked again after new measurements. It prefers handing ownership to an existing replica,
+//! which moves no data.
 //!
-//! `R` identifies a region (a key range) and `S` a store, which is a Raft group or a node depending
-//! on the caller. A region's *owner* is the store that serves it; *followers* hold other replicas.
+//! A step is taken only if the target ends up less loaded than the source was, so a hot region
+//! cannot bounce forever. For example, one store has regions with loads 100 and 20, and another has
+//! only 10. The region with 20 moves, which leaves 100 and 30. The one with 100 then stays, since
+//! it would raise the other store to 130.
+//!
+//! `R` identifies a region and `S` a *store*, which is a Raft group or a node depending on the
+//! caller. A region's *owner* is the store that serves it, and its *followers* hold its other
+//! replicas.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use shardlab_sharding::cause::LoadStats;
 
+/// A region, the stores that hold it, and the load that it puts on them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionLoad<R, S> {
     pub id: R,
@@ -22,6 +31,7 @@ pub struct RegionLoad<R, S> {
     pub followers: Vec<S>,
 }
 
+/// A move of a region's ownership, or of one of its replicas, to another store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BalanceStep<R, S> {
     pub region: R,
@@ -31,6 +41,7 @@ pub struct BalanceStep<R, S> {
     pub moves_data: bool,
 }
 
+/// The reason why the balancer takes no step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NoMove {
     /// The busiest store is within `threshold_percent` of the mean.
@@ -39,8 +50,33 @@ pub enum NoMove {
     NoImprovement(LoadStats),
 }
 
-pub type BalanceResult<R, S> = Result<(BalanceStep<R, S>, LoadStats), NoMove>;
+/// A step that evens out load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoadMove<R, S> {
+    pub step: BalanceStep<R, S>,
+    /// The stores' loads before the step.
+    pub stats: LoadStats,
+}
 
+/// A step that evens out data size, with the sizes of its two stores before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SizeMove<R, S> {
+    pub step: BalanceStep<R, S>,
+    pub source_bytes: u64,
+    pub target_bytes: u64,
+}
+
+/// The best step, or the reason why there is none.
+pub type BalanceResult<R, S> = Result<LoadMove<R, S>, NoMove>;
+
+/// The two loads of a region, which are balanced separately.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LoadKind {
+    Owner,
+    Replica,
+}
+
+/// The margins that keep the balancer from reacting to noise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BalanceRules {
     /// Tolerated excess over the mean, in percent.
@@ -57,6 +93,7 @@ fn load_stats<S: Ord>(loads: &Loads<S>) -> LoadStats {
     LoadStats { max, mean: values().sum::<u64>() / (loads.len() as u64).max(1), min }
 }
 
+/// Picks the step that best evens out the load of `stores`.
 pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     stores: &[S],
@@ -88,85 +125,85 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
             add(&mut replica_loads, store, region.replica_load);
         }
     }
-    let owner_result =
-        shed_load(regions, &owner_loads, (rules, allow_move), /* balance_owners */ true);
-    match owner_result {
-        Ok(_) => owner_result,
-        // Owner load cannot be improved, so try replica load.
-        Err(reason) => {
-            shed_load(regions, &replica_loads, (rules, allow_move), /* balance_owners */ false)
-                .or(Err(reason))
-        }
-    }
+    shed_load(regions, &owner_loads, LoadKind::Owner, rules, allow_move).or_else(|reason| {
+        // Owner load cannot be improved, so try replica load. If that fails too, the first reason
+        // is reported.
+        shed_load(regions, &replica_loads, LoadKind::Replica, rules, allow_move).or(Err(reason))
+    })
 }
 
 /// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
 /// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
-/// Here a region's `load` is its size. Returns each step with the source's and target's sizes.
-/// A pair is skipped if its source has no nonempty region smaller than their difference.
+/// Here a region's `load` is its size. A pair is skipped if its source has no nonempty region
+/// smaller than their difference.
 pub fn size_balancing_round<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     stores: &[S],
     gap: u64,
-) -> Vec<(BalanceStep<R, S>, [u64; 2])> {
-    let regions_of = |store: S| regions.iter().filter(move |it| it.owner == store);
+) -> Vec<SizeMove<R, S>> {
+    let regions_of = |store: S| regions.iter().filter(move |region| region.owner == store);
+    let store_bytes = |store: S| regions_of(store).map(|region| region.load).sum::<u64>();
     let mut sizes: Vec<(u64, S)> =
-        stores.iter().map(|it| (regions_of(*it).map(|it| it.load).sum(), *it)).collect();
+        stores.iter().map(|store| (store_bytes(*store), *store)).collect();
     sizes.sort();
-    let mut steps = Vec::new();
-    for (&(min, to), &(max, from)) in sizes.iter().zip(sizes.iter().rev()) {
-        if max <= min.saturating_add(gap) {
+    let mut moves = Vec::new();
+    for (&(target_bytes, to), &(source_bytes, from)) in sizes.iter().zip(sizes.iter().rev()) {
+        if source_bytes <= target_bytes.saturating_add(gap) {
             break;
         }
-        let region = regions_of(from)
-            .filter(|it| it.load > 0 && it.load < max - min)
-            .max_by_key(|it| it.load);
-        steps.extend(
-            region
-                .map(|it| (BalanceStep { region: it.id, from, to, moves_data: true }, [max, min])),
-        );
+        let difference = source_bytes - target_bytes;
+        let movable = regions_of(from).filter(|region| (1..difference).contains(&region.load));
+        if let Some(largest) = movable.max_by_key(|region| region.load) {
+            let step = BalanceStep { region: largest.id, from, to, moves_data: true };
+            moves.push(SizeMove { step, source_bytes, target_bytes });
+        }
     }
-    steps
+    moves
 }
 
-/// Picks a step that takes a region off the busiest store. If `balance_owners` is false, only
-/// followers move, which preserves the owner balance.
+/// Picks a step that takes a region off the busiest store. For replica load, only followers move,
+/// which preserves the balance of owners.
 fn shed_load<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     loads: &Loads<S>,
-    (rules, allow_move): (&BalanceRules, &dyn Fn(BalanceStep<R, S>) -> bool),
-    balance_owners: bool,
+    kind: LoadKind,
+    rules: &BalanceRules,
+    allow_move: &dyn Fn(BalanceStep<R, S>) -> bool,
 ) -> BalanceResult<R, S> {
     let stats = load_stats(loads);
     let is_balanced = stats.max * 100 <= stats.mean * (100 + rules.threshold_percent);
-    let fullest = loads.iter().find(|(_, load)| **load == stats.max);
-    let Some((from, max)) = fullest.filter(|_| !is_balanced) else {
+    let busiest = loads.iter().find(|(_, load)| **load == stats.max);
+    let Some((&from, &source_load)) = busiest.filter(|_| !is_balanced) else {
         return Err(NoMove::Balanced(stats));
     };
     let mut best = None;
     for region in regions {
-        let (on_source, load) = match balance_owners {
-            true => (region.owner == *from, region.load),
-            false => (region.followers.contains(from), region.replica_load),
+        let (is_on_source, load) = match kind {
+            LoadKind::Owner => (region.owner == from, region.load),
+            LoadKind::Replica => (region.followers.contains(&from), region.replica_load),
         };
-        for (to, target_load) in loads.iter().filter(|_| on_source && load > 0) {
-            let target_has_replica = *to == region.owner || region.followers.contains(to);
-            let step = BalanceStep { region: region.id, from: *from, to: *to, moves_data: true };
+        if !is_on_source || load == 0 {
+            continue;
+        }
+        for (&to, &target_load) in loads {
+            let moves_data = to != region.owner && !region.followers.contains(&to);
+            let step = BalanceStep { region: region.id, from, to, moves_data };
             // A target that has a replica can take over ownership, but cannot take a second
             // replica.
-            let is_allowed = if target_has_replica { balance_owners } else { allow_move(step) };
-            if !is_allowed || target_load + load + rules.min_gain >= *max {
+            let is_allowed = if moves_data { allow_move(step) } else { kind == LoadKind::Owner };
+            if !is_allowed || target_load + load + rules.min_gain >= source_load {
                 continue;
             }
             // The lowest rank wins: prefer moving no data, then the largest drop in the sum of
             // squared loads (half of which is computed here), then the lowest IDs for determinism.
-            let variance_reduction = u128::from(load) * u128::from(max - target_load - load);
-            let rank = (!target_has_replica, u128::MAX - variance_reduction, region.id, *to);
+            let variance_reduction =
+                u128::from(load) * u128::from(source_load - target_load - load);
+            let rank = (moves_data, Reverse(variance_reduction), step);
             if best.is_none_or(|best_rank| rank < best_rank) {
                 best = Some(rank);
             }
         }
     }
-    let (moves_data, _, region, to) = best.ok_or(NoMove::NoImprovement(stats))?;
-    Ok((BalanceStep { region, from: *from, to, moves_data }, stats))
+    let (_, _, step) = best.ok_or(NoMove::NoImprovement(stats))?;
+    Ok(LoadMove { step, stats })
 }

@@ -1,13 +1,36 @@
-//! The request rate of a region (a key range). A hot region samples keys to find a split point.
+//! Measures the request rate of a region, on the leader of its group.
+//!
+//! The tracker counts requests per second and keeps the last four counts. Finding a key at which to
+//! split costs more, so keys are sampled only while the region is *hot*, that is, while its last
+//! second reached a threshold. For example, a region that is hot from its first second starts
+//! sampling at 1 s, and can propose a split key from 3 s on.
 
 use super::split::{SplitDecision, SplitFinder};
 use alloc::rc::Rc;
+use serde::{Deserialize, Serialize};
 use shardlab_base::{Duration, Rng, Time};
 
 const SECOND: Duration = Duration::seconds(1);
 const HISTORY_SECONDS: usize = 4;
+/// A region must stay hot for this long before it proposes a split key.
 const MIN_SAMPLING_TIME: Duration = Duration::seconds(2);
 
+/// The operations per second of a region during the last few seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct RequestRate {
+    pub mean: u64,
+    /// The count of the busiest second.
+    pub peak: u64,
+}
+
+/// The keys that have been sampled since a region became hot.
+#[derive(Clone, Debug)]
+struct KeySample {
+    since: Time,
+    finder: SplitFinder<Rc<str>>,
+}
+
+/// The recent requests to one region.
 #[derive(Clone, Debug)]
 pub struct LoadTracker {
     /// Start of the current second.
@@ -15,8 +38,8 @@ pub struct LoadTracker {
     current_second_requests: u64,
     /// Counts of previous seconds, newest first.
     history: [Option<u64>; HISTORY_SECONDS],
-    /// The time when sampling began and the sampled keys; `None` unless the region is hot.
-    sample: Option<(Time, SplitFinder<Rc<str>>)>,
+    /// `None` unless the region is hot.
+    sample: Option<KeySample>,
 }
 
 impl LoadTracker {
@@ -43,7 +66,10 @@ impl LoadTracker {
             }
             match self.history[0] {
                 Some(count) if count >= threshold => {
-                    self.sample.get_or_insert_with(|| (now, SplitFinder::default()));
+                    self.sample.get_or_insert_with(|| KeySample {
+                        since: now,
+                        finder: SplitFinder::default(),
+                    });
                 }
                 _ => self.sample = None,
             }
@@ -53,23 +79,26 @@ impl LoadTracker {
     pub fn record(&mut self, key: &Rc<str>, now: Time, threshold: u64, rng: &mut Rng) {
         self.advance_to(now, threshold);
         self.current_second_requests += 1;
-        if let Some((_, sample)) = &mut self.sample {
-            sample.record(key, rng);
+        if let Some(sample) = &mut self.sample {
+            sample.finder.record(key, rng);
         }
     }
 
-    /// Recent mean and peak operations per second; `None` during the first second.
+    /// Returns `None` during the first second.
     #[must_use]
-    pub fn mean_and_peak_rate(&self) -> Option<(u64, u64)> {
+    pub fn rate(&self) -> Option<RequestRate> {
         let counts = || self.history.iter().flatten();
-        let peak = counts().max()?;
-        Some((counts().sum::<u64>() / counts().count().max(1) as u64, *peak))
+        let peak = *counts().max()?;
+        let mean = counts().sum::<u64>() / counts().count() as u64;
+        Some(RequestRate { mean, peak })
     }
 
     #[must_use]
     pub fn split_decision(&self, now: Time) -> SplitDecision<Rc<str>> {
         match &self.sample {
-            Some((since, sample)) if now.since(*since) >= MIN_SAMPLING_TIME => sample.decision(),
+            Some(sample) if now.since(sample.since) >= MIN_SAMPLING_TIME => {
+                sample.finder.decision()
+            }
             _ => SplitDecision::InsufficientData,
         }
     }
@@ -93,19 +122,19 @@ mod tests {
             }
         };
         send_requests(&mut tracker, 0, 1);
-        assert_eq!(tracker.mean_and_peak_rate(), None);
+        assert_eq!(tracker.rate(), None);
         send_requests(&mut tracker, 1, 3);
         assert_eq!(
-            (tracker.mean_and_peak_rate(), tracker.split_decision(Time(2_900_000))),
-            (Some((100, 100)), SplitDecision::InsufficientData)
+            (tracker.rate(), tracker.split_decision(Time(2_900_000))),
+            (Some(RequestRate { mean: 100, peak: 100 }), SplitDecision::InsufficientData)
         );
         send_requests(&mut tracker, 3, 5);
         assert_eq!(tracker.split_decision(Time(5_000_000)), SplitDecision::SplitAt("c".into()));
         // After a long idle period.
         tracker.advance_to(Time(60_000_000), hot_threshold);
         assert_eq!(
-            (tracker.mean_and_peak_rate(), tracker.split_decision(Time(60_000_000))),
-            (Some((0, 0)), SplitDecision::InsufficientData)
+            (tracker.rate(), tracker.split_decision(Time(60_000_000))),
+            (Some(RequestRate { mean: 0, peak: 0 }), SplitDecision::InsufficientData)
         );
     }
 }

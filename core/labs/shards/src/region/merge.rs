@@ -1,10 +1,13 @@
 //! Decides whether two adjacent regions (key ranges) may merge.
 //!
-//! Both neighbours must be small, cold and past their cooldown, and their sum well below the split
-//! thresholds. This hysteresis prevents split-merge cycles under fluctuating load.
+//! A merge that produced a region near a split threshold would soon be undone. Both neighbours must
+//! therefore be small and unchanged for a while, and together reach at most half of each threshold.
+//! For example, if regions split at 100 requests per second, two with 30 each stay apart, whereas
+//! two with 20 each may merge.
 
 use shardlab_base::Duration;
 
+/// The measurements of a region that decide whether it may merge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RegionStats {
     pub bytes: u64,
@@ -15,16 +18,20 @@ pub struct RegionStats {
     pub since_change: Duration,
 }
 
+/// The thresholds for splitting and merging regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegionLimits {
+    /// Larger regions are split.
     pub split_bytes: u64,
-    /// Operations per second.
+    /// A region with this many operations per second is split.
     pub split_load: u64,
     /// Larger regions are not merged.
     pub merge_bytes: u64,
+    /// A region is not merged for this long after it has split or moved.
     pub cooldown: Duration,
 }
 
+/// The reason why two regions may not merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum MergeBlocker {

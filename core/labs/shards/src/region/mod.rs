@@ -1,9 +1,11 @@
-//! Range sharding. A *region* is a contiguous key range, as in TiKV. Regions are split when large
-//! or hot (`split`), merged when small and cold (`merge`), and balanced across replica groups
+//! The policies by which the planner reshapes a cluster. Regions are split when they are large or
+//! hot (`split`), merged when they are small and cold (`merge`), and balanced across groups
 //! (`balance`).
 //!
-//! The policies are pure functions that also explain why they take no action. Leaders measure load
-//! (`load_tracker`) and the controller combines their reports (`plan`).
+//! The groups' leaders measure load (`load_tracker`), and the controller combines their reports
+//! (`plan`). If each region has a group of its own, `placement_driver` also moves leaders and
+//! replicas between nodes. The policies are pure functions, which also explain why they take no
+//! action.
 
 pub mod balance;
 pub mod load_tracker;

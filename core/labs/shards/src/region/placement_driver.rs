@@ -1,37 +1,47 @@
-//! One Raft group per region, with a placement driver for leaders and replicas, as in TiKV and
-//! CockroachDB.
+//! Places leaders and replicas on nodes when each region has a Raft group of its own, as TiKV's
+//! Placement Driver does.
 //!
-//! A region is a shard that covers a key range. A group's `capacity` is its weight in percent, and
-//! is 0 until the group has started; its `machines` are the nodes of its replicas. A replica's
-//! *colocation* counts the group's other replicas in the same failure domain (geographic area, then
-//! rack); lower is better. A *drained* node is marked to give up its leaders and replicas.
-//! A group *joins* the cluster when it is created and *leaves* when it is removed.
+//! Several goals compete, so [`next_action`] picks one action for the most urgent of them:
 //!
-//! After a split a new group joins and receives one half; after a merge the empty group leaves. An
-//! overloaded node sheds leadership first, then replicas.
+//! 1. Move replicas off nodes that are down or unreachable, and then off drained nodes.
+//! 2. Restore one region per group, which a split or a merge has disturbed.
+//! 3. Spread each group over failure domains.
+//! 4. Even out load, by moving leadership if possible and replicas otherwise.
 //!
-//! Unlike in those systems, a split copies data: the region is split within its group, and one half
-//! then migrates to a new group on lightly loaded nodes. No protocol is thus needed beyond the
-//! ordinary split and migration.
+//! For example, after a split leaves g1 with two regions, one call adds a group g2 on the nodes
+//! with the fewest replicas, and a later call moves one region there. Unlike in TiKV, a split thus
+//! copies data, but it needs no protocol beyond the ordinary split and migration.
+//!
+//! A replica's *colocation* counts the group's other replicas in the same failure domain, and lower
+//! is better. The [crate documentation](crate) defines the other terms.
 
-use super::balance::{BalanceRules, BalanceStep, NoMove, RegionLoad, balance_where};
+use super::balance::{BalanceRules, BalanceStep, LoadMove, NoMove, RegionLoad, balance_where};
 use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
-use crate::configuration::{ConfigChange, Configuration, ReplicaGroup};
+use crate::configuration::{ConfigChange, Configuration, DEFAULT_CAPACITY, ReplicaGroup};
 use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::cause::MoveCause;
 
+/// A request that a group's leader hand over to another of its replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct LeaderTransfer {
+    /// Each group has one region, so the step's `region` field holds the group's ID.
+    pub step: BalanceStep<GroupId, NodeId>,
+    pub cause: MoveCause,
+}
+
+/// The placement driver's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementAction {
     Command(ControllerCommand),
-    /// Each group has one region, so the step's `region` field holds the group's ID.
-    TransferLeader(BalanceStep<GroupId, NodeId>, MoveCause),
+    TransferLeader(LeaderTransfer),
     /// Take no action, for the given reason.
     Hold(HoldReason),
 }
 
+/// The planner's knowledge of nodes and groups, from their recent reports.
 #[derive(Clone, Copy)]
 pub struct NodeHealth<'h> {
     /// A group's leader, if it reported recently and has adopted the latest shard assignment.
@@ -40,6 +50,7 @@ pub struct NodeHealth<'h> {
     pub is_settled: &'h dyn Fn(GroupId) -> bool,
     /// Responsive nodes that are not drained.
     pub eligible_nodes: &'h [NodeId],
+    /// Whether the node has been silent for so long that its replicas must be replaced.
     pub is_down: &'h dyn Fn(NodeId) -> bool,
     /// The node, if any, to which a group cannot move a replica because it gets no answer.
     pub unreachable_node: &'h dyn Fn(GroupId) -> Option<NodeId>,
@@ -47,7 +58,7 @@ pub struct NodeHealth<'h> {
     pub failed_transferee: Option<NodeId>,
 }
 
-/// Returns `None` while waiting for reports or joining groups.
+/// The most urgent action; `None` while waiting for reports or joining groups.
 #[must_use]
 pub fn next_action(
     controller: &Controller,
@@ -63,17 +74,19 @@ pub fn next_action(
     {
         return Some(PlacementAction::Command(command));
     }
+    // A drain that is blocked is reported only later, so that it holds up no other action.
     let drain_actions = || config.groups.iter().filter_map(|group| drain(config, group, health));
     if let Some(action) = drain_actions().find(|action| !matches!(action, PlacementAction::Hold(_)))
     {
         return Some(action);
     }
-    let all_reported =
-        shards.len() == config.shards().count() && shards.iter().all(|it| it.report.load.is_some());
+    // The remaining goals are not urgent, and need a complete picture.
+    let all_reported = shards.len() == config.shards().count()
+        && shards.iter().all(|shard| shard.report.load.is_some());
     if !all_reported || config.groups.iter().any(|group| group.capacity == 0) {
         return None;
     }
-    let shards_of = |group: GroupId| shards.iter().filter(move |it| it.group == group);
+    let shards_of = |group: GroupId| shards.iter().filter(move |shard| shard.group == group);
     // Restore one region per group: a split leaves a group with two, and a merge leaves one empty.
     let surplus_shard = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
     let empty = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
@@ -95,7 +108,7 @@ pub fn next_action(
         return Some(blocked_drain);
     }
     balance_nodes(config, health, &|group| {
-        shards_of(group).filter_map(|it| it.report.load).map(|(mean, _peak)| mean).sum()
+        shards_of(group).filter_map(|shard| shard.report.load).map(|rate| rate.mean).sum()
     })
 }
 
@@ -105,17 +118,14 @@ fn repair(
     group: &ReplicaGroup,
     health: &NodeHealth<'_>,
 ) -> Option<ControllerCommand> {
-    let from = group.machines.iter().copied().find(|it| (health.is_down)(*it))?;
+    let from = group.machines.iter().copied().find(|node| (health.is_down)(*node))?;
     if group.capacity == 0 {
         return Some(ControllerCommand::Leave(GroupSelector::Group(group.id)));
     }
     // A membership change needs a leader.
     (health.leader)(group.id)?;
-    Some(ControllerCommand::MoveReplica(
-        group.id,
-        [from, replacement_node(config, group, from, health)?],
-        MoveCause::NodeDown,
-    ))
+    let to = replacement_node(config, group, from, health)?;
+    Some(ControllerCommand::MoveReplica(group.id, [from, to], MoveCause::NodeDown))
 }
 
 /// Gives up moving a replica to a node that the group cannot reach. The move would otherwise keep
@@ -141,7 +151,8 @@ fn abandon_move(
     Some(ControllerCommand::MoveReplica(group.id, [target, next_target], MoveCause::NodeDown))
 }
 
-/// Prefers domain diversity, then the fewest replicas.
+/// The best node for the group's replica on `from`. Prefers domain diversity, then the fewest
+/// replicas.
 fn replacement_node(
     config: &Configuration,
     group: &ReplicaGroup,
@@ -149,13 +160,18 @@ fn replacement_node(
     health: &NodeHealth<'_>,
 ) -> Option<NodeId> {
     let rank = |to: &NodeId| {
-        let replicas = config.groups.iter().filter(|it| it.machines.contains(to)).count();
+        let replicas = config.groups.iter().filter(|other| other.machines.contains(to)).count();
         (
             config.topology.failure_domains.colocation_after_move(&group.machines, from, *to),
             replicas,
         )
     };
-    health.eligible_nodes.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
+    health
+        .eligible_nodes
+        .iter()
+        .copied()
+        .filter(|node| !group.machines.contains(node))
+        .min_by_key(rank)
 }
 
 /// Moves a replica off a drained node, transferring leadership first to avoid an election timeout.
@@ -165,17 +181,19 @@ fn drain(
     health: &NodeHealth<'_>,
 ) -> Option<PlacementAction> {
     let from =
-        group.machines.iter().copied().find(|it| config.topology.is_marked_for_drain(*it))?;
+        group.machines.iter().copied().find(|node| config.topology.is_marked_for_drain(*node))?;
     if group.capacity == 0 || !(health.is_settled)(group.id) {
         return None;
     }
-    let can_lead =
-        |it: &NodeId| health.eligible_nodes.contains(it) && Some(*it) != health.failed_transferee;
+    let can_lead = |node: &NodeId| {
+        health.eligible_nodes.contains(node) && Some(*node) != health.failed_transferee
+    };
     if (health.leader)(group.id)? == from
         && let Some(to) = group.machines.iter().copied().find(can_lead)
     {
         let step = BalanceStep { region: group.id, from, to, moves_data: false };
-        return Some(PlacementAction::TransferLeader(step, MoveCause::NodeDraining));
+        let cause = MoveCause::NodeDraining;
+        return Some(PlacementAction::TransferLeader(LeaderTransfer { step, cause }));
     }
     Some(match replacement_node(config, group, from, health) {
         Some(to) => PlacementAction::Command(ControllerCommand::MoveReplica(
@@ -194,9 +212,9 @@ fn diversify(
     health: &NodeHealth<'_>,
 ) -> Option<ControllerCommand> {
     group.machines.iter().find_map(|&from| {
-        let (to, colocation) = (replacement_node(config, group, from, health)?, |to| {
-            config.topology.failure_domains.colocation_after_move(&group.machines, from, to)
-        });
+        let to = replacement_node(config, group, from, health)?;
+        let failure_domains = &config.topology.failure_domains;
+        let colocation = |node| failure_domains.colocation_after_move(&group.machines, from, node);
         (colocation(to) < colocation(from)).then_some(ControllerCommand::MoveReplica(
             group.id,
             [from, to],
@@ -214,7 +232,7 @@ fn add_group(
     live: &[NodeId],
 ) -> Option<ControllerCommand> {
     let is_free = |id: &GroupId| {
-        let is_live = |group: &ReplicaGroup| group.machines.iter().all(|it| live.contains(it));
+        let is_live = |group: &ReplicaGroup| group.machines.iter().all(|node| live.contains(node));
         config.group(*id).is_none()
             && !controller.is_operator_managed(*id)
             && controller.group(*id).is_none_or(is_live)
@@ -223,7 +241,7 @@ fn add_group(
     let replicas = config.groups.first()?.machines.len();
     (live.len() >= replicas).then(|| ControllerCommand::Join {
         selector,
-        capacity: 100,
+        capacity: DEFAULT_CAPACITY,
         replicas: replicas as u32,
         // Here `machines` are only candidates; the controller picks `replicas` of them.
         machines: live.into(),
@@ -242,7 +260,7 @@ fn balance_nodes(
         .eligible_nodes
         .iter()
         .copied()
-        .filter(|it| Some(*it) != health.failed_transferee)
+        .filter(|node| Some(*node) != health.failed_transferee)
         .collect();
     let failure_domains = &config.topology.failure_domains;
     // Never trade domain diversity for balance.
@@ -256,7 +274,7 @@ fn balance_nodes(
     for balance_leaders in [true, false] {
         let region = |group: &ReplicaGroup| {
             let (id, leader) = (group.id, (health.leader)(group.id)?);
-            let followers = group.machines.iter().copied().filter(|it| *it != leader).collect();
+            let followers = group.machines.iter().copied().filter(|node| *node != leader).collect();
             // `load` falls on the leader only, and `replica_load` on every replica.
             let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
             Some(RegionLoad { id, load, replica_load, owner: leader, followers })
@@ -264,27 +282,26 @@ fn balance_nodes(
         let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;
         let total_load: u64 = regions
             .iter()
-            .map(|it| it.load + it.replica_load * (it.followers.len() as u64 + 1))
+            .map(|region| region.load + region.replica_load * (region.followers.len() as u64 + 1))
             .sum();
         let mean = total_load / machines.len().max(1) as u64;
         // A move must improve the balance by 25% of the mean load, and by more than random noise:
         // two standard deviations of a Poisson count, each the square root of the mean.
         let min_gain = (mean / 4).max(2 * mean.isqrt());
-        match balance_where(
-            &regions,
-            &machines,
-            &BalanceRules { threshold_percent: IMBALANCE_THRESHOLD_PERCENT, min_gain },
-            &keeps_diversity,
-        ) {
-            Ok((step, stats)) if step.moves_data => {
-                return Some(PlacementAction::Command(ControllerCommand::MoveReplica(
-                    step.region,
-                    [step.from, step.to],
-                    MoveCause::Load(stats),
-                )));
-            }
-            Ok((step, stats)) => {
-                return Some(PlacementAction::TransferLeader(step, MoveCause::Load(stats)));
+        let rules = BalanceRules { threshold_percent: IMBALANCE_THRESHOLD_PERCENT, min_gain };
+        match balance_where(&regions, &machines, &rules, &keeps_diversity) {
+            Ok(LoadMove { step, stats }) => {
+                let cause = MoveCause::Load(stats);
+                return Some(if step.moves_data {
+                    let nodes = [step.from, step.to];
+                    PlacementAction::Command(ControllerCommand::MoveReplica(
+                        step.region,
+                        nodes,
+                        cause,
+                    ))
+                } else {
+                    PlacementAction::TransferLeader(LeaderTransfer { step, cause })
+                });
             }
             Err(reason) => is_balanced &= matches!(reason, NoMove::Balanced(_)),
         }

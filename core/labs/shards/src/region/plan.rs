@@ -1,9 +1,15 @@
-//! Turns load reports into one kind of change at a time: splits, else merges, else balancing. Also
-//! records why no action is taken.
+//! Decides from the groups' load reports which regions to split, merge or move.
 //!
-//! A *region* is a shard that covers a key range, and a *group* is the Raft group that owns it.
+//! Every change outdates the measurements, so a plan holds only one kind of change: splits if any
+//! are due, or else a merge, or else balancing. Splits come first because moving a hot region whole
+//! would only move the hot spot. A plan also records why no action is taken, for the page.
+//!
+//! For example, if g1 has one region with 300 requests per second and g2 is idle, the first plan
+//! splits that region. Once both halves have been measured and need no further split, a later plan
+//! moves one of them to g2. The [crate documentation](crate) defines regions, groups and load.
 
-use super::balance::{self, BalanceRules, NoMove, balance};
+use super::balance::{self, BalanceRules, LoadMove, NoMove, SizeMove, balance};
+use super::load_tracker::RequestRate;
 use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
 use super::split::{NoSplitReason, SplitDecision};
 use crate::configuration::{Configuration, ShardId};
@@ -18,6 +24,7 @@ use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::cause::SplitCause;
 
+/// The quantity that the planner evens out between groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum BalanceMode {
@@ -33,6 +40,7 @@ pub enum BalanceMode {
     GroupPerShard = 4,
 }
 
+/// Each mode with its scenario keyword.
 pub const BALANCE_MODES: &[(BalanceMode, &str)] = &[
     (BalanceMode::Off, "off"),
     (BalanceMode::Count, "count"),
@@ -41,6 +49,7 @@ pub const BALANCE_MODES: &[(BalanceMode, &str)] = &[
     (BalanceMode::GroupPerShard, "group-per-shard"),
 ];
 
+/// The settings of the planner, from the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlannerPolicy {
     pub limits: RegionLimits,
@@ -57,18 +66,20 @@ const STABLE_AFTER: Duration = Duration::seconds(5);
 /// Tolerated size difference between groups, in maximum-size regions.
 const SIZE_GAP_REGIONS: u64 = 3;
 
+/// A leader's measurements of one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardReport {
     pub shard: ShardId,
     pub bytes: u64,
-    /// Recent mean and peak operations per second; `None` until measured.
-    pub load: Option<(u64, u64)>,
+    /// `None` until the shard has been measured for a second.
+    pub load: Option<RequestRate>,
     /// The key at which a split would divide the load, or why there is none.
     pub load_split: SplitDecision<Rc<str>>,
     /// Set if the region is large enough to be split.
     pub size_split_key: Option<Rc<str>>,
 }
 
+/// A leader's answer to the controller's poll.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupReport {
     pub group: GroupId,
@@ -92,6 +103,7 @@ impl Hash for GroupReport {
     }
 }
 
+/// A shard's latest report, together with what only the controller knows about it.
 #[derive(Clone, Debug)]
 pub struct ShardSummary {
     pub group: GroupId,
@@ -117,8 +129,16 @@ pub enum HoldReason {
     DrainBlocked(GroupId),
 }
 
-tagged!(HoldReason { 0 Unsplittable(a, b), 1 MergeBlocked(payload), 2 Balanced, 3 NoImprovement, 4 NodeBalance { is_balanced }, 5 DrainBlocked(payload) });
+tagged!(HoldReason {
+    0 Unsplittable(a, b),
+    1 MergeBlocked(payload),
+    2 Balanced,
+    3 NoImprovement,
+    4 NodeBalance { is_balanced },
+    5 DrainBlocked(payload),
+});
 
+/// The commands that the planner proposes, and its reasons for proposing no others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RebalancePlan {
     pub commands: Vec<ControllerCommand>,
@@ -126,7 +146,7 @@ pub struct RebalancePlan {
     pub hold_reasons: Vec<HoldReason>,
 }
 
-/// `shards` is in key order. If any are missing, only splits are planned.
+/// Plans the next change. `shards` is in key order. If any are missing, only splits are planned.
 #[must_use]
 pub fn plan(
     config: &Configuration,
@@ -148,15 +168,16 @@ pub fn plan(
     {
         plan_balance(config, shards, policy, &mut plan);
     }
-    if !all_reported || shards.iter().any(|it| it.report.load.is_none()) {
+    if !all_reported || shards.iter().any(|shard| shard.report.load.is_none()) {
         plan.hold_reasons.clear();
     }
     plan
 }
 
+/// Splits each region that is too large, or that is hot and has a key which divides its load.
 fn plan_splits(shards: &[ShardSummary], limits: &RegionLimits, plan: &mut RebalancePlan) {
     for shard in shards {
-        let load = shard.report.load.map_or(0, |(mean, _)| mean);
+        let load = shard.report.load.map_or(0, |rate| rate.mean);
         match (&shard.report.size_split_key, &shard.report.load_split) {
             (Some(key), _) => {
                 plan.commands.push(ControllerCommand::Split {
@@ -192,7 +213,7 @@ fn plan_merge(
     // `check_merge` rejects a pair whose combined load exceeds half of `split_load`. In a busy
     // cluster, cap `split_load` at half a group's mean load. A merged region then carries at most
     // a quarter of that mean, so moving whole regions can still even out the groups.
-    let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
+    let total_load: u64 = shards.iter().map(|shard| shard.stats.load).sum();
     let half_mean_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
     let capped_split_load = if total_load < limits.split_load {
         limits.split_load
@@ -215,24 +236,26 @@ fn plan_merge(
             Ok(()) if left_summary.group == right_summary.group => {
                 // A merge names the boundary to remove: the right region's start key.
                 let bounds = config.regions.as_ref().and_then(|table| table.bounds(right));
-                plan.commands.extend(bounds.map(|(key, _)| ControllerCommand::Merge(key.clone())));
+                plan.commands
+                    .extend(bounds.map(|range| ControllerCommand::Merge(range.start.clone())));
                 return;
             }
             Ok(()) => {
-                colocation.get_or_insert(
-                    match left_summary.stats.bytes < right_summary.stats.bytes {
-                        true => ControllerCommand::Colocate(left, right_summary.group),
-                        false => ControllerCommand::Colocate(right, left_summary.group),
-                    },
-                );
+                let command = if left_summary.stats.bytes < right_summary.stats.bytes {
+                    ControllerCommand::Colocate(left, right_summary.group)
+                } else {
+                    ControllerCommand::Colocate(right, left_summary.group)
+                };
+                colocation.get_or_insert(command);
             }
         }
     }
-    if shards.iter().all(|it| it.report.load.is_some()) {
+    if shards.iter().all(|shard| shard.report.load.is_some()) {
         plan.commands.extend(colocation);
     }
 }
 
+/// Moves regions between groups to even out the quantity that the policy names.
 fn plan_balance(
     config: &Configuration,
     shards: &[ShardSummary],
@@ -241,14 +264,14 @@ fn plan_balance(
 ) {
     // An unmeasured group would look idle, and a region just colocated for a merge would be sent
     // back.
-    if shards.iter().any(|it| it.report.load.is_none()) {
+    if shards.iter().any(|shard| shard.report.load.is_none()) {
         return;
     }
     let regions: Vec<_> = shards
         .iter()
         .map(|shard| {
             let load = match policy.balance {
-                BalanceMode::Load => shard.report.load.map_or(0, |(mean, _)| mean),
+                BalanceMode::Load => shard.report.load.map_or(0, |rate| rate.mean),
                 BalanceMode::Size => shard.report.bytes,
                 BalanceMode::Count | BalanceMode::Off | BalanceMode::GroupPerShard => 1,
             };
@@ -261,22 +284,26 @@ fn plan_balance(
     let ready = config.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
     if policy.balance == BalanceMode::Size {
-        let steps = balance::size_balancing_round(
-            &regions,
-            &groups,
-            SIZE_GAP_REGIONS * policy.limits.split_bytes,
-        );
-        plan.hold_reasons.extend(steps.is_empty().then_some(HoldReason::Balanced));
-        return plan.commands.extend(steps.iter().map(|(step, sizes)| {
-            ControllerCommand::BalanceSize { shard: step.region, to: step.to, group_bytes: *sizes }
-        }));
+        let gap = SIZE_GAP_REGIONS * policy.limits.split_bytes;
+        let moves = balance::size_balancing_round(&regions, &groups, gap);
+        if moves.is_empty() {
+            plan.hold_reasons.push(HoldReason::Balanced);
+        }
+        for SizeMove { step, source_bytes, target_bytes } in moves {
+            plan.commands.push(ControllerCommand::BalanceSize {
+                shard: step.region,
+                to: step.to,
+                group_bytes: [source_bytes, target_bytes],
+            });
+        }
+        return;
     }
-    let total_load: u64 = regions.iter().map(|it| it.load).sum();
+    let total_load: u64 = regions.iter().map(|region| region.load).sum();
     // A move must improve the balance by a tenth of the mean load. The longer a cluster stays
     // unchanged, the likelier some measurement is a random outlier, so then the improvement must
     // also reach three standard deviations of a Poisson count.
     let mean = total_load / groups.len().max(1) as u64;
-    let is_stable = shards.iter().all(|it| it.stats.since_change > STABLE_AFTER);
+    let is_stable = shards.iter().all(|shard| shard.stats.since_change > STABLE_AFTER);
     let noise = if is_stable { 3 * mean.isqrt() } else { 0 };
     let min_gain = if policy.balance == BalanceMode::Load { (mean / 10).max(noise) } else { 0 };
     match balance(
@@ -284,7 +311,7 @@ fn plan_balance(
         &groups,
         &BalanceRules { threshold_percent: IMBALANCE_THRESHOLD_PERCENT, min_gain },
     ) {
-        Ok((step, stats)) => {
+        Ok(LoadMove { step, stats }) => {
             plan.commands.push(ControllerCommand::BalanceLoad(step.region, step.to, stats));
         }
         Err(NoMove::Balanced(_)) => plan.hold_reasons.push(HoldReason::Balanced),
@@ -318,7 +345,7 @@ mod tests {
         }
     }
 
-    fn cold_shard(group: u32, shard: u16, load: Option<(u64, u64)>) -> ShardSummary {
+    fn cold_shard(group: u32, shard: u16, load: Option<RequestRate>) -> ShardSummary {
         let (shard, load_split, size_split_key) =
             (ShardId(shard), SplitDecision::InsufficientData, None);
         let report = ShardReport { shard, bytes: 10, load, load_split, size_split_key };
@@ -332,7 +359,7 @@ mod tests {
         merge_bytes: 100,
         cooldown: Duration::seconds(3),
     };
-    const MEASURED_IDLE: Option<(u64, u64)> = Some((0, 0));
+    const MEASURED_IDLE: Option<RequestRate> = Some(RequestRate { mean: 0, peak: 0 });
 
     #[test]
     fn colocated_cold_regions_stay_in_place_and_merge_once_measured() {
@@ -353,7 +380,7 @@ mod tests {
     fn merge_prefers_neighbour_in_same_group_over_moving_region() {
         let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Off };
         let config = config_with_owners(&[1, 2, 2]);
-        let commands = |loads: [Option<(u64, u64)>; 3]| {
+        let commands = |loads: [Option<RequestRate>; 3]| {
             let shards = [
                 cold_shard(1, 0, loads[0]),
                 cold_shard(2, 1, loads[1]),

@@ -1,8 +1,13 @@
-//! Load-based split key selection, after CockroachDB.
+//! Chooses the key at which to split a region: by load, as CockroachDB does, or by size.
 //!
-//! A reservoir sample of request keys supplies the candidates. Each counts later requests on either
-//! side of it, and the most balanced one wins. If none qualifies, the finder reports whether a hot
-//! key or sequential access is the cause.
+//! A hot region should be split so that each half gets about half of the requests, but counting
+//! requests for every key would cost too much. A reservoir sample of the requested keys therefore
+//! supplies a few candidates. Each counts the later requests on either side of it, and the most
+//! balanced one wins.
+//!
+//! For example, if `a`, `b`, `c` and `d` are requested equally often, the candidate `c` sees half
+//! of the requests on its left, and is chosen. If nearly all requests are for `c`, no candidate
+//! divides them, and the finder reports a hot key instead.
 
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -11,6 +16,7 @@ use shardlab_base::Rng;
 const SAMPLE_SIZE: usize = 20;
 /// Requests that a candidate must have counted before it can be chosen.
 const MIN_OBSERVATIONS: u64 = 100;
+/// A candidate qualifies if its two sides differ by less than this share of its requests.
 const MAX_IMBALANCE_PERCENT: u64 = 25;
 /// A key is hot if it makes up at least this share of the sample.
 const HOT_KEY_PERCENT: u64 = 25;
@@ -38,6 +44,8 @@ impl<K> Candidate<K> {
     }
 }
 
+/// The patterns of access that explain why no key divides a region's load. Both, or neither, may
+/// apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NoSplitReason {
     pub hot_key: bool,
@@ -58,6 +66,7 @@ impl NoSplitReason {
     }
 }
 
+/// The result of looking for a key that divides a region's load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SplitDecision<K> {
     InsufficientData,
@@ -66,6 +75,7 @@ pub enum SplitDecision<K> {
     NoSplit(NoSplitReason),
 }
 
+/// A sample of the keys requested from one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SplitFinder<K> {
     candidates: Vec<Candidate<K>>,
@@ -86,6 +96,7 @@ impl<K: Ord + Clone> SplitFinder<K> {
         if self.candidates.len() < SAMPLE_SIZE {
             return self.candidates.push(new());
         }
+        // The n-th request replaces a random candidate with probability `SAMPLE_SIZE / n`.
         if let Some(old) = self.candidates.get_mut(rng.below(self.request_count) as usize) {
             *old = new();
             return;
@@ -101,12 +112,13 @@ impl<K: Ord + Clone> SplitFinder<K> {
 
     #[must_use]
     pub fn decision(&self) -> SplitDecision<K> {
-        let eligible = || self.candidates.iter().filter(|it| it.count() >= MIN_OBSERVATIONS);
+        let eligible =
+            || self.candidates.iter().filter(|candidate| candidate.count() >= MIN_OBSERVATIONS);
         if eligible().next().is_none() {
             return SplitDecision::InsufficientData;
         }
-        let balanced = eligible().filter(|it| it.imbalance() < MAX_IMBALANCE_PERCENT);
-        match balanced.min_by_key(|it| it.imbalance()) {
+        let balanced = eligible().filter(|candidate| candidate.imbalance() < MAX_IMBALANCE_PERCENT);
+        match balanced.min_by_key(|candidate| candidate.imbalance()) {
             Some(best) => SplitDecision::SplitAt(best.key.clone()),
             None => SplitDecision::NoSplit(NoSplitReason {
                 hot_key: self.has_hot_key(),
@@ -116,15 +128,16 @@ impl<K: Ord + Clone> SplitFinder<K> {
     }
 
     fn has_hot_key(&self) -> bool {
-        let occurrences =
-            |it: &Candidate<K>| self.candidates.iter().filter(|other| other.key == it.key).count();
+        let occurrences = |candidate: &Candidate<K>| {
+            self.candidates.iter().filter(|other| other.key == candidate.key).count()
+        };
         let max_count = self.candidates.iter().map(occurrences).max().unwrap_or(0) as u64;
         max_count * 100 >= HOT_KEY_PERCENT * self.candidates.len() as u64
     }
 
     fn is_sequential(&self) -> bool {
-        let left: u64 = self.candidates.iter().map(|it| it.left).sum();
-        let right: u64 = self.candidates.iter().map(|it| it.right).sum();
+        let left: u64 = self.candidates.iter().map(|candidate| candidate.left).sum();
+        let right: u64 = self.candidates.iter().map(|candidate| candidate.right).sum();
         left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
     }
 }
@@ -136,14 +149,14 @@ pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> 
     if total_bytes <= limit {
         return None;
     }
-    let mut prefix_bytes = 0;
-    let mut past_half = sizes.iter().skip(1).zip(sizes).filter(|(_, (_, previous_key_bytes))| {
-        prefix_bytes += previous_key_bytes;
-        prefix_bytes * 2 >= total_bytes
-    });
-    past_half.next().map(|((key, _), _)| key.clone()).or_else(|| {
-        // The last key alone holds more than half of the bytes.
-        let (last_key, _) = sizes.get(1..)?.last()?;
-        Some(last_key.clone())
-    })
+    let mut bytes_before = 0;
+    let mut split_key = None;
+    for ((_, previous_key_bytes), (key, _)) in sizes.iter().zip(sizes.iter().skip(1)) {
+        bytes_before += previous_key_bytes;
+        split_key = Some(key);
+        if bytes_before * 2 >= total_bytes {
+            break;
+        }
+    }
+    split_key.cloned()
 }

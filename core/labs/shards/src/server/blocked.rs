@@ -1,30 +1,35 @@
-//! Requests that wait at a migration's target for their shard or key. If the target serves a shard
-//! before all its keys have arrived, it fetches a missing key from the source on demand.
+//! Holds the requests that reach a migration's target before their data does.
+//!
+//! Under the `on-demand` strategy, the target serves a shard before its keys have arrived. It
+//! cannot answer that a key is absent, because the source may have it. It therefore holds the
+//! request and fetches that one key ahead of the background copy. For example, a read of `x` sends
+//! `Fetch` to the source, which replies with a chunk that holds only `x`. When that chunk is
+//! applied, the read is handled again.
+//!
+//! With forwarding, a request may also wait here for its whole shard. The [crate
+//! documentation](crate) defines the terms.
 
-use super::{KvHandler, Server};
+use super::{KvHandler, RoutedRequest, Server};
 use crate::app::KvService;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
-use crate::configuration::ShardId;
-use crate::data::ClientRequest;
+use crate::configuration::MigrationId;
 use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent, ShardingMessage};
-use crate::store::OutgoingShard;
 use crate::strategy::CopyStep;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::server::RETRY_INTERVAL;
+use shardlab_storage::Key;
 
 /// Blocked requests are dropped after this long, by when the client should have retried.
 const MAX_BLOCK_TIME: Duration = Duration::seconds(1);
 
+/// A request that waits for its key or its shard.
 #[derive(Clone, Debug)]
 pub(super) struct BlockedRequest {
-    group: GroupId,
-    shard: ShardId,
-    client: NodeId,
-    request: Rc<ClientRequest>,
+    routed: RoutedRequest,
     since: Time,
     last_fetch_sent_at: Time,
     /// If set, the request waits until the group has adopted this epoch and the shard has been
@@ -32,61 +37,47 @@ pub(super) struct BlockedRequest {
     awaited_epoch: Option<u32>,
 }
 
+impl BlockedRequest {
+    fn new(routed: RoutedRequest, awaited_epoch: Option<u32>, now: Time) -> Self {
+        Self { routed, since: now, last_fetch_sent_at: now, awaited_epoch }
+    }
+}
+
 impl KvHandler {
+    /// Holds a request and fetches its key, unless an earlier attempt is already waiting.
     pub(super) fn block_on_key(
         server: &mut Server,
-        client: NodeId,
-        (group, shard): (GroupId, ShardId),
-        request: &Rc<ClientRequest>,
+        routed: RoutedRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let is_known = |it: &BlockedRequest| (it.client, it.request.op) == (client, request.op);
-        if server.handler.blocked.iter().any(is_known) {
+        if server.handler.blocked.iter().any(|blocked| blocked.routed.is_same_operation(&routed)) {
             return;
         }
-        let key = request.operation.key.clone();
-        ctx.trace(ShardEvent::AwaitingKey { group, shard, key });
-        let (since, last_fetch_sent_at) = (ctx.now, ctx.now);
-        let blocked = BlockedRequest {
-            group,
-            shard,
-            client,
-            request: request.clone(),
-            since,
-            last_fetch_sent_at,
-            awaited_epoch: None,
-        };
+        let key = routed.request.operation.key.clone();
+        ctx.trace(ShardEvent::AwaitingKey { group: routed.group, shard: routed.shard, key });
+        let blocked = BlockedRequest::new(routed, /* awaited_epoch */ None, ctx.now);
         Self::fetch_key(server, &blocked, ctx);
         server.handler.blocked.push(blocked);
     }
 
+    /// Holds a request until its group has adopted `epoch` and no longer awaits the shard.
     pub(super) fn block_on_shard(
         server: &mut Server,
-        client: NodeId,
-        (group, shard): (GroupId, ShardId),
-        request: &Rc<ClientRequest>,
+        routed: RoutedRequest,
         epoch: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
         server.discover_epoch(epoch, ctx);
-        server.handler.blocked.retain(|it| (it.client, it.request.op) != (client, request.op));
-        let (since, last_fetch_sent_at, awaited_epoch) = (ctx.now, ctx.now, Some(epoch));
-        server.handler.blocked.push(BlockedRequest {
-            group,
-            shard,
-            client,
-            request: request.clone(),
-            since,
-            last_fetch_sent_at,
-            awaited_epoch,
-        });
+        server.handler.blocked.retain(|blocked| !blocked.routed.is_same_operation(&routed));
+        server.handler.blocked.push(BlockedRequest::new(routed, Some(epoch), ctx.now));
     }
 
     fn fetch_key(server: &mut Server, blocked: &BlockedRequest, ctx: &mut ProcessContext<'_>) {
-        let Some(replica) = server.local_leader(blocked.group) else { return };
+        let Some(replica) = server.local_leader(blocked.routed.group) else { return };
         let store = &replica.state().store;
-        let key = blocked.request.operation.key.clone();
-        let Some(source_group) = KvService::pending_fetch_source(store, blocked.shard, &key) else {
+        let key = blocked.routed.request.operation.key.clone();
+        let Some(source_group) = KvService::pending_fetch_source(store, blocked.routed.shard, &key)
+        else {
             return;
         };
         let epoch = store.epoch();
@@ -103,12 +94,13 @@ impl KvHandler {
             Self::deliver(
                 server,
                 to,
-                Message::Fetch { group: source_group, shard: blocked.shard, epoch, key },
+                Message::Fetch { group: source_group, shard: blocked.routed.shard, epoch, key },
                 ctx,
             );
         }
     }
 
+    /// Retries the group's requests whose data has arrived.
     pub(super) fn unblock_requests(server: &mut Server, group: GroupId) {
         if server.handler.blocked.is_empty() {
             return;
@@ -116,23 +108,30 @@ impl KvHandler {
         let Some(replica) = server.replica(group) else { return };
         let state = replica.state().clone();
         let store = &state.store;
-        let is_still_blocked = |it: &BlockedRequest| match it.awaited_epoch {
-            _ if it.group != group => true,
-            Some(epoch) => store.epoch() < epoch || store.awaits(it.shard),
-            None => KvService::pending_fetch_source(store, it.shard, &it.request.operation.key)
-                .is_some(),
+        let is_still_blocked = |blocked: &BlockedRequest| {
+            let routed = &blocked.routed;
+            if routed.group != group {
+                return true;
+            }
+            let key = &routed.request.operation.key;
+            match blocked.awaited_epoch {
+                Some(epoch) => store.epoch() < epoch || store.awaits(routed.shard),
+                None => KvService::pending_fetch_source(store, routed.shard, key).is_some(),
+            }
         };
         let (blocked, unblocked): (Vec<BlockedRequest>, Vec<BlockedRequest>) =
             core::mem::take(&mut server.handler.blocked).into_iter().partition(is_still_blocked);
         server.handler.blocked = blocked;
-        for it in unblocked {
-            server.defer(it.group, (it.client, it.request));
+        for request in unblocked {
+            request.routed.retry(server);
         }
     }
 
+    /// Drops the requests that have waited too long, and repeats the unanswered fetches of the
+    /// others.
     pub(super) fn retry_fetches(server: &mut Server, ctx: &mut ProcessContext<'_>) {
         let now = ctx.now;
-        server.handler.blocked.retain(|it| now.since(it.since) < MAX_BLOCK_TIME);
+        server.handler.blocked.retain(|blocked| now.since(blocked.since) < MAX_BLOCK_TIME);
         for index in 0..server.handler.blocked.len() {
             if now.since(server.handler.blocked[index].last_fetch_sent_at) >= RETRY_INTERVAL {
                 server.handler.blocked[index].last_fetch_sent_at = now;
@@ -147,21 +146,18 @@ impl KvHandler {
         server: &mut Server,
         to: NodeId,
         group: GroupId,
-        (shard, epoch): (ShardId, u32),
-        key: &shardlab_storage::Key,
+        migration: MigrationId,
+        key: &Key,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(replica) = server.local_leader(group) else {
             let leader = server.remote_leader(group, ctx.id);
             return server.send_or_loopback(to, ShardingMessage::Redirect { group, leader }, ctx);
         };
-        let is_requested_migration =
-            |it: &&Rc<OutgoingShard>| (it.shard, it.epoch) == (shard, epoch);
-        let Some(outgoing) =
-            replica.state().store.outgoing_shards().find(is_requested_migration).cloned()
-        else {
-            return;
-        };
+        let store = &replica.state().store;
+        let requested = store.outgoing_shards().find(|outgoing| outgoing.migration() == migration);
+        let Some(outgoing) = requested.cloned() else { return };
+        // An empty batch tells the target that the key does not exist.
         let items: Vec<_> =
             outgoing.data.old_versions(key).chain(outgoing.data.item(key)).cloned().collect();
         let cursor = CopyCursor::default();

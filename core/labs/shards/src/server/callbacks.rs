@@ -1,10 +1,16 @@
-//! Connects the key-value protocol and its migration strategies to the shared server.
+//! Implements the callbacks through which the shared server runs this lab's client protocol and
+//! migration strategies.
+//!
+//! The shared server moves chunks and knows nothing of strategies. It asks here when to cut over
+//! and what to send next, and most answers come from the configured `MigrationProtocol`. The
+//! `Handler` trait documents each callback. The [crate documentation](crate) defines the terms.
 
+use super::dual_write::IncomingDualWrite;
 use super::{KvHandler, PendingRequest, Server};
 use crate::app::{ApplyResult, KvService, ShardCommand};
 use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, MigrationChunk, limit_client_state_bytes};
-use crate::configuration::ShardId;
+use crate::configuration::{MigrationId, ShardId};
 use crate::data::ShardData;
 use crate::machine::{Process, ProcessContext};
 use crate::message::{ShardEvent, ShardingEvent};
@@ -42,7 +48,7 @@ impl Handler for KvHandler {
     fn on_proposal_failed(
         server: &mut Server,
         group: GroupId,
-        (client, request): PendingRequest,
+        PendingRequest { client, request }: PendingRequest,
         _: ProposalError,
         ctx: &mut ProcessContext<'_>,
     ) {
@@ -52,7 +58,7 @@ impl Handler for KvHandler {
     fn on_deferred(
         server: &mut Server,
         group: GroupId,
-        (client, request): PendingRequest,
+        PendingRequest { client, request }: PendingRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
         Self::handle_request(server, client, group, &request, ctx);
@@ -65,7 +71,7 @@ impl Handler for KvHandler {
 
     fn cutover(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> Cutover {
         let strategy = self.config.strategy.protocol();
-        if target_ready && self.drops_tail(cursor)
+        if (target_ready && self.drops_tail(cursor))
             || strategy.can_cut_over(data, cursor, target_ready)
         {
             Cutover::Ready
@@ -83,8 +89,8 @@ impl Handler for KvHandler {
         source_stopped: bool,
         max_bytes: u64,
     ) -> Option<MigrationChunk> {
-        let (migration, strategy) =
-            ((outgoing.shard, outgoing.epoch), self.config.strategy.protocol());
+        let migration = outgoing.migration();
+        let strategy = self.config.strategy.protocol();
         let source = CopySource {
             data: &outgoing.data,
             stream: self.streams.get(&migration),
@@ -115,12 +121,13 @@ impl Handler for KvHandler {
         self.writes_paused_since.entry((group, shard)).or_insert(now);
     }
 
-    fn on_chunk_acked(&mut self, migration: (ShardId, u32), cursor: &CopyCursor) {
+    fn on_chunk_acked(&mut self, migration: MigrationId, cursor: &CopyCursor) {
         if let Some(stream) = self.streams.get_mut(&migration) {
             stream.truncate_before(cursor.from_version);
         }
     }
 
+    /// Proposes dual writes and fetched keys at once, since they need not continue the copy.
     fn intercept_chunk(
         server: &mut Server,
         from: NodeId,
@@ -133,7 +140,10 @@ impl Handler for KvHandler {
         };
         if chunk.batch.is_dual_write && server.store(chunk.to).is_some_and(is_unfinished) {
             server.discover_epoch(chunk.epoch, ctx);
-            server.handler.incoming_dual_writes.push((from, chunk.clone()));
+            server
+                .handler
+                .incoming_dual_writes
+                .push(IncomingDualWrite { sender: from, chunk: chunk.clone() });
         } else if chunk.batch.requested_key.is_none() {
             return false;
         }
@@ -143,7 +153,7 @@ impl Handler for KvHandler {
 
     fn retry_migrations(server: &mut Server, ctx: &mut ProcessContext<'_>) {
         let mut dual_writes = core::mem::take(&mut server.handler.incoming_dual_writes);
-        dual_writes.retain(|(_, chunk)| server.local_leader(chunk.to).is_some());
+        dual_writes.retain(|write| server.local_leader(write.chunk.to).is_some());
         server.handler.incoming_dual_writes = dual_writes;
         Self::retry_fetches(server, ctx);
         Self::retry_dual_writes(server, ctx);
@@ -157,11 +167,11 @@ impl Handler for KvHandler {
     fn on_transfer_suspended(
         server: &mut Server,
         group: GroupId,
-        (shard, epoch): (ShardId, u32),
+        migration: MigrationId,
         ctx: &mut ProcessContext<'_>,
     ) {
-        server.handler.streams.remove(&(shard, epoch));
-        Self::release_held_writes(server, group, epoch, ctx);
+        server.handler.streams.remove(&migration);
+        Self::release_held_writes(server, group, migration.epoch, ctx);
     }
 }
 
@@ -186,7 +196,7 @@ impl KvHandler {
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
             // This group was the source and has deleted its copy, so it has nothing more to send.
             ApplyResult::Released { outgoing, .. } => {
-                server.handler.streams.remove(&(outgoing.shard, outgoing.epoch));
+                server.handler.streams.remove(&outgoing.migration());
                 return;
             }
             ApplyResult::Adopted(transition) => {

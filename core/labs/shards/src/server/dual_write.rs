@@ -1,24 +1,25 @@
-//! Dual writes and the pre-cutover write pause.
+//! Passes on the writes that clients make while their shard is being copied.
 //!
-//! Both belong to shard migration strategies and run on the leader of the source group. A migration
-//! is identified by a `(ShardId, u32)`: the shard and the configuration epoch that reassigns it.
-//! A *background copy* sends the shard's existing keys to the target group in *chunks*, while new
-//! writes are mirrored as described below. `op` is the sequence number of a client's request.
+//! Catching up by repeated scans never ends if clients write fast enough. Two strategies therefore
+//! *mirror* each new write, which the source's leader does as it applies it.
 //!
-//! With `dual-write`, a write is acknowledged only after the target commits it too, so writes stall
-//! while the target is down. Once the source stops serving, unacknowledged writes travel with the
-//! final chunk and their clients are answered.
+//! With `dual-write`, the leader sends the write to the target as a chunk of its own, and holds the
+//! response until the target has committed it too. For example, x = 2 commits in g1, then in g2,
+//! and only then does the client hear of it. Writes thus stall while the target is down. Once the
+//! source stops serving, unacknowledged writes travel with the final chunk, and their clients are
+//! answered.
 //!
-//! With the `atomic-slot` strategy, modelled on Redis 8, writes are streamed to the target
-//! asynchronously. Before the *cutover*, when the source stops serving the shard, writes pause so
-//! that the stream can drain; reads continue.
+//! With `atomic-slot`, modelled on Redis 8, the leader responds at once and appends the write to a
+//! stream. Shortly before the cutover, it pauses writes so that the stream can drain, while reads
+//! continue.
+//!
+//! The [crate documentation](crate) defines the terms.
 
-use super::{KvHandler, Server};
+use super::{KvHandler, PendingRequest, RoutedRequest, Server};
 use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
-use crate::configuration::ShardId;
-use crate::data::{ClientRequest, ShardData};
+use crate::configuration::{MigrationId, ShardId};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent, ShardingMessage};
 use alloc::boxed::Box;
@@ -28,29 +29,28 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_sharding::server::RETRY_INTERVAL;
-use shardlab_storage::Item;
 
 /// After this long, writes resume and the cutover is postponed.
 const MAX_WRITE_PAUSE: Duration = Duration::millis(200);
 /// Minimum time between the starts of two pauses.
 const PAUSE_INTERVAL: Duration = Duration::millis(600);
 
+/// A write that the source has sent to the target, which has not acknowledged it yet.
 #[derive(Clone, Debug)]
 pub(super) struct PendingDualWrite {
     chunk: Rc<MigrationChunk>,
-    /// The waiting client and the sequence number of its request.
-    client: Option<(NodeId, u32)>,
+    /// `None` if no client awaits the write at this node, as when an earlier leader proposed it.
+    waiter: Option<PendingRequest>,
     /// The client's response, which is held back until the target has the write.
-    response: Message,
+    outcome: Outcome,
     sent_at: Time,
 }
 
+/// A write that the target has proposed, and acknowledges to `sender` once it is applied.
 #[derive(Clone, Debug)]
-pub(super) struct PausedWrite {
-    client: NodeId,
-    group: GroupId,
-    shard: ShardId,
-    request: Rc<ClientRequest>,
+pub(super) struct IncomingDualWrite {
+    pub(super) sender: NodeId,
+    pub(super) chunk: Rc<MigrationChunk>,
 }
 
 impl PendingDualWrite {
@@ -61,11 +61,10 @@ impl PendingDualWrite {
 
 impl KvHandler {
     /// Streams or dual-writes a write to a migrating shard. Returns true if the response must wait.
-    /// `client` is the waiting client and the sequence number of its request.
     pub(super) fn mirror_write(
         server: &mut Server,
         group: GroupId,
-        client: Option<(NodeId, u32)>,
+        waiter: Option<&PendingRequest>,
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
@@ -85,79 +84,67 @@ impl KvHandler {
             return false;
         };
         // The source still serves this shard, so its migration belongs to the next epoch.
-        let (epoch, data) = (store.epoch() + 1, store.shard(shard).map(|it| it.data.clone()));
-        let (Some(data), true) = (data, server.transfer_cursor((shard, epoch)).is_some()) else {
-            return false;
-        };
+        let migration = MigrationId { shard, epoch: store.epoch() + 1 };
+        let is_being_copied = server.transfer_cursor(migration).is_some();
+        let Some(local) = store.shard(shard).filter(|_| is_being_copied) else { return false };
         if strategy.uses_stream() && !is_duplicate {
-            server.handler.streams.entry((shard, epoch)).or_default().push(item);
+            server.handler.streams.entry(migration).or_default().push(item);
             return false;
         }
-        let op = client.map_or(0, |(_, op)| op);
-        let response = Message::Response { op, outcome: Outcome::Written(item.clone()) };
-        let migration = (group, shard, epoch);
-        strategy.uses_dual_writes()
-            && Self::send_dual_write(server, migration, client, response, (item, &data), ctx)
-    }
-
-    /// Sends `item` to the target group and returns true if the response must wait for its
-    /// acknowledgement. A retried request sends the item again and also waits.
-    fn send_dual_write(
-        server: &mut Server,
-        (from, shard, epoch): (GroupId, ShardId, u32),
-        client: Option<(NodeId, u32)>,
-        response: Message,
-        (item, data): (&Rc<Item>, &ShardData),
-        ctx: &mut ProcessContext<'_>,
-    ) -> bool {
-        // Epochs start at 1, so the configuration of `epoch` is at index `epoch - 1`.
-        let next_config = server.configurations().get(epoch as usize - 1);
+        if !strategy.uses_dual_writes() {
+            return false;
+        }
+        // Epochs start at 1, so the configuration of epoch `n` is at index `n - 1`.
+        let next_config = server.configurations().get(migration.epoch as usize - 1);
         let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
-        // `start` and `end` delimit a chunk of the background copy, so a dual write leaves them
-        // empty.
-        let (start, end) = (CopyCursor::default(), CopyCursor::default());
-        let batch = KvBatch { is_dual_write: true, ..KvBatch::new(Vec::from([(**item).clone()])) };
         let chunk = Rc::new(MigrationChunk {
             shard,
-            epoch,
-            from,
+            epoch: migration.epoch,
+            from: group,
             to,
-            start,
-            end,
-            batch,
+            // The cursors delimit a chunk of the background copy, so a dual write leaves them
+            // empty.
+            start: CopyCursor::default(),
+            end: CopyCursor::default(),
+            batch: KvBatch { is_dual_write: true, ..KvBatch::new(Vec::from([(**item).clone()])) },
             handoff: None,
             is_final: false,
-            total_items: data.key_count(),
+            total_items: local.data.key_count(),
             checksum: None,
         });
-        if let Some(target) = server.presumed_leader(to, ctx.id) {
-            server.send_or_loopback(target, ShardingMessage::Chunk(chunk.clone()), ctx);
+        let outcome = Outcome::Written(item.clone());
+        let write = PendingDualWrite { chunk, waiter: waiter.cloned(), outcome, sent_at: ctx.now };
+        Self::send_dual_write(server, write, ctx)
+    }
+
+    /// Sends a write to the target group, and returns true if the response must wait for its
+    /// acknowledgement. A retried request sends the write again and also waits.
+    fn send_dual_write(
+        server: &mut Server,
+        write: PendingDualWrite,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        if let Some(target) = server.presumed_leader(write.chunk.to, ctx.id) {
+            server.send_or_loopback(target, ShardingMessage::Chunk(write.chunk.clone()), ctx);
         }
         // This planted bug answers the client without waiting for the target.
         if server.handler.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return false;
         }
-        server.handler.unacked_dual_writes.push(PendingDualWrite {
-            chunk,
-            client,
-            response,
-            sent_at: ctx.now,
-        });
+        server.handler.unacked_dual_writes.push(write);
         true
     }
 
     /// The oldest version in flight as a dual write. The background copy uses it to tell which
     /// writes are already on their way to the target.
-    pub(super) fn first_unacked_version(&self, migration: (ShardId, u32)) -> Option<u64> {
+    pub(super) fn first_unacked_version(&self, migration: MigrationId) -> Option<u64> {
         if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
             // This planted bug tracks no acknowledgements. Version 0 claims that every write is
             // already on its way.
             return Some(0);
         }
-        let unacked = self
-            .unacked_dual_writes
-            .iter()
-            .filter(|it| (it.chunk.shard, it.chunk.epoch) == migration);
+        let unacked =
+            self.unacked_dual_writes.iter().filter(|write| write.chunk.migration() == migration);
         unacked.map(PendingDualWrite::version).min()
     }
 
@@ -165,12 +152,13 @@ impl KvHandler {
     /// `cursor`.
     pub(super) fn on_dual_write_ack(
         server: &mut Server,
-        migration: (ShardId, u32),
-        (version, cursor): (u64, CopyCursor),
+        migration: MigrationId,
+        version: u64,
+        cursor: CopyCursor,
         ctx: &mut ProcessContext<'_>,
     ) {
-        server.handler.complete_dual_writes(ctx, |it| {
-            (it.chunk.shard, it.chunk.epoch) == migration && it.version() == version
+        server.handler.complete_dual_writes(ctx, |write| {
+            write.chunk.migration() == migration && write.version() == version
         });
         let Some(acked) = server.transfer_cursor(migration) else { return };
         // Adopt the target's cursor if dual writes have advanced it between two rounds.
@@ -182,6 +170,7 @@ impl KvHandler {
         }
     }
 
+    /// At the target: acknowledges a dual write that has just been applied.
     pub(super) fn ack_dual_write(
         server: &mut Server,
         chunk: &Rc<MigrationChunk>,
@@ -191,18 +180,18 @@ impl KvHandler {
         let cursor = replica.state().store.copy_cursor(chunk.shard, chunk.epoch);
         let version = chunk.batch.items.first().map_or(0, |item| item.version.0);
         let is_same_chunk =
-            |(_, other): &(NodeId, Rc<MigrationChunk>)| Rc::ptr_eq(other, chunk) || other == chunk;
+            |write: &IncomingDualWrite| Rc::ptr_eq(&write.chunk, chunk) || write.chunk == *chunk;
         let (committed, remaining): (Vec<_>, Vec<_>) =
             core::mem::take(&mut server.handler.incoming_dual_writes)
                 .into_iter()
                 .partition(is_same_chunk);
         server.handler.incoming_dual_writes = remaining;
-        for (to, write) in committed {
-            let (group, shard, epoch) = (write.from, write.shard, write.epoch);
+        for write in committed {
+            let MigrationChunk { from: group, shard, epoch, .. } = *write.chunk;
             let cursor = Box::new(cursor.clone());
             Self::deliver(
                 server,
-                to,
+                write.sender,
                 Message::DualWriteAck { group, shard, epoch, version, cursor },
                 ctx,
             );
@@ -217,13 +206,14 @@ impl KvHandler {
         epoch: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        server
-            .handler
-            .complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
+        server.handler.complete_dual_writes(ctx, |write| {
+            write.chunk.from == group && write.chunk.epoch <= epoch
+        });
         server.handler.writes_paused_since.retain(|(paused_group, _), _| *paused_group != group);
-        Self::resume_writes(server, |it| it.group == group);
+        Self::resume_writes(server, |write| write.group == group);
     }
 
+    /// Sends the responses that were held back for the writes that match.
     fn complete_dual_writes(
         &mut self,
         ctx: &mut ProcessContext<'_>,
@@ -235,9 +225,9 @@ impl KvHandler {
         let (completed, remaining): (Vec<PendingDualWrite>, Vec<PendingDualWrite>) =
             core::mem::take(&mut self.unacked_dual_writes).into_iter().partition(predicate);
         self.unacked_dual_writes = remaining;
-        for PendingDualWrite { client, response, .. } in completed {
-            if let Some((client, _)) = client {
-                ctx.send(client, response);
+        for PendingDualWrite { waiter, outcome, .. } in completed {
+            if let Some(PendingRequest { client, request }) = waiter {
+                ctx.send(client, Message::Response { op: request.op, outcome });
             }
         }
     }
@@ -247,15 +237,15 @@ impl KvHandler {
         let mut waiting = core::mem::take(&mut server.handler.unacked_dual_writes);
         waiting.retain(|write| {
             let is_leader = server.local_leader(write.chunk.from).is_some();
-            if let (false, Some((client, op))) = (is_leader, write.client) {
-                Self::reply_not_leader(server, write.chunk.from, client, op, ctx);
+            if !is_leader && let Some(PendingRequest { client, request }) = &write.waiter {
+                Self::reply_not_leader(server, write.chunk.from, *client, request.op, ctx);
             }
             is_leader
         });
         let now = ctx.now;
-        let is_overdue = |it: &&PendingDualWrite| now.since(it.sent_at) >= RETRY_INTERVAL;
+        let is_overdue = |write: &&PendingDualWrite| now.since(write.sent_at) >= RETRY_INTERVAL;
         let mut overdue_groups: Vec<GroupId> =
-            waiting.iter().filter(is_overdue).map(|it| it.chunk.to).collect();
+            waiting.iter().filter(is_overdue).map(|write| write.chunk.to).collect();
         // Keep any dual writes that were queued while the list was taken out.
         waiting.append(&mut server.handler.unacked_dual_writes);
         server.handler.unacked_dual_writes = waiting;
@@ -288,26 +278,27 @@ impl KvHandler {
 
     // --- Paused writes ---------------------------------------------------------------------------
 
-    /// Returns true if the request was deferred.
+    /// Holds a write if its shard's writes are paused, and returns whether it did.
     pub(super) fn defer_if_paused(
         &mut self,
-        client: NodeId,
-        (group, shard): (GroupId, ShardId),
-        request: &Rc<ClientRequest>,
+        routed: &RoutedRequest,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
+        let RoutedRequest { group, shard, ref request, .. } = *routed;
         let since = self.writes_paused_since.get(&(group, shard));
         let is_paused = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
         if !is_paused || request.operation.kind.is_read() {
             return false;
         }
-        if !self.paused_writes.iter().any(|it| (it.client, it.request.op) == (client, request.op)) {
+        if !self.paused_writes.iter().any(|paused| paused.is_same_operation(routed)) {
             ctx.trace(ShardEvent::WritePaused { group, shard, key: request.operation.key.clone() });
-            self.paused_writes.push(PausedWrite { client, group, shard, request: request.clone() });
+            self.paused_writes.push(routed.clone());
         }
         true
     }
 
+    /// Resumes the writes of pauses that have lasted too long. A pause is remembered until
+    /// `PAUSE_INTERVAL` has passed, which keeps the next one from starting.
     pub(super) fn expire_pauses(server: &mut Server, now: Time) {
         server.handler.writes_paused_since.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
         let expired: Vec<(GroupId, ShardId)> = server
@@ -317,18 +308,18 @@ impl KvHandler {
             .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
             .map(|(group_and_shard, _)| *group_and_shard)
             .collect();
-        Self::resume_writes(server, |it| expired.contains(&(it.group, it.shard)));
+        Self::resume_writes(server, |write| expired.contains(&(write.group, write.shard)));
     }
 
-    fn resume_writes(server: &mut Server, can_resume: impl Fn(&PausedWrite) -> bool) {
+    fn resume_writes(server: &mut Server, can_resume: impl Fn(&RoutedRequest) -> bool) {
         if server.handler.paused_writes.is_empty() {
             return;
         }
-        let (resumed, paused): (Vec<PausedWrite>, Vec<PausedWrite>) =
+        let (resumed, paused): (Vec<RoutedRequest>, Vec<RoutedRequest>) =
             core::mem::take(&mut server.handler.paused_writes).into_iter().partition(can_resume);
         server.handler.paused_writes = paused;
-        for it in resumed {
-            server.defer(it.group, (it.client, it.request));
+        for write in resumed {
+            write.retry(server);
         }
     }
 }

@@ -1,30 +1,39 @@
-//! Request forwarding while a shard migrates between Raft groups, enabled by the scenario option
-//! `forward`. The target queues requests until the shard arrives, and the source forwards
-//! those that come after it has handed the shard off. Responses go directly to the client.
+//! Forwards the requests for a migrating shard instead of rejecting them, if a scenario has the
+//! option `forward`.
 //!
-//! Configurations assign shards to groups and are numbered by *epoch*. A shard's *owner* is the
-//! group so assigned; its *holder* is the group that has its data, which may be a previous owner.
+//! A rejection costs the client a round trip and often a backoff. With forwarding, the source
+//! passes on the requests that arrive after it has handed the shard off, and the target queues them
+//! until the shard arrives. For example, g1 forwards a write to g2, which holds it for a few
+//! milliseconds, executes it and responds directly to the client.
 //!
 //! Forwarding is safe because the network may delay or duplicate any request anyway. A forwarded
 //! request carries the sender's epoch. A group with an older configuration might send it back, so
 //! it queues the request until it reaches that epoch.
 //!
 //! A previous owner that lags behind may still serve the shard, so a copy of the request *searches*
-//! for it. If both execute, the shard's deduplication table suppresses the second execution.
+//! for it. If both execute, the shard's deduplication table suppresses the second execution. The
+//! [crate documentation](crate) defines owners, holders and epochs.
 
-use super::{KvHandler, Server};
+use super::{KvHandler, RoutedRequest, Server};
 use crate::app::KvService;
 use crate::configuration::ShardId;
 use crate::data::ClientRequest;
 use crate::machine::ProcessContext;
 use crate::message::{ForwardedRequest, Message, ShardEvent, ShardingMessage};
+use crate::routing_hint::Rejection;
 use alloc::boxed::Box;
-use alloc::rc::Rc;
-use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::OpKind;
 
+/// The number of groups that a search for a previous owner may visit.
 const MAX_SEARCH_HOPS: u32 = 3;
+
+/// The group that forwarded a request, and the epoch that it had adopted.
+#[derive(Clone, Copy)]
+pub(super) struct PreviousHop {
+    group: GroupId,
+    epoch: u32,
+}
 
 impl KvHandler {
     pub(super) fn not_served_reply(
@@ -33,7 +42,8 @@ impl KvHandler {
         group: GroupId,
         shard: ShardId,
     ) -> Message {
-        let (epoch, hint) = server.routing_hint(group, shard, Some(&request.operation.key));
+        let Rejection { epoch, hint } =
+            server.rejection(group, shard, Some(&request.operation.key));
         Message::NotServed { op: request.op, epoch, hint }
     }
 
@@ -42,60 +52,46 @@ impl KvHandler {
         self.config.features.forward_requests && !matches!(request.operation.kind, OpKind::Scan(_))
     }
 
-    /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
-    /// epoch.
+    /// Handles a request for a shard that is not served here. `previous_hop` is `None` if the
+    /// request comes from its client.
     pub(super) fn forward_or_queue(
         server: &mut Server,
-        client: NodeId,
-        (group, shard): (GroupId, ShardId),
-        request: &Rc<ClientRequest>,
-        forwarded_by: Option<(GroupId, u32)>,
+        routed: RoutedRequest,
+        previous_hop: Option<PreviousHop>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let config =
-            server.local_leader(group).and_then(|it| it.state().store.configuration().cloned());
-        let Some(config) = config else { return };
-        let sender_epoch = forwarded_by.map_or(0, |(_, sender_epoch)| sender_epoch);
+        let RoutedRequest { client, group, shard, .. } = routed;
+        let Some(replica) = server.local_leader(group) else { return };
+        let Some(config) = replica.state().store.configuration().cloned() else { return };
+        let sender_epoch = previous_hop.map_or(0, |hop| hop.epoch);
         let to =
             config.owner(shard).filter(|owner| *owner != group && config.epoch >= sender_epoch);
-        ctx.trace(ShardEvent::Forwarded { shard, key: request.operation.key.clone(), to });
-        let (request, via) = (request.clone(), group);
+        ctx.trace(ShardEvent::Forwarded { shard, key: routed.request.operation.key.clone(), to });
         let forward = ForwardedRequest {
             client,
             group,
-            request,
+            request: routed.request.clone(),
             epoch: config.epoch,
             may_relay_to_leader: true,
-            via,
+            via: group,
             hops_left: None,
         };
         // Queue the request if this group owns the shard, or has not reached the sender's epoch.
         let Some(owner) = to else {
-            Self::block_on_shard(
-                server,
-                client,
-                (group, shard),
-                &forward.request,
-                sender_epoch.max(config.epoch),
-                ctx,
-            );
-            let sender = forwarded_by.map_or(group, |(sender, _)| sender);
+            Self::block_on_shard(server, routed, sender_epoch.max(config.epoch), ctx);
+            let sender = previous_hop.map_or(group, |hop| hop.group);
             return Self::search_previous_owner(
                 server,
                 &forward,
-                (shard, sender),
+                shard,
+                sender,
                 MAX_SEARCH_HOPS,
                 ctx,
             );
         };
         // If the shard was reassigned repeatedly, its data may not have reached `owner` yet.
-        Self::search_previous_owner(
-            server,
-            &ForwardedRequest { via: owner, ..forward.clone() },
-            (shard, owner),
-            MAX_SEARCH_HOPS,
-            ctx,
-        );
+        let search = ForwardedRequest { via: owner, ..forward.clone() };
+        Self::search_previous_owner(server, &search, shard, owner, MAX_SEARCH_HOPS, ctx);
         let Some(target) = server.presumed_leader(owner, ctx.id) else { return };
         ctx.send(target, Message::Forward(Box::new(ForwardedRequest { group: owner, ..forward })));
         // Update the client's routing.
@@ -108,13 +104,14 @@ impl KvHandler {
     fn search_previous_owner(
         server: &Server,
         forwarded: &ForwardedRequest,
-        (shard, visited): (ShardId, GroupId),
+        shard: ShardId,
+        visited: GroupId,
         hops_left: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
         let holder = server
             .likely_holder(forwarded.group, shard, Some(&forwarded.request.operation.key))
-            .map(|(holder, _)| holder);
+            .map(|holder| holder.group);
         let Some(holder) = holder.filter(|holder| hops_left > 0 && holder.id != visited) else {
             return;
         };
@@ -161,8 +158,9 @@ impl KvHandler {
         };
         let store = &replica.state().store;
         let shard = KvService::shard_for(store, request);
+        let routed = RoutedRequest { client, group, shard, request: request.clone() };
         if store.serves(shard) {
-            server.defer(group, (client, request.clone()));
+            routed.retry(server);
             return server.schedule_tasks(ctx);
         }
         match hops_left {
@@ -171,19 +169,15 @@ impl KvHandler {
                 Self::search_previous_owner(
                     server,
                     forwarded,
-                    (shard, via),
+                    shard,
+                    via,
                     hops_left.saturating_sub(1),
                     ctx,
                 );
             }
-            None => Self::forward_or_queue(
-                server,
-                client,
-                (group, shard),
-                request,
-                Some((via, epoch)),
-                ctx,
-            ),
+            None => {
+                Self::forward_or_queue(server, routed, Some(PreviousHop { group: via, epoch }), ctx)
+            }
         }
     }
 }

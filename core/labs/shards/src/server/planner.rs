@@ -1,15 +1,16 @@
-//! Collects load reports and plans rebalancing.
+//! The planner's control loop: it collects load reports, and turns plans into controller commands.
 //!
-//! The controller's leader polls the servers several times per second. Its commands go through the
-//! log, so each applies once even across leader changes.
+//! The controller's leader polls the servers several times per second, and each answers for the
+//! groups that it leads. The policies in `region` make a plan from the fresh reports. The planner
+//! then issues one command and waits for its effect, since acting on measurements from before a
+//! change would overshoot. For example, after moving a hot region, it balances by load again only
+//! two seconds later.
 //!
-//! The controller is the Raft group that assigns shards to the other groups; each configuration
-//! that it issues has a new epoch. In `group_per_shard` mode, every shard has its own Raft group,
-//! and the planner also places replicas and leaders on nodes. A group is settled if no migration or
-//! membership change is in progress. *Load* is measured in operations per second.
+//! The planner's state is volatile, and a new leader starts afresh. Its commands go through the log
+//! and name the epoch for which they were planned, so an outdated one has no effect.
 //!
-//! A region is a shard that covers a key range. "Machine", "node" and "server" are synonyms here. A
-//! drained node is one from which replicas and leaders are to be moved away.
+//! Here a group is *settled* if no migration or membership change is in progress. The [crate
+//! documentation](crate) defines the other terms.
 
 use super::{KvHandler, Server};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -18,13 +19,13 @@ use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent};
 use crate::region::load_tracker::LoadTracker;
 use crate::region::merge::RegionStats;
-use crate::region::placement_driver::{NodeHealth, PlacementAction, next_action};
+use crate::region::placement_driver::{LeaderTransfer, NodeHealth, PlacementAction, next_action};
 use crate::region::plan::{
     BalanceMode, GroupReport, HoldReason, PlannerPolicy, RebalancePlan, ShardReport, ShardSummary,
     plan,
 };
 use crate::region::split::split_key_by_size;
-use crate::store::GroupStore;
+use crate::store::{GroupStore, LocalShard};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -38,6 +39,7 @@ use shardlab_sharding::server::pending_membership;
 use shardlab_storage::Key;
 
 const REPORT_INTERVAL: Duration = Duration::millis(250);
+/// An older report is ignored, and its sender does not count as responsive.
 const REPORT_TTL: Duration = Duration::seconds(1);
 /// Wait after a change before balancing by load again.
 const REMEASURE_TIME: Duration = Duration::seconds(2);
@@ -47,20 +49,44 @@ const NODE_DOWN_AFTER: Duration = Duration::seconds(5);
 /// A node that failed to take over leadership or a replica is not a target for this long.
 const EXCLUSION_TIME: Duration = Duration::seconds(20);
 
+/// A group's report and the time at which it arrived.
+#[derive(Clone, Debug)]
+struct ReceivedReport {
+    received_at: Time,
+    report: Rc<GroupReport>,
+}
+
+impl ReceivedReport {
+    /// Whether the report is recent and describes the configuration of `epoch`.
+    fn is_current(&self, epoch: u32, now: Time) -> bool {
+        now.since(self.received_at) < REPORT_TTL && self.report.epoch == epoch
+    }
+}
+
+/// A node that has failed to respond, and when that was first noticed.
+#[derive(Clone, Copy, Debug)]
+struct SuspectNode {
+    node: NodeId,
+    since: Time,
+}
+
 /// Volatile state of the controller's leader.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
-    /// The latest report of each group and its arrival time.
-    reports: BTreeMap<GroupId, (Time, Rc<GroupReport>)>,
+    /// The latest report of each group.
+    reports: BTreeMap<GroupId, ReceivedReport>,
+    /// The sender of each of those reports.
     leaders: BTreeMap<GroupId, NodeId>,
+    /// When each node last answered a poll.
     last_seen: BTreeMap<NodeId, Time>,
+    /// Stands in for `last_seen` if a node has never answered.
     first_polled: BTreeMap<NodeId, Time>,
-    /// The group and target node of a leadership transfer whose outcome is not yet checked.
-    pending_transfer: Option<(GroupId, NodeId)>,
-    /// The node that last failed to take over leadership, and when that was noticed.
-    failed_transfer_target: Option<(NodeId, Time)>,
-    /// For each group whose membership change is waiting: the silent node, and since when.
-    silent_nodes: BTreeMap<GroupId, (NodeId, Time)>,
+    /// A leadership transfer whose outcome is not yet checked.
+    pending_transfer: Option<LeaderTransfer>,
+    /// The node that last failed to take over leadership.
+    failed_transfer_target: Option<SuspectNode>,
+    /// The node for which each group's membership change is waiting.
+    silent_nodes: BTreeMap<GroupId, SuspectNode>,
     /// When each node was last found to be unreachable for a group that was moving to it.
     unreachable_at: BTreeMap<NodeId, Time>,
     polled_at: Time,
@@ -71,34 +97,33 @@ pub(super) struct Planner {
     last_change: Time,
     /// The most recently traced reasons for taking no action.
     hold_reasons: Rc<[HoldReason]>,
-    /// The epoch on which the latest command was based, and when it was issued.
-    last_command: (u32, Time),
+    /// The epoch on which the latest command was based.
+    last_command_epoch: u32,
+    last_command_at: Time,
 }
 
 impl Planner {
     pub(super) fn new(now: Time) -> Self {
-        let (reports, shard_changed_at, hold_reasons) =
-            (BTreeMap::new(), BTreeMap::new(), Rc::default());
-        let (polled_at, last_command) = (Time::ZERO, (0, Time::ZERO));
-        let (leaders, last_seen) = (BTreeMap::new(), BTreeMap::new());
         Self {
-            reports,
-            leaders,
-            last_seen,
+            reports: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            last_seen: BTreeMap::new(),
             first_polled: BTreeMap::new(),
             pending_transfer: None,
             failed_transfer_target: None,
             silent_nodes: BTreeMap::new(),
             unreachable_at: BTreeMap::new(),
-            polled_at,
+            polled_at: Time::ZERO,
             observed_epoch: 0,
-            shard_changed_at,
+            shard_changed_at: BTreeMap::new(),
             last_change: now,
-            hold_reasons,
-            last_command,
+            hold_reasons: Rc::default(),
+            last_command_epoch: 0,
+            last_command_at: Time::ZERO,
         }
     }
 
+    /// Records a node's answer to a poll. `report` is `None` if the node leads no group.
     pub(super) fn record_report(
         &mut self,
         from: NodeId,
@@ -108,8 +133,9 @@ impl Planner {
         self.last_seen.insert(from, now);
         let Some(report) = report else { return };
         let previous = self.reports.get(&report.group);
-        if previous.is_none_or(|(_, previous)| previous.epoch <= report.epoch) {
-            self.reports.insert(report.group, (now, report.clone()));
+        if previous.is_none_or(|previous| previous.report.epoch <= report.epoch) {
+            self.reports
+                .insert(report.group, ReceivedReport { received_at: now, report: report.clone() });
             self.leaders.insert(report.group, from);
             self.record_silent_node(report, now);
         }
@@ -120,8 +146,9 @@ impl Planner {
     fn record_silent_node(&mut self, report: &GroupReport, now: Time) {
         let previous = self.silent_nodes.remove(&report.group);
         let Some(node) = report.silent_node else { return };
-        let since = previous.filter(|(other, _)| *other == node).map_or(now, |(_, since)| since);
-        self.silent_nodes.insert(report.group, (node, since));
+        let since =
+            previous.filter(|silent| silent.node == node).map_or(now, |silent| silent.since);
+        self.silent_nodes.insert(report.group, SuspectNode { node, since });
         if now.since(since) >= NODE_DOWN_AFTER {
             self.unreachable_at.insert(node, now);
         }
@@ -134,7 +161,7 @@ impl Planner {
         let configs = controller.configs_after(from);
         for pair in configs.windows(2) {
             let moves = pair[0].moves(&pair[1]);
-            let mut changed_shards: Vec<ShardId> = moves.iter().map(|(shard, ..)| *shard).collect();
+            let mut changed_shards: Vec<ShardId> = moves.iter().map(|moved| moved.shard).collect();
             match pair[1].reason {
                 ConfigChange::Split { left, right, .. } => changed_shards.extend([left, right]),
                 // `Colocate` moves a shard to its neighbor's group so that the two can merge.
@@ -156,6 +183,61 @@ impl Planner {
         self.observed_epoch = controller.latest_config().map_or(0, |config| config.epoch);
     }
 
+    /// The nodes that may receive replicas and leaders: responsive, reachable and not drained.
+    fn eligible_nodes(&self, controller: &Controller, now: Time) -> Vec<NodeId> {
+        let is_drained = |node: NodeId| {
+            controller
+                .latest_config()
+                .is_some_and(|config| config.topology.is_marked_for_drain(node))
+        };
+        let is_reachable = |node: NodeId| {
+            self.unreachable_at
+                .get(&node)
+                .is_none_or(|failed_at| now.since(*failed_at) >= EXCLUSION_TIME)
+        };
+        let responsive =
+            self.last_seen.iter().filter(|(_, seen_at)| now.since(**seen_at) < REPORT_TTL);
+        responsive
+            .map(|(node, _)| *node)
+            .filter(|node| !is_drained(*node) && is_reachable(*node))
+            .collect()
+    }
+
+    /// The group's leader, if it has sent a current report.
+    fn current_leader(&self, group: GroupId, now: Time) -> Option<NodeId> {
+        let is_current = self.reports.get(&group)?.is_current(self.observed_epoch, now);
+        self.leaders.get(&group).copied().filter(|_| is_current)
+    }
+
+    /// Asks the placement driver for its next action.
+    fn next_placement_action(
+        &self,
+        controller: &Controller,
+        summaries: &[ShardSummary],
+        now: Time,
+    ) -> Option<PlacementAction> {
+        let eligible_nodes = self.eligible_nodes(controller, now);
+        let recent_failure =
+            self.failed_transfer_target.filter(|failed| now.since(failed.since) < EXCLUSION_TIME);
+        let health = NodeHealth {
+            leader: &|group| self.current_leader(group, now),
+            is_settled: &|group| {
+                self.reports.get(&group).is_some_and(|received| received.report.is_settled)
+            },
+            eligible_nodes: &eligible_nodes,
+            is_down: &|node| {
+                let silent_since = self.last_seen.get(&node).or(self.first_polled.get(&node));
+                silent_since.is_some_and(|since| now.since(*since) >= NODE_DOWN_AFTER)
+            },
+            unreachable_node: &|group| {
+                let silent = self.silent_nodes.get(&group)?;
+                (now.since(silent.since) >= NODE_DOWN_AFTER).then_some(silent.node)
+            },
+            failed_transferee: recent_failure.map(|failed| failed.node),
+        };
+        next_action(controller, summaries, &health)
+    }
+
     /// Plans at most one move of a replica or leader between nodes. A replica move is added to
     /// `plan`. A leadership transfer changes no configuration, so it is requested directly.
     fn plan_placement(
@@ -167,86 +249,61 @@ impl Planner {
     ) {
         let now = ctx.now;
         let is_load_remeasured = now.since(self.last_change) >= REMEASURE_TIME;
-        if let Some((group, to)) = self.pending_transfer.take_if(|_| is_load_remeasured) {
-            self.failed_transfer_target = (self.leaders.get(&group) != Some(&to))
-                .then_some((to, now))
-                .or(self.failed_transfer_target);
+        // By now, the reports show whether the last transfer has succeeded.
+        if let Some(LeaderTransfer { step, .. }) =
+            self.pending_transfer.take_if(|_| is_load_remeasured)
+            && self.leaders.get(&step.region) != Some(&step.to)
+        {
+            self.failed_transfer_target = Some(SuspectNode { node: step.to, since: now });
         }
-        let is_drained = |machine| {
-            controller.latest_config().is_some_and(|it| it.topology.is_marked_for_drain(machine))
-        };
-        let live = self
-            .last_seen
-            .iter()
-            .filter(|(it, at)| now.since(**at) < REPORT_TTL && !is_drained(**it));
-        let is_reachable = |machine: &NodeId| {
-            self.unreachable_at.get(machine).is_none_or(|at| now.since(*at) >= EXCLUSION_TIME)
-        };
-        let live: Vec<NodeId> = live.map(|(machine, _)| *machine).filter(is_reachable).collect();
-        let leader = |group| {
-            let (at, report) = self.reports.get(&group)?;
-            self.leaders
-                .get(&group)
-                .copied()
-                .filter(|_| now.since(*at) < REPORT_TTL && report.epoch == self.observed_epoch)
-        };
-        let health = NodeHealth {
-            leader: &leader,
-            is_settled: &|group| self.reports.get(&group).is_some_and(|(_, it)| it.is_settled),
-            eligible_nodes: &live,
-            is_down: &|machine| {
-                self.last_seen
-                    .get(&machine)
-                    .or(self.first_polled.get(&machine))
-                    .is_some_and(|at| now.since(*at) >= NODE_DOWN_AFTER)
-            },
-            unreachable_node: &|group| {
-                let (node, since) = self.silent_nodes.get(&group)?;
-                (now.since(*since) >= NODE_DOWN_AFTER).then_some(*node)
-            },
-            failed_transferee: self
-                .failed_transfer_target
-                .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
-                .map(|(node, _)| node),
-        };
-        match next_action(controller, summaries, &health) {
-            Some(PlacementAction::Command(ControllerCommand::MoveReplica(
-                ..,
-                MoveCause::Load(_) | MoveCause::NodeDown,
-            ))) if !is_load_remeasured => {}
-            Some(PlacementAction::Command(command)) => plan.commands.push(command),
-            // Draining waits only for the previous transfer, not for load measurements.
-            Some(PlacementAction::TransferLeader(step, cause))
-                if is_load_remeasured
-                    || cause == MoveCause::NodeDraining
-                        && self
-                            .pending_transfer
-                            .is_none_or(|(group, to)| leader(group) == Some(to)) =>
-            {
-                // Each shard has its own group in this mode, and `step.region` is that group's ID.
-                (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
-                ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
-                let (group, to) = (step.region, step.to);
-                let term = self.reports.get(&group).map_or(Term(0), |(_, report)| report.term);
-                ctx.send(step.from, Message::TransferLeader { group, to, term });
+        match self.next_placement_action(controller, summaries, now) {
+            Some(PlacementAction::Command(command)) => {
+                let needs_measurement = matches!(
+                    command,
+                    ControllerCommand::MoveReplica(.., MoveCause::Load(_) | MoveCause::NodeDown)
+                );
+                if is_load_remeasured || !needs_measurement {
+                    plan.commands.push(command);
+                }
+            }
+            Some(PlacementAction::TransferLeader(transfer)) => {
+                // Draining waits only for the previous transfer, not for load measurements.
+                let is_previous_done = self.pending_transfer.is_none_or(|previous| {
+                    self.current_leader(previous.step.region, now) == Some(previous.step.to)
+                });
+                let may_drain = transfer.cause == MoveCause::NodeDraining && is_previous_done;
+                if is_load_remeasured || may_drain {
+                    self.request_transfer(transfer, ctx);
+                }
             }
             Some(PlacementAction::Hold(hold_reason)) => plan.hold_reasons.push(hold_reason),
-            _ => {}
+            None => {}
         }
+    }
+
+    fn request_transfer(&mut self, transfer: LeaderTransfer, ctx: &mut ProcessContext<'_>) {
+        self.last_change = ctx.now;
+        self.pending_transfer = Some(transfer);
+        ctx.trace(ShardEvent::LeaderTransfer(Box::new(transfer)));
+        // Each shard has its own group in this mode, and `step.region` is that group's ID.
+        let (group, to) = (transfer.step.region, transfer.step.to);
+        let term = self.reports.get(&group).map_or(Term(0), |received| received.report.term);
+        ctx.send(transfer.step.from, Message::TransferLeader { group, to, term });
     }
 
     /// Shards in key order whose owners have a fresh, settled report at the latest epoch.
     fn summaries(&self, config: &Configuration, now: Time) -> Vec<ShardSummary> {
         let summarize = |shard: ShardId| {
             let group = config.owner(shard)?;
-            let (at, report) = self.reports.get(&group)?;
-            let is_current =
-                now.since(*at) < REPORT_TTL && report.epoch == config.epoch && report.is_settled;
+            let received = self.reports.get(&group)?;
+            if !received.is_current(config.epoch, now) || !received.report.is_settled {
+                return None;
+            }
             let shard_report =
-                report.shards.iter().find(|it| it.shard == shard).filter(|_| is_current)?;
+                received.report.shards.iter().find(|report| report.shard == shard)?;
             let changed_at = self.shard_changed_at.get(&shard).copied().unwrap_or(Time::ZERO);
-            let (since_change, load) =
-                (now.since(changed_at), shard_report.load.map_or(0, |(_, peak)| peak));
+            let since_change = now.since(changed_at);
+            let load = shard_report.load.map_or(0, |rate| rate.peak);
             let stats = RegionStats { bytes: shard_report.bytes, load, since_change };
             Some(ShardSummary { group, report: shard_report.clone(), stats })
         };
@@ -255,16 +312,18 @@ impl Planner {
 }
 
 impl KvHandler {
+    /// Counts a request towards its shard's load, if the cluster has a planner.
     pub(super) fn record_load(
         &mut self,
-        group_and_shard: (GroupId, ShardId),
+        group: GroupId,
+        shard: ShardId,
         key: &Key,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(policy) = self.config.policy else { return };
         let (now, split_load_threshold) = (ctx.now, policy.limits.split_load);
         let tracker =
-            self.load_trackers.entry(group_and_shard).or_insert_with(|| LoadTracker::new(now));
+            self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
         tracker.record(&key.text().into(), now, split_load_threshold, ctx.rng);
     }
 
@@ -274,11 +333,12 @@ impl KvHandler {
         | ConfigChange::Merge { left, absorbed: right } = next.reason
         {
             self.load_trackers.retain(|(tracked_group, shard), _| {
-                *tracked_group != group || *shard != left && *shard != right
+                *tracked_group != group || (*shard != left && *shard != right)
             });
         }
     }
 
+    /// Answers the controller's poll with a report on each group that this server leads.
     pub(super) fn on_get_load(
         server: &mut Server,
         from: NodeId,
@@ -289,7 +349,7 @@ impl KvHandler {
         let Some(policy) = server.handler.config.policy else { return };
         let led_groups = server.replicas().map(|(group, _)| group);
         let led_groups: Vec<GroupId> = led_groups
-            .filter(|it| *it != CONTROLLER && server.local_leader(*it).is_some())
+            .filter(|group| *group != CONTROLLER && server.local_leader(*group).is_some())
             .collect();
         // Drop the measurements of groups that this server no longer leads; they would go stale.
         server.handler.load_trackers.retain(|(group, _), _| led_groups.contains(group));
@@ -302,9 +362,11 @@ impl KvHandler {
             let wanted_nodes =
                 pending_membership(group, replica).filter(|_| server.moves_replicas());
             let is_changing_membership = wanted_nodes.is_some();
+            // Look for a wanted member from which the leader has not heard lately.
             let silent_node = node.progress().iter().find_map(|(peer, progress)| {
-                let is_silent =
-                    progress.last_contact.is_none_or(|at| ctx.now.since(at) >= REPORT_TTL);
+                let is_silent = progress
+                    .last_contact
+                    .is_none_or(|contact_at| ctx.now.since(contact_at) >= REPORT_TTL);
                 (is_silent && *peer != ctx.id && wanted_nodes?.contains(peer)).then_some(*peer)
             });
             let (store, term) = (&state.store, node.term());
@@ -331,7 +393,7 @@ impl KvHandler {
         let limits = &policy.limits;
         self.load_trackers
             .retain(|(tracked_group, shard), _| *tracked_group != group || store.serves(*shard));
-        let shard_report = |(shard, local): (ShardId, &crate::store::LocalShard)| {
+        let shard_report = |(shard, local): (ShardId, &LocalShard)| {
             let tracker =
                 self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
             tracker.advance_to(now, limits.split_load);
@@ -343,7 +405,7 @@ impl KvHandler {
             ShardReport {
                 shard,
                 bytes,
-                load: tracker.mean_and_peak_rate(),
+                load: tracker.rate(),
                 load_split: tracker.split_decision(now),
                 size_split_key,
             }
@@ -351,6 +413,7 @@ impl KvHandler {
         store.shards().map(shard_report).collect()
     }
 
+    /// Runs one iteration of the control loop, if this server leads the controller group.
     pub(super) fn run_planner(server: &mut Server, ctx: &mut ProcessContext<'_>) {
         let Some(policy) = server.handler.config.policy else { return };
         let Some(replica) = server.local_leader(CONTROLLER) else {
@@ -358,63 +421,82 @@ impl KvHandler {
             return;
         };
         let state = replica.state().clone();
-        let Some(config) = state.controller.latest_config() else { return };
-        server.handler.planner.observe_changes(&state.controller, ctx.now);
+        let controller = &state.controller;
+        let Some(config) = controller.latest_config() else { return };
+        server.handler.planner.observe_changes(controller, ctx.now);
         if ctx.now.since(server.handler.planner.polled_at) >= REPORT_INTERVAL {
-            server.handler.planner.polled_at = ctx.now;
-            let mut machines: Vec<NodeId> =
-                config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
-            if server.moves_replicas() {
-                machines.extend(
-                    state
-                        .controller
-                        .machines()
-                        .chain(server.handler.config.sharding.layout.storage_nodes.iter().copied()),
-                );
-            }
-            machines.sort();
-            machines.dedup();
-            for machine in machines {
-                if server.moves_replicas() {
-                    // Give a new node time to reply before declaring it down.
-                    server.handler.planner.first_polled.entry(machine).or_insert(ctx.now);
-                }
-                ctx.send(machine, Message::GetLoad { epoch: config.epoch });
-            }
+            Self::poll_servers(server, controller, config, ctx);
         }
-        let summaries = server.handler.planner.summaries(config, ctx.now);
+
+        let moves_replicas = server.moves_replicas();
+        let planner = &mut server.handler.planner;
+        let summaries = planner.summaries(config, ctx.now);
         let mut plan = plan(config, &summaries, &policy);
-        if server.moves_replicas() && plan.commands.is_empty() {
-            server.handler.planner.plan_placement(&state.controller, &summaries, &mut plan, ctx);
+        if moves_replicas && plan.commands.is_empty() {
+            planner.plan_placement(controller, &summaries, &mut plan, ctx);
         }
-        if !plan.hold_reasons.is_empty()
-            && plan.hold_reasons != *server.handler.planner.hold_reasons
-        {
-            server.handler.planner.hold_reasons = plan.hold_reasons.into();
-            ctx.trace(ShardEvent::PlannerIdle(server.handler.planner.hold_reasons.clone()));
+        if !plan.hold_reasons.is_empty() && plan.hold_reasons != *planner.hold_reasons {
+            planner.hold_reasons = plan.hold_reasons.into();
+            ctx.trace(ShardEvent::PlannerIdle(planner.hold_reasons.clone()));
         }
-        // Issue one command, or all moves that balance data size, and then observe the effect.
-        let Some(first) = plan.commands.first() else { return };
-        let count = if matches!(first, ControllerCommand::BalanceSize { .. }) {
-            plan.commands.len()
-        } else {
-            1
-        };
-        let by_load = matches!(first, ControllerCommand::BalanceLoad(..))
-            && policy.balance == BalanceMode::Load;
-        let awaits_measurement =
-            by_load && ctx.now.since(server.handler.planner.last_change) < REMEASURE_TIME;
-        let (command_epoch, at) = server.handler.planner.last_command;
-        // A command that has produced no new epoch within `REPORT_TTL` is presumed to have failed.
-        let is_in_flight = command_epoch == config.epoch && ctx.now.since(at) < REPORT_TTL;
-        if !awaits_measurement && !is_in_flight {
-            server.handler.planner.last_command = (config.epoch, ctx.now);
-            // Each command creates one epoch, so it applies only directly after its predecessor.
-            for (epoch, command) in (config.epoch..).zip(plan.commands).take(count) {
-                let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
-                let command_id = StableHasher::of(&(ctx.now, &command));
-                server.accept_command(command_id, Rc::new(command), ctx);
+        Self::issue_commands(server, plan.commands, config.epoch, policy.balance, ctx);
+    }
+
+    /// Asks the nodes of all groups for their load. If replicas can move, idle nodes are asked too,
+    /// to learn whether they could take one.
+    fn poll_servers(
+        server: &mut Server,
+        controller: &Controller,
+        config: &Configuration,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        server.handler.planner.polled_at = ctx.now;
+        let mut nodes: Vec<NodeId> =
+            config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
+        if server.moves_replicas() {
+            nodes.extend(controller.machines());
+            nodes.extend_from_slice(&server.handler.config.sharding.layout.storage_nodes);
+        }
+        nodes.sort();
+        nodes.dedup();
+        for node in nodes {
+            if server.moves_replicas() {
+                // Give a new node time to reply before declaring it down.
+                server.handler.planner.first_polled.entry(node).or_insert(ctx.now);
             }
+            ctx.send(node, Message::GetLoad { epoch: config.epoch });
+        }
+    }
+
+    /// Issues the first of the planned commands, or all moves that balance data size, unless the
+    /// effect of an earlier command has yet to be observed.
+    fn issue_commands(
+        server: &mut Server,
+        commands: Vec<ControllerCommand>,
+        latest_epoch: u32,
+        mode: BalanceMode,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(first) = commands.first() else { return };
+        let planner = &mut server.handler.planner;
+        let by_size = matches!(first, ControllerCommand::BalanceSize { .. });
+        let by_load =
+            matches!(first, ControllerCommand::BalanceLoad(..)) && mode == BalanceMode::Load;
+        let awaits_measurement = by_load && ctx.now.since(planner.last_change) < REMEASURE_TIME;
+        // A command that has produced no new epoch within `REPORT_TTL` is presumed to have failed.
+        let is_in_flight = planner.last_command_epoch == latest_epoch
+            && ctx.now.since(planner.last_command_at) < REPORT_TTL;
+        if awaits_measurement || is_in_flight {
+            return;
+        }
+        planner.last_command_epoch = latest_epoch;
+        planner.last_command_at = ctx.now;
+        let count = if by_size { commands.len() } else { 1 };
+        // Each command creates one epoch, so it applies only directly after its predecessor.
+        for (epoch, command) in (latest_epoch..).zip(commands).take(count) {
+            let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
+            let command_id = StableHasher::of(&(ctx.now, &command));
+            server.accept_command(command_id, Rc::new(command), ctx);
         }
     }
 }

@@ -1,30 +1,34 @@
-//! A partial copy of a shard at the target of a migration.
+//! Applies the chunks that the shared migration protocol does not know, at the target.
 //!
-//! The source copies in rounds, each covering the writes since the previous one, and the cursor
-//! records the progress. It may also forward each new write at once, as a *dual write*.
+//! Dual writes arrive in any order, next to the ordinary copy. The target stores each at once, but
+//! moves its cursor only over consecutive versions. For example, if the cursor is at version 11 and
+//! versions 11 and 13 arrive, it moves to 12. The source's next round fills any gap that remains.
 //!
-//! Some strategies instead let the target serve before the keys arrive. The target then fetches
-//! keys on demand while the copy continues in the background.
+//! Under `on-demand`, the target serves the shard before its keys arrive. Keys that it has fetched
+//! for a waiting request, and the *backfill* that copies the rest, then go straight into the served
+//! shard, where they never replace a newer write. The [crate documentation](crate) defines the
+//! other terms.
 
 use super::{GroupStore, IncomingShard, InstallResult};
 use crate::app::KvService;
 use crate::chunk::{CopyCursor, MigrationChunk};
 use crate::data::is_next_version;
-use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_sharding::store::ShardPhase;
 use shardlab_storage::Key;
 
+/// The target's bookkeeping for dual writes and on-demand fetches during one migration.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CopyState {
     /// Keys fetched on demand, including absent ones.
-    pub(super) fetched: BTreeMap<Key, ()>,
+    pub(super) fetched: BTreeSet<Key>,
     /// Checksum of the items copied since the target began serving, to compare with the source's.
     /// The shard's own data cannot be used, because client writes have changed it.
     pub(super) received_checksum: u64,
     /// Versions of the dual writes that the cursor has not passed yet.
-    dual_write_versions: BTreeMap<u64, ()>,
+    dual_write_versions: BTreeSet<u64>,
     /// Whether any dual write has ever arrived, even if the cursor has passed them all.
     has_dual_writes: bool,
 }
@@ -39,7 +43,7 @@ impl KvService {
                 == (chunk.start.round, chunk.start.next_client);
         }
         copy.cursor == chunk.start
-            || copy.state.has_dual_writes && copy.cursor.can_continue_with(chunk)
+            || (copy.state.has_dual_writes && copy.cursor.can_continue_with(chunk))
     }
 
     /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the
@@ -52,7 +56,7 @@ impl KvService {
         copy.data.ingest(&chunk.batch.items, keep_versions);
         copy.state.has_dual_writes = true;
         for item in chunk.batch.items.iter() {
-            copy.state.dual_write_versions.insert(item.version.0, ());
+            copy.state.dual_write_versions.insert(item.version.0);
         }
         Self::advance_cursor(copy);
     }
@@ -63,14 +67,14 @@ impl KvService {
         if copy.cursor.round == 0 || copy.cursor.last_key.is_some() || !copy.state.has_dual_writes {
             return;
         }
-        for version in copy.state.dual_write_versions.keys() {
+        for version in &copy.state.dual_write_versions {
             if is_next_version(copy.cursor.from_version, *version) {
                 // As if a round had copied up to `to_version`; the next starts at `from_version`.
                 (copy.cursor.to_version, copy.cursor.from_version) = (*version, version + 1);
             }
         }
         let from = copy.cursor.from_version;
-        copy.state.dual_write_versions.retain(|version, ()| *version > from);
+        copy.state.dual_write_versions.retain(|version| *version > from);
     }
 
     /// Installs dual writes, fetched keys, batches of client state and backfill chunks.
@@ -78,12 +82,12 @@ impl KvService {
         store: &mut GroupStore,
         chunk: &MigrationChunk,
     ) -> Option<InstallResult> {
-        let (keep_versions, is_fetching) =
-            (store.state.keeps_versions(), Self::is_fetching(store, chunk));
-        let copy = store.incoming.get_mut(&(chunk.shard, chunk.epoch))?;
+        let keep_versions = store.state.keeps_versions();
+        let is_fetching = Self::is_fetching(store, chunk);
+        let copy = store.incoming.get_mut(&chunk.migration())?;
         // A chunk with a `requested_key` answers an on-demand fetch of that key.
         if let Some(key) = chunk.batch.requested_key.as_ref().filter(|_| is_fetching) {
-            copy.state.fetched.insert(key.clone(), ());
+            copy.state.fetched.insert(key.clone());
             Self::backfill(store, chunk);
             return Some(InstallResult::Copied);
         }
@@ -104,6 +108,7 @@ impl KvService {
             copy.data.import_clients(clients);
             return Some(InstallResult::Copied);
         }
+        // Any other chunk is part of the backfill.
         copy.cursor = chunk.end.clone();
         // Client writes have already made this shard differ from the source's, so checksum the
         // received items instead.
@@ -112,8 +117,8 @@ impl KvService {
         if chunk.checksum.is_some_and(|sum| sum != copy.state.received_checksum) {
             // A cursor's `round` counts passes over the shard. Restart at round 1, which copies
             // the keys; round 0 only delivered the handoff.
-            (copy.cursor, copy.state.received_checksum) =
-                (CopyCursor { round: 1, ..CopyCursor::default() }, 0);
+            copy.cursor = CopyCursor { round: 1, ..CopyCursor::default() };
+            copy.state.received_checksum = 0;
             return Some(InstallResult::ChecksumMismatch);
         }
         Self::backfill(store, chunk);
@@ -131,7 +136,7 @@ impl KvService {
         Rc::make_mut(&mut local.data).ingest(&chunk.batch.items, store.state.keeps_versions());
         if chunk.is_final {
             local.phase = ShardPhase::Serving;
-            store.incoming.remove(&(chunk.shard, chunk.epoch));
+            store.incoming.remove(&chunk.migration());
         }
     }
 }

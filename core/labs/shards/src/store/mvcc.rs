@@ -1,4 +1,9 @@
-//! Snapshot reads and MVCC garbage collection over the shards of one replica group.
+//! Applies snapshot reads and garbage collection to the shards of one group.
+//!
+//! A snapshot read is a log entry, because it changes the shard: it raises the timestamp above
+//! which later writes must commit. This module finds the shard and checks that its data is here,
+//! and `ShardData` finds the versions. The [crate documentation](crate) defines snapshot reads and
+//! the GC horizon.
 
 use super::{GroupStore, ShardPhase};
 use crate::app::KvService;
@@ -71,11 +76,11 @@ impl KvService {
         Ok(SnapshotRead { shard, operation: request.operation.clone(), read_ts, outcome, horizon })
     }
 
+    /// Whether collecting up to `horizon` could drop any versions.
     #[must_use]
     pub fn has_garbage(store: &GroupStore, horizon: MvccTimestamp) -> bool {
-        store.shards.values().any(|it| {
-            let (old_versions, _bytes) = it.data.history_size();
-            old_versions > 0 && it.data.window().gc_horizon < horizon
+        store.shards.values().any(|local| {
+            local.data.history_size().versions > 0 && local.data.window().gc_horizon < horizon
         })
     }
 
@@ -84,10 +89,8 @@ impl KvService {
         // Both bounds are only ever raised. Reads below `gc_horizon` are then refused, and new
         // writes get versions above `max_read_ts`.
         let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
-        let with_history = store.shards.values_mut().filter(|it| {
-            let (old_versions, _bytes) = it.data.history_size();
-            old_versions > 0
-        });
-        with_history.map(|it| Rc::make_mut(&mut it.data).advance_read_window(window)).sum()
+        let with_history =
+            store.shards.values_mut().filter(|local| local.data.history_size().versions > 0);
+        with_history.map(|local| Rc::make_mut(&mut local.data).advance_read_window(window)).sum()
     }
 }

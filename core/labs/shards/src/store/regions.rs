@@ -1,7 +1,9 @@
-//! Routing, splits and merges of regions: shards that each hold a contiguous key range.
+//! Finds the shard of a request, and splits and merges the regions of one group.
 //!
 //! A split or merge applies atomically with the Raft entry that adopts its configuration, so every
-//! replica performs it at the same log index.
+//! replica performs it at the same log index. For example, a write to `x` that precedes a split at
+//! `m` in the log goes to the old region and is carried into the new one. A later write goes
+//! straight to the new region, even if its client still names the old one.
 
 use super::{GroupStore, LocalShard};
 use crate::app::KvService;
@@ -16,10 +18,12 @@ impl KvService {
     /// which shard to read. Under range sharding a split or merge may have made it stale.
     #[must_use]
     pub fn shard_for(store: &GroupStore, request: &ClientRequest) -> ShardId {
-        let by_hash = || store.configuration().is_some_and(|it| it.regions.is_none());
+        let by_hash = || store.configuration().is_some_and(|config| config.regions.is_none());
         match request.region.filter(|_| by_hash() || store.state.bugs.contains(Bug::StaleRoute)) {
             Some(region) => region,
-            None => store.configuration().map_or(ShardId(0), |it| it.shard(&request.operation.key)),
+            None => store
+                .configuration()
+                .map_or(ShardId(0), |config| config.shard(&request.operation.key)),
         }
     }
 
@@ -32,21 +36,18 @@ impl KvService {
     }
 
     fn split(store: &mut GroupStore, old: ShardId, new: ShardId, next: &Configuration) {
-        let Some((split_key, _)) = next.regions.as_ref().and_then(|it| it.bounds(new)) else {
+        let Some(new_range) = next.regions.as_ref().and_then(|table| table.bounds(new)) else {
             return;
         };
+        // Every group adopts the configuration, but only the owner has the region.
         let Some(local) = store.shards.get_mut(&old) else { return };
-        let (left, right) = local.data.split_at(split_key);
-        let right = if store.state.bugs.contains(Bug::SplitLosesDedup) {
-            right.without_dedup()
-        } else {
-            right
-        };
-        let right = if store.state.bugs.contains(Bug::SplitLosesReadTimestamp) {
-            right.without_read_ts()
-        } else {
-            right
-        };
+        let (left, mut right) = local.data.split_at(new_range.start);
+        if store.state.bugs.contains(Bug::SplitLosesDedup) {
+            right = right.without_dedup();
+        }
+        if store.state.bugs.contains(Bug::SplitLosesReadTimestamp) {
+            right = right.without_read_ts();
+        }
         local.data = Rc::new(left);
         let right_shard = LocalShard { phase: local.phase, data: Rc::new(right) };
         store.shards.insert(new, right_shard);

@@ -1,7 +1,11 @@
-//! Range scans in one Raft group's store. Under range sharding, a scan covers one region (a shard
-//! that is a key range). Under hash sharding, it covers all of the group's *complete* shards: those
-//! that it serves and is not still fetching in a migration. Scans are read-only, so retries are not
-//! deduplicated.
+//! Range scans in one group's store.
+//!
+//! Under range sharding, a scan covers one region and tells the client where the next one starts.
+//! Under hash sharding, any shard may hold the next key, so a scan merges all of the group's
+//! *complete* shards: those that it serves and is not still fetching in a migration. The response
+//! lists them, so that the client can tell which are missing.
+//!
+//! Scans are read-only, so retries are not deduplicated.
 
 use super::{GroupStore, ShardPhase};
 use crate::app::KvService;
@@ -15,8 +19,7 @@ impl KvService {
     /// The key at which `shard`'s range ends; `None` for the last region and under hash sharding.
     pub(super) fn end_key(store: &GroupStore, shard: ShardId) -> Option<Key> {
         let regions = store.configuration()?.regions.as_ref()?;
-        let (_, end) = regions.bounds(shard)?;
-        end.map(|key| Key::new(key))
+        regions.bounds(shard)?.end.map(|key| Key::new(key))
     }
 
     /// Reads up to `count` keys from `from` on. Returns `None` unless `shard` is complete here.
@@ -28,9 +31,9 @@ impl KvService {
     ) -> Option<Outcome> {
         let regions = store.configuration()?.regions.as_ref();
         let end_key = Self::end_key(store, shard);
-        let complete = store
-            .shards()
-            .filter(|(id, it)| store.serves(*id) && !matches!(it.phase, ShardPhase::Fetching(_)));
+        let complete = store.shards().filter(|(id, local)| {
+            store.serves(*id) && !matches!(local.phase, ShardPhase::Fetching(_))
+        });
         let scanned_shards = complete.filter(|(id, _)| regions.is_none() || *id == shard);
         let scanned_shards: Vec<ShardId> = scanned_shards.map(|(id, _)| id).collect();
         if !scanned_shards.contains(&shard) {

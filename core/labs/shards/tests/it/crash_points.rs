@@ -44,7 +44,7 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     let events = session.events(0, session.event_count());
     let leader_of = |group: &str| {
         let text = format!("leads {group}, ");
-        let mut elections = events.iter().rev().filter(|it| it.text.contains(&text));
+        let mut elections = events.iter().rev().filter(|event| event.text.contains(&text));
         elections
             .next()
             .unwrap_or_else(|| panic!("no leader was elected for {group}"))
@@ -52,13 +52,15 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
             .clone()
     };
     // The migration starts when the controller commits the configuration for the `move` at 1 s.
-    let first = events.iter().position(|it| it.kind == "configured" && it.at >= Time(1_000_000));
-    let last = events.iter().rposition(|it| ["shard-deleted", "move-cancelled"].contains(&it.kind));
+    let first =
+        events.iter().position(|event| event.kind == "configured" && event.at >= Time(1_000_000));
+    let last =
+        events.iter().rposition(|event| ["shard-deleted", "move-cancelled"].contains(&event.kind));
     let (first, last) = (
         first.expect("migration should start"),
         last.expect("migration should finish or be cancelled"),
     );
-    let mut times: Vec<Time> = events[first..=last].iter().map(|it| it.at).collect();
+    let mut times: Vec<Time> = events[first..=last].iter().map(|event| event.at).collect();
     // Also crash just after the last event.
     times.push(Time(events[last].at.0 + 1));
     times.dedup();
@@ -122,9 +124,12 @@ fn group_leader_selector_restarts_the_crashed_node() {
                 .expect("scenario should have a sharded store")
                 .machines
         };
-        let is_leader = |it: &&ShardMachineView| {
+        let is_leader = |machine: &&ShardMachineView| {
             // `ends_with`, because the controller group is displayed as "the controller".
-            it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
+            machine
+                .replicas
+                .iter()
+                .any(|replica| replica.group.ends_with(group) && replica.is_leader)
         };
         let leader = machines_at_millis(1_999)
             .iter()
@@ -141,8 +146,10 @@ fn group_leader_selector_restarts_the_crashed_node() {
         let events = session.events(0, u32::MAX).into_iter();
         // Faults at whole seconds after time 0 are the crash at 2 s and the restart at 3 s. This
         // omits the skew and the initial node starts, which the timeline also lists as faults.
-        let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
-        let affected: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.node_name).collect();
+        let faults =
+            events.filter(|event| event.lane == TimelineLane::Fault && event.at.0 % 1_000_000 == 0);
+        let affected: Vec<_> =
+            faults.filter(|event| event.at.0 > 0).map(|event| event.node_name).collect();
         assert_eq!(affected, [leader.clone(), leader], "{group}");
     }
 }

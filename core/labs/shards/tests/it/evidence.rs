@@ -5,7 +5,8 @@ use shardlab_testkit::evidence::{EmptiestRun, assert_all_need_evidence, verdict_
 
 use crate::LABS;
 
-/// Builds a scenario of three seconds. The groups are on n1 to n3, and the controllers are n4 to n6.
+/// Builds a scenario of three seconds. The groups are on n1 to n3, and the controllers are n4 to
+/// n6.
 macro_rules! store {
     ($options:literal $(, $line:expr)* $(,)?) => {
         concat!(

@@ -52,9 +52,9 @@ fn run_checked(text: &str) -> Session {
 fn configurations(session: &Session) -> Vec<Configuration> {
     let metrics = session
         .lab_views::<Process>()
-        .find_map(|it| it.lab_metrics())
+        .find_map(|view| view.lab_metrics())
         .expect("scenario should have a sharded store");
-    metrics.configurations.iter().map(|(_, it)| (**it).clone()).collect()
+    metrics.configurations.iter().map(|published| (*published.config).clone()).collect()
 }
 
 fn migration_scenario(seed: u32, strategy: &str) -> String {
@@ -221,7 +221,7 @@ fn chunked_dedup_table_survives_faults() {
     };
     for seed in 1..=4 {
         let session = run_checked(&scenario(seed));
-        assert!(events(&session).iter().any(|it| it.text.contains("per-client state")));
+        assert!(events(&session).iter().any(|event| event.text.contains("per-client state")));
     }
     assert!(
         (1..=4)
@@ -303,10 +303,13 @@ fn balancer_converges_under_uniform_load() {
     );
     let metrics = session
         .lab_views::<Process>()
-        .find_map(|it| it.lab_metrics())
+        .find_map(|view| view.lab_metrics())
         .expect("scenario should have a sharded store");
     assert!(
-        metrics.migrations.iter().all(|it| it.decided_at < Time::ZERO + Duration::seconds(15)),
+        metrics
+            .migrations
+            .iter()
+            .all(|record| record.decided_at < Time::ZERO + Duration::seconds(15)),
         "{:?}",
         metrics.migrations
     );
@@ -324,9 +327,11 @@ fn rejected_scans_are_counted_with_forwarding() {
             ),
         );
         let events = events(&session);
-        let refused = events.iter().filter(|it| it.text.contains("shard not served here"));
+        let refused = events.iter().filter(|event| event.text.contains("shard not served here"));
         let refused = refused
-            .filter(|it| matches!(it.category, shardlab_runtime::session::EventCategory::Sent(_)))
+            .filter(|event| {
+                matches!(event.category, shardlab_runtime::session::EventCategory::Sent(_))
+            })
             .count() as i64;
         assert_eq!(metric_millionths(&session, "wrong-shard-errors"), refused * 1_000_000);
         total_rejected += refused;
@@ -356,7 +361,7 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
         ));
         let metrics = session
             .lab_views::<Process>()
-            .find_map(|it| it.lab_metrics())
+            .find_map(|view| view.lab_metrics())
             .expect("scenario should have a sharded store");
         // `heat` counts operations per shard over time. Skip s0 and s1, which belong to the
         // migration's source and target groups.
@@ -391,14 +396,15 @@ fn heat_map_accounts_for_all_cpu_time() {
             (0..rows.len()).max_by_key(|row| value_of(&rows[*row]))
         };
         assert_eq!(
-            argmax(|it| it.service_time.0),
-            argmax(|it| u64::from(it.reads + it.writes)),
+            argmax(|cell| cell.service_time.0),
+            argmax(|cell| u64::from(cell.reads + cell.writes)),
             "{sharding}"
         );
         // `cpu_overhead` is the CPU time that belongs to no key, such as that of heartbeats.
-        let total = rows.iter().fold(map.cpu_overhead, |total, it| total + it.service_time);
-        let is_storage_delivery =
-            |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
+        let total = rows.iter().fold(map.cpu_overhead, |total, cell| total + cell.service_time);
+        let is_storage_delivery = |event: &EventView| {
+            event.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*event.node_name)
+        };
         let messages = events(&session).into_iter().filter(is_storage_delivery).count() as u64;
         assert_eq!(total, Duration::micros(30 * messages), "{sharding}");
         assert!(Duration::ZERO < map.cpu_overhead && map.cpu_overhead < total, "{sharding}");
@@ -432,15 +438,15 @@ fn classifies_historical_and_rejected_reads() {
 fn snapshot_scan_is_consistent_across_groups() {
     let text = include_str!("../../../../../static/scenarios/shards/region-versions.lab");
     let session = run_checked(text);
-    let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
-    let read_events: Vec<String> = found.map(|it| it.text).collect();
+    let found = events(&session).into_iter().filter(|event| event.text.contains(" as of 1.5"));
+    let read_events: Vec<String> = found.map(|event| event.text).collect();
     assert!(
         ["g1, s0 as of 1.5s: a = 10", "g2, s1 as of 1.5s: z = 90"]
             .iter()
-            .all(|it| read_events.iter().any(|text| text.starts_with(it))),
+            .all(|expected| read_events.iter().any(|text| text.starts_with(expected))),
         "{read_events:?}"
     );
-    assert!(read_events.iter().any(|it| it.contains("too old")), "{read_events:?}");
+    assert!(read_events.iter().any(|text| text.contains("too old")), "{read_events:?}");
 }
 
 #[test]
@@ -463,16 +469,16 @@ fn rack_diversity_survives_balancing_repair_and_drain() {
          at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
     );
     let configs = configurations(&session);
-    for group in configs.iter().flat_map(|it| it.groups.iter()) {
+    for group in configs.iter().flat_map(|config| config.groups.iter()) {
         // Node IDs start at 0 for n1, and each rack has three consecutive nodes.
-        let mut racks: Vec<u32> = group.machines.iter().map(|it| it.0 / 3).collect();
+        let mut racks: Vec<u32> = group.machines.iter().map(|node| node.0 / 3).collect();
         racks.sort_unstable();
         assert_eq!(racks, [0, 1, 2], "{group:?}");
     }
     let mut final_nodes =
-        configs[configs.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
+        configs[configs.len() - 1].groups.iter().flat_map(|group| group.machines.iter());
     // No replica remains on the drained n1 or the crashed n4.
-    assert!(final_nodes.all(|it| ![0, 3].contains(&it.0)));
+    assert!(final_nodes.all(|node| ![0, 3].contains(&node.0)));
 }
 
 #[test]
@@ -489,16 +495,20 @@ fn blocked_drain_reports_reason_until_node_joins() {
         stuck
             .balancer_idle_reasons
             .iter()
-            .any(|it| it.contains("no replacement node is available")),
+            .any(|reason| reason.contains("no replacement node is available")),
         "{stuck:?}"
     );
     let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
     // `is_member` means that a group is in the current configuration. None of those remains on n1.
-    let is_member = |name: &str| recovered.groups.iter().any(|it| it.name == name && it.is_member);
-    assert!(!recovered.machines[0].replicas.iter().any(|it| is_member(&it.group)), "{recovered:?}");
+    let is_member =
+        |name: &str| recovered.groups.iter().any(|group| group.name == name && group.is_member);
+    assert!(
+        !recovered.machines[0].replicas.iter().any(|replica| is_member(&replica.group)),
+        "{recovered:?}"
+    );
     let diagnostics = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
     assert!(
-        diagnostics.iter().any(|it| it.message.contains("balance group-per-shard")),
+        diagnostics.iter().any(|diagnostic| diagnostic.message.contains("balance group-per-shard")),
         "{diagnostics:?}"
     );
 }
@@ -522,8 +532,10 @@ fn restores_rack_diversity_and_avoids_drained_nodes() {
     ));
     let configs = configurations(&run_checked(&format!("{base_scenario}at 5s join g2\nend 6s")));
     // The new group must avoid the drained n1 and n2, whose node IDs are 0 and 1.
-    let mut joined = configs.iter().flat_map(|it| &it.groups[1..]).peekable();
-    assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
+    let mut joined = configs.iter().flat_map(|config| &config.groups[1..]).peekable();
+    assert!(
+        joined.peek().is_some() && joined.all(|group| group.machines.iter().all(|node| node.0 > 1))
+    );
 }
 
 #[test]
@@ -534,7 +546,10 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     );
     let diagnostics =
         Session::open(LABS, "shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
-    assert!(diagnostics.iter().any(|it| it.message.contains("require MVCC")), "{diagnostics:?}");
+    assert!(
+        diagnostics.iter().any(|diagnostic| diagnostic.message.contains("require MVCC")),
+        "{diagnostics:?}"
+    );
 }
 
 /// The trace keeps only a summary of each Raft message. The planted bug first changes a group's
@@ -545,10 +560,13 @@ fn trace_diff_detects_difference_hidden_by_message_summary() {
     let session = run_checked(text);
     let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));
     let found = std::iter::repeat_with(|| comparison.step(&session, /* max_events */ 10_000))
-        .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
+        .find(|status| !matches!(status, TraceDiffStatus::InProgress(_)));
     let Some(TraceDiffStatus::Diverged(first)) = found else { panic!("{found:?}") };
     assert_eq!(first.ours, first.theirs);
-    assert!(first.ours.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
+    assert!(
+        first.ours.as_ref().is_some_and(|event| event.text.contains("append: g1")),
+        "{first:?}"
+    );
 }
 
 #[test]

@@ -156,7 +156,10 @@ fn finds_each_mvcc_bug() {
     for bug_name in ["lose-versions", "lose-read-timestamps", "split-loses-read-timestamps"] {
         let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
         let found = (1..=60).find(|seed| {
-            run_scenario(&text(*seed)).1.iter().any(|it| it.contains("stable-snapshots"))
+            run_scenario(&text(*seed))
+                .1
+                .iter()
+                .any(|violation| violation.contains("stable-snapshots"))
         });
         println!("{bug_name}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
@@ -247,8 +250,10 @@ fn leader_and_replica_moves_lose_no_data() {
         );
         let mut session = run(LABS, &text);
         // An expectation is untested if the run never exercised it.
-        let violated =
-            session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
+        let violated = session
+            .verdicts()
+            .into_iter()
+            .find(|verdict| verdict.holds != Some(true) && !verdict.is_untested());
         assert_eq!(violated, None, "{text}");
         // Metric values are in millionths.
         for metric in session.final_metrics() {
@@ -265,9 +270,9 @@ fn leader_and_replica_moves_lose_no_data() {
             .next()
             .and_then(inspect::store)
             .expect("scenario should have a sharded store");
-        for group in view.groups.iter().filter(|it| it.is_member) {
-            let all_replicas = view.machines.iter().flat_map(|it| &it.replicas);
-            let replica_count = all_replicas.filter(|it| it.group == group.name).count();
+        for group in view.groups.iter().filter(|group| group.is_member) {
+            let all_replicas = view.machines.iter().flat_map(|machine| &machine.replicas);
+            let replica_count = all_replicas.filter(|replica| replica.group == group.name).count();
             assert_eq!(
                 (group.tiles.len(), replica_count),
                 (1, replication_factor),

@@ -17,13 +17,13 @@ fn run_checked(lines: &[&str]) -> Session {
         lines.join("\n")
     );
     let session = run_to_end(LABS, &text);
-    let violated = session.verdicts().into_iter().find(|it| it.holds != Some(true));
+    let violated = session.verdicts().into_iter().find(|verdict| verdict.holds != Some(true));
     assert_eq!(violated, None, "{text}");
     session
 }
 
 fn count_events(session: &Session, kind: &str) -> usize {
-    session.events(0, u32::MAX).iter().filter(|it| it.kind == kind).count()
+    session.events(0, u32::MAX).iter().filter(|event| event.kind == kind).count()
 }
 
 #[test]

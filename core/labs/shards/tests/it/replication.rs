@@ -6,7 +6,7 @@ use crate::LABS;
 
 fn check(text: &str) {
     let verdicts = run_to_end(LABS, text).verdicts();
-    assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
+    assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{text}\n{verdicts:?}");
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn nodes_of(group: u32) -> String {
 fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
     while !session.compute(EVENTS_PER_BATCH) {}
-    let found = session.metrics().into_iter().find(|it| it.name == name);
+    let found = session.metrics().into_iter().find(|metric| metric.name == name);
     found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
@@ -84,17 +84,15 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
     session.seek(session.end());
     while !session.compute(EVENTS_PER_BATCH) {}
     let view = session.lab_views::<Process>().next().expect("scenario should have a sharded store");
-    let shard_counts = |it: &Configuration| {
-        it.groups
-            .iter()
-            .map(|group| it.owners.iter().filter(|it| **it == Some(group.id)).count())
-            .collect()
+    let shard_counts = |config: &Configuration| {
+        let owned_by = |id| config.owners.iter().filter(|owner| **owner == Some(id)).count();
+        config.groups.iter().map(|group| owned_by(group.id)).collect()
     };
     view.lab_metrics()
         .expect("lab metrics should exist")
         .configurations
         .iter()
-        .map(|(_, it)| (shard_counts(it), it.clone()))
+        .map(|published| (shard_counts(&published.config), published.config.clone()))
         .collect()
 }
 
@@ -150,8 +148,9 @@ mod mit {
     #[test]
     fn static_one_shard_group_5a() {
         // Partition the client from each possible leader in turn.
-        let partitions =
-            (1..=3).map(|it| format!("at {it}s partition c1 | n{it}\nat {it}900ms heal\n"));
+        let partitions = (1..=3).map(|number| {
+            format!("at {number}s partition c1 | n{number}\nat {number}900ms heal\n")
+        });
         run_store(RELIABLE, 1, 1, 5, &(partitions.collect::<String>() + "expect operations > 50"));
     }
 
@@ -182,15 +181,18 @@ mod mit {
                     Process::Server(server) => Some(server),
                     Process::Client(_) => None,
                 });
-            let stores = servers.flat_map(|it| it.replicas()).map(|(_, it)| &it.state().store);
+            let stores = servers
+                .flat_map(|server| server.replicas())
+                .map(|(_, replica)| &replica.state().store);
             // A group also stores the shards that it is still handing over to another group.
-            let data = stores.flat_map(|it| {
-                it.shards()
+            let data = stores.flat_map(|store| {
+                store
+                    .shards()
                     .map(|(_, shard)| &shard.data)
-                    .chain(it.outgoing_shards().map(|it| &it.data))
+                    .chain(store.outgoing_shards().map(|outgoing| &outgoing.data))
             });
             // Each shard has three replicas.
-            data.map(|it| it.live_and_history_bytes()).sum::<u64>() / 3
+            data.map(|shard| shard.live_and_history_bytes()).sum::<u64>() / 3
         };
         let (before, after) = (stored_bytes(900), stored_bytes(3_000));
         assert!(
@@ -222,7 +224,7 @@ mod mit {
         let mut session = run_store(network, 9, clients, seconds, &script);
         let configs = configurations(&mut session);
         assert!(configs.iter().any(|(shard_counts, _)| shard_counts.len() == 9
-            && shard_counts.iter().all(|it| (1..=2).contains(it))));
+            && shard_counts.iter().all(|count| (1..=2).contains(count))));
         assert_eq!(final_shard_counts(&mut session), [12]);
     }
 
@@ -268,13 +270,13 @@ mod mit {
             let key = shardlab_storage::Key::new(key);
             configs
                 .iter()
-                .map(|(_, it)| it.owner(it.shard(&key)).map(|group_id| group_id.0))
+                .map(|(_, config)| config.owner(config.shard(&key)).map(|group_id| group_id.0))
                 .collect::<Vec<_>>()
         };
         // Pick a key that stays in g1, a group that no caller crashes or removes.
         let key = (0..60)
-            .map(|it| format!("user:{it}"))
-            .find(|key| owners(key).iter().all(|it| *it == Some(1)));
+            .map(|number| format!("user:{number}"))
+            .find(|key| owners(key).iter().all(|owner| *owner == Some(1)));
         let key = key.expect("some shard should never leave g1");
         let scenario = format!(
             "{scenario}every 20ms from 3s until 7s c1: get {key}\nexpect p99 < 50ms\nexpect linearizable\n"
@@ -447,7 +449,7 @@ mod dslabs {
             [&[10][..], &[10, 0], &[5, 5], &[5, 5, 0], &[4, 3, 3], &[3, 3, 4], &[5, 5]]
         );
         let moved: Vec<usize> =
-            configs.windows(2).map(|it| it[0].1.moves(&it[1].1).len()).collect();
+            configs.windows(2).map(|pair| pair[0].1.moves(&pair[1].1).len()).collect();
         assert_eq!(moved, [0, 5, 0, 3, 1, 3]);
     }
 
@@ -472,8 +474,9 @@ mod dslabs {
 
     #[test]
     fn master_test07_move_shards() {
-        let moves: String =
-            (0..5).map(|it| format!("at {}ms move s{it} to g2\n", 2_000 + 100 * it)).collect();
+        let moves: String = (0..5)
+            .map(|shard| format!("at {}ms move s{shard} to g2\n", 2_000 + 100 * shard))
+            .collect();
         let configs = config_history(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
         // From the end of the join, g1 loses its five shards one by one.
         assert!(configs[2..8].iter().map(|(counts, _)| counts[0]).eq((0..=5).rev()));
@@ -581,7 +584,7 @@ mod dslabs {
         // Quick test runs use only 8 of the 40 seeds.
         for (groups, clients, replicas, seed) in scale::seeds(8, 0..=39)
             .into_iter()
-            .map(|it| (1 + it % 2, 1 + it / 2 % 2, 1 + it / 4 % 2 * 2, it))
+            .map(|seed| (1 + seed % 2, 1 + seed / 2 % 2, 1 + seed / 4 % 2 * 2, seed))
         {
             let script = if groups == 2 { "at 200ms join g2\nat 1s leave g1\n" } else { "" };
             run_checked(&format!(
@@ -617,7 +620,7 @@ mod pd_simulator {
     fn split_ends_with_at_least_five_regions_in_each_group() {
         let shard_counts =
             final_shard_counts(&mut run_regions("1 region, split-size 5kB, balance count", "", 40));
-        assert!(shard_counts.iter().all(|it| *it >= 5), "{shard_counts:?}");
+        assert!(shard_counts.iter().all(|count| *count >= 5), "{shard_counts:?}");
     }
 
     #[test]
@@ -638,12 +641,12 @@ mod pd_simulator {
                 20,
             );
             let configs = configurations(&mut session);
-            let hot_regions_per_group = |it: &Configuration| {
+            let hot_regions_per_group = |config: &Configuration| {
                 [1, 2, 3].map(|group| {
-                    it.shards_in_key_order()[..6]
+                    config.shards_in_key_order()[..6]
                         .iter()
                         .filter(|shard| {
-                            it.owner(**shard).is_some_and(|group_id| group_id.0 == group)
+                            config.owner(**shard).is_some_and(|group_id| group_id.0 == group)
                         })
                         .count()
                 })

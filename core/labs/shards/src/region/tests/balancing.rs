@@ -3,7 +3,7 @@
 //! As in TiKV, a region is a key range and a store is a node. A region's `load` falls on its owner
 //! (the leader) alone, and its `replica_load` on every replica.
 
-use crate::region::balance::{BalanceRules, NoMove, RegionLoad, balance};
+use crate::region::balance::{BalanceRules, LoadMove, NoMove, RegionLoad, balance};
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
@@ -43,7 +43,7 @@ fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
 fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize, usize) {
     let store_ids: Vec<u32> = (0..stores).collect();
     let (mut transfers, mut moved) = (0, 0);
-    while let Ok((step, _)) = balance(regions, &store_ids, rules) {
+    while let Ok(LoadMove { step, .. }) = balance(regions, &store_ids, rules) {
         let region = regions
             .iter_mut()
             .find(|region| region.id == step.region)
@@ -72,18 +72,20 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize,
 
 /// The spread (maximum minus minimum) across stores of hot regions owned, and of hot replicas held.
 fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
-    let hot: Vec<_> = regions.iter().filter(|it| it.id < hot).collect();
-    let owned = |store: &u32| hot.iter().filter(|it| it.owner == *store).count();
+    let hot: Vec<_> = regions.iter().filter(|region| region.id < hot).collect();
+    let owned = |store: &u32| hot.iter().filter(|region| region.owner == *store).count();
     let replicas = |store: &u32| {
-        hot.iter().filter(|it| it.owner == *store || it.followers.contains(store)).count()
+        hot.iter()
+            .filter(|region| region.owner == *store || region.followers.contains(store))
+            .count()
     };
     let range = |counts: Vec<usize>| {
         counts.iter().max().expect("at least one store")
             - counts.iter().min().expect("at least one store")
     };
     (
-        range((0..stores).map(|it| owned(&it)).collect()),
-        range((0..stores).map(|it| replicas(&it)).collect()),
+        range((0..stores).map(|store| owned(&store)).collect()),
+        range((0..stores).map(|store| replicas(&store)).collect()),
     )
 }
 
@@ -132,8 +134,13 @@ fn no_store_ends_more_than_15_percent_above_mean_load() {
         let mut cluster: Regions = (0..140).map(region).collect();
         let (transfers, moved) =
             converge(&mut cluster, 7, &BalanceRules { threshold_percent: 15, min_gain: 0 });
-        let load =
-            |store| cluster.iter().filter(|it| it.owner == store).map(|it| it.load).sum::<u64>();
+        let load = |store| {
+            cluster
+                .iter()
+                .filter(|region| region.owner == store)
+                .map(|region| region.load)
+                .sum::<u64>()
+        };
         let loads: Vec<u64> = (0..7).map(load).collect();
         let mean = loads.iter().sum::<u64>() / 7;
         assert!(loads.iter().all(|load| *load * 100 <= mean * 115), "seed {seed}: {loads:?}");
@@ -151,7 +158,7 @@ fn region_moves_only_if_balance_improves() {
     assert!(matches!(balance(&cluster, &stores, &RULES), Err(NoMove::NoImprovement(_))));
     // A cooler region on the same store does move.
     let cluster = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
-    let (step, stats) =
+    let LoadMove { step, stats } =
         balance(&cluster, &stores, &RULES).expect("moving the cooler region should help");
     assert_eq!((step.region, step.from, step.to), (3, 1, 2));
     // `stats` describes the stores' loads before the move.
@@ -181,6 +188,6 @@ fn growing_region_spreads_over_all_stores() {
         }
         converge(&mut cluster, stores, &RULES);
     }
-    let owned = |store| cluster.iter().filter(|it| it.owner == store).count();
+    let owned = |store| cluster.iter().filter(|region| region.owner == store).count();
     assert!((0..stores).all(|store| owned(store) >= 5), "{}", cluster.len());
 }

@@ -45,7 +45,7 @@ fn merging_small_regions_divides_their_count_by_four() {
     // then 40 MB, which exceeds `merge_bytes`, so a quarter as many remain.
     let merged = merge_all(vec![stats(10 * MB, 0); 320]);
     assert!(merged.len().abs_diff(320 / 4) <= 320 / 4 / 20, "{}", merged.len());
-    assert_eq!(merged.iter().map(|it| it.bytes).sum::<u64>(), 3_200 * MB);
+    assert_eq!(merged.iter().map(|region| region.bytes).sum::<u64>(), 3_200 * MB);
 }
 
 #[test]

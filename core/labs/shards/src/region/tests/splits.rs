@@ -70,7 +70,7 @@ fn simulate_splits(
                 counts[random_key(cumulative, &mut rng) as usize] += 1;
             }
             for (key, count) in (0..).zip(counts).filter(|(_, count)| *count > 0) {
-                let position = regions.partition_point(|it| it.start_key <= key) - 1;
+                let position = regions.partition_point(|region| region.start_key <= key) - 1;
                 regions[position].requests_this_second += u64::from(count);
                 if let Some((_, sample)) = &mut regions[position].sample {
                     for _ in 0..if per_request { count } else { 1 } {
@@ -96,7 +96,7 @@ fn simulate_splits(
             }
         }
         regions.extend(new_regions);
-        regions.sort_by_key(|it| it.start_key);
+        regions.sort_by_key(|region| region.start_key);
     }
     (regions.len(), last_split_second)
 }
@@ -120,9 +120,12 @@ fn region_count_is_stable_across_seeds() {
             count
         };
         let region_counts: Vec<usize> = (1..=20).map(final_region_count).collect();
-        assert!(region_counts.iter().all(|it| it.abs_diff(expected) <= 1), "{region_counts:?}");
         assert!(
-            region_counts.iter().filter(|it| **it == expected).count() >= 5,
+            region_counts.iter().all(|count| count.abs_diff(expected) <= 1),
+            "{region_counts:?}"
+        );
+        assert!(
+            region_counts.iter().filter(|count| **count == expected).count() >= 5,
             "{region_counts:?}"
         );
     }
