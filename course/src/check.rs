@@ -25,14 +25,21 @@ pub struct Report {
     pub problems: Vec<String>,
 }
 
+/// Whether an answer solves its task.
+#[derive(Clone, Copy, PartialEq)]
+enum Grade {
+    Pass,
+    Fail,
+}
+
 /// Runs and verifies the section's scenario, switch and task, whichever of them it has.
 #[must_use]
 pub fn check(labs: Registry, section: &Section) -> Report {
     let mut report = Report::default();
     let results = [
         report.check_run(labs, section),
-        section.switch().map_or(Ok(()), |it| report.check_switch(labs, it)),
-        section.task().map_or(Ok(()), |it| report.check_task(labs, it)),
+        section.switch().map_or(Ok(()), |switch| report.check_switch(labs, switch)),
+        section.task().map_or(Ok(()), |task| report.check_task(labs, task)),
     ];
     report.problems.extend(results.into_iter().filter_map(Result::err));
     report
@@ -43,7 +50,8 @@ pub fn check(labs: Registry, section: &Section) -> Report {
 #[must_use]
 pub fn deciding_run(labs: Registry, task: &Task, answer: &Answer) -> SeedResult {
     let (first, last) = Task::SEEDS.into_inner();
-    let failure = (first..last).map(|seed| task.grade(labs, answer, seed)).find(|it| !it.passed());
+    let mut earlier_results = (first..last).map(|seed| task.grade(labs, answer, seed));
+    let failure = earlier_results.find(|result| !result.passed());
     failure.unwrap_or_else(|| task.grade(labs, answer, last))
 }
 
@@ -53,19 +61,18 @@ impl Report {
     fn check_run(&mut self, labs: Registry, section: &Section) -> Result<(), String> {
         let mut scenario = section.scenario.clone();
         for prediction in section.predictions() {
-            let [proof] =
-                Vec::from_iter(prediction.choices.iter().filter_map(|it| it.expect.as_ref()))[..]
-            else {
+            let proofs = prediction.choices.iter().filter_map(|choice| choice.expect.as_ref());
+            let [proof] = Vec::from_iter(proofs)[..] else {
                 return Err("exactly one choice of a prediction needs `expect`".into());
             };
-            *scenario.as_mut().ok_or("a prediction needs a scenario")? +=
-                &format!("expect {proof}\n");
+            let text = scenario.as_mut().ok_or("a prediction needs a scenario")?;
+            text.push_str(&format!("expect {proof}\n"));
         }
         let session = scenario.map(|text| run(labs, &text)).transpose()?;
-        session.iter().for_each(|it| self.check_verdicts(it));
+        session.iter().for_each(|session| self.check_verdicts(session));
         // The substitution only serves to visit each figure; its output is discarded.
         figure::substitute(&String::from_iter(section.prose()), |name| {
-            match session.as_ref().and_then(|it| figure::measure(it, name)) {
+            match session.as_ref().and_then(|session| figure::measure(session, name)) {
                 Some(value) => self.notes.push(format!("{name} = {value}")),
                 None => self.problems.push(format!("the section's run has no metric `{name}`")),
             }
@@ -77,17 +84,19 @@ impl Report {
     /// Records every diagnostic, even a warning, and every unmet expectation as a problem.
     fn check_verdicts(&mut self, session: &Session) {
         self.notes.push(format!("{} events", session.event_count()));
-        self.problems.extend(session.diagnostics().into_iter().map(|it| it.message));
-        let unmet = session.verdicts().into_iter().filter(|it| !is_met(it));
-        self.problems.extend(unmet.map(|it| format!("expect {}: {}", it.text, it.reason)));
+        self.problems
+            .extend(session.diagnostics().into_iter().map(|diagnostic| diagnostic.message));
+        let unmet = session.verdicts().into_iter().filter(|verdict| !is_met(verdict));
+        self.problems
+            .extend(unmet.map(|verdict| format!("expect {}: {}", verdict.text, verdict.reason)));
     }
 
     fn check_switch(&mut self, labs: Registry, switch: &Switch) -> Result<(), String> {
-        self.check_verdicts(&run(labs, &switch.scenario(false))?);
-        let verdicts = run(labs, &switch.scenario(true))?.verdicts();
+        self.check_verdicts(&run(labs, &switch.scenario(/* is_on */ false))?);
+        let verdicts = run(labs, &switch.scenario(/* is_on */ true))?.verdicts();
         let broken = verdicts
             .iter()
-            .find(|it| it.outcome() == Outcome::Failed)
+            .find(|verdict| verdict.outcome() == Outcome::Failed)
             .ok_or("the mistake breaks no expectation")?;
         self.notes.push(format!("the mistake breaks {}: {}", broken.text, broken.reason));
         Ok(())
@@ -97,48 +106,60 @@ impl Report {
     /// and the listed wrong answers.
     fn check_task(&mut self, labs: Registry, task: &Task) -> Result<(), String> {
         for answer in task.answers() {
-            let (_, diagnostics) = parse(labs, &task.scenario(&answer, 1));
-            if let Some(error) = diagnostics.iter().find(|it| !it.is_warning) {
+            let (_, diagnostics) = parse(labs, &task.scenario(&answer, /* seed */ 1));
+            if let Some(error) = diagnostics.iter().find(|diagnostic| !diagnostic.is_warning) {
                 return Err(format!(
                     "{answer:?} is invalid in line {}: {}",
                     error.line, error.message
                 ));
             }
         }
+        // If every wrong answer were over budget, nothing would show that the goals can be missed.
         if !task.is_within_budget(&task.solution)
-            || !task.wrong.iter().any(|it| task.is_within_budget(it))
+            || !task.wrong.iter().any(|answer| task.is_within_budget(answer))
         {
             return Err(
                 "the solution and at least one wrong answer must be within the budget".into()
             );
         }
-        self.check_answer(labs, task, ("the starting state", &Answer::new()), false)?;
-        self.check_answer(labs, task, ("the solution", &task.solution), true)?;
-        task.wrong
-            .iter()
-            .try_for_each(|it| self.check_answer(labs, task, (&format!("{it:?}"), it), false))
+        self.check_answer(labs, task, "the starting state", &Answer::new(), Grade::Fail)?;
+        self.check_answer(labs, task, "the solution", &task.solution, Grade::Pass)?;
+        for answer in &task.wrong {
+            self.check_answer(labs, task, &format!("{answer:?}"), answer, Grade::Fail)?;
+        }
+        Ok(())
     }
 
-    /// Grades an answer, including its cost. The result is recorded as a note if it agrees with
-    /// `must_pass`, and as a problem otherwise.
+    /// Grades an answer, including its cost. The result is recorded under `name`: as a note if the
+    /// grade is the expected one, and as a problem otherwise.
     fn check_answer(
         &mut self,
         labs: Registry,
         task: &Task,
-        (name, answer): (&str, &Answer),
-        must_pass: bool,
+        name: &str,
+        answer: &Answer,
+        expected: Grade,
     ) -> Result<(), String> {
         let result = deciding_run(labs, task, answer);
         let passed = result.passed() && task.is_within_budget(answer);
         let goals = result
             .goals?
             .into_iter()
-            .map(|it| if it.is_met { it.measured } else { format!("missed ({})", it.reason) })
+            .map(
+                |goal| {
+                    if goal.is_met { goal.measured } else { format!("missed ({})", goal.reason) }
+                },
+            )
             .chain(result.violations.iter().map(|violation| format!("violated {violation}")));
         let verb = if passed { "passes" } else { "fails" };
         let line =
             format!("{name} {verb} on seed {}: {}", result.seed, Vec::from_iter(goals).join("; "));
-        if passed == must_pass { &mut self.notes } else { &mut self.problems }.push(line);
+        let grade = if passed { Grade::Pass } else { Grade::Fail };
+        if grade == expected {
+            self.notes.push(line);
+        } else {
+            self.problems.push(line);
+        }
         Ok(())
     }
 }

@@ -92,6 +92,7 @@ pub struct Switch {
 }
 
 impl Switch {
+    /// The scenario with the mistake if `is_on`, and the correct one otherwise.
     #[must_use]
     pub fn scenario(&self, is_on: bool) -> String {
         self.scenario.replace("${mistake}", if is_on { &self.on } else { &self.off })
@@ -179,34 +180,41 @@ impl Section {
         Ok(())
     }
 
+    /// The Markdown of each prose block, in order.
     pub fn prose(&self) -> impl Iterator<Item = &str> {
-        self.blocks
-            .iter()
-            .filter_map(|it| if let Block::Prose(text) = it { Some(&**text) } else { None })
+        self.blocks.iter().filter_map(|block| match block {
+            Block::Prose(text) => Some(text.as_str()),
+            _ => None,
+        })
     }
 
     pub fn predictions(&self) -> impl Iterator<Item = &Prediction> {
-        self.blocks
-            .iter()
-            .filter_map(|it| if let Block::Prediction(it) = it { Some(it) } else { None })
+        self.blocks.iter().filter_map(|block| match block {
+            Block::Prediction(prediction) => Some(prediction),
+            _ => None,
+        })
     }
 
     #[must_use]
     pub fn task(&self) -> Option<&Task> {
-        self.blocks
-            .iter()
-            .find_map(|it| if let Block::Task(task) = it { Some(&**task) } else { None })
+        self.blocks.iter().find_map(|block| match block {
+            Block::Task(task) => Some(&**task),
+            _ => None,
+        })
     }
 
     #[must_use]
     pub fn switch(&self) -> Option<&Switch> {
-        self.blocks.iter().find_map(|it| if let Block::Switch(it) = it { Some(it) } else { None })
+        self.blocks.iter().find_map(|block| match block {
+            Block::Switch(switch) => Some(switch),
+            _ => None,
+        })
     }
 }
 
 /// Converts a heading to the form that links use: "One copy" becomes `one-copy`.
 #[must_use]
 pub fn slug(title: &str) -> String {
-    let words = title.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
-    Vec::from_iter(words).join("-").to_lowercase()
+    let words = title.split(|character: char| !character.is_ascii_alphanumeric());
+    Vec::from_iter(words.filter(|word| !word.is_empty())).join("-").to_lowercase()
 }

@@ -25,7 +25,9 @@ pub fn substitute(text: &str, mut value: impl FnMut(&str) -> String) -> String {
 pub fn measure(session: &Session, name: &str) -> Option<String> {
     let mut parts = name.split(['(', ')']).map(String::from);
     let metric = MetricName { keyword: parts.next()?, subject: parts.next() };
-    let source =
-        session.is_complete().then(|| session.metric_source(session.timeline().frontier()))?;
+    if !session.is_complete() {
+        return None;
+    }
+    let source = session.metric_source(session.timeline().frontier());
     source.evaluate(&metric).map(|number| number.format())
 }

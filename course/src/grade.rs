@@ -54,8 +54,8 @@ impl Task {
         // The goals are the scenario's only explicit expectations, so their verdicts come first.
         // The remaining verdicts belong to the implicit invariants.
         let mut verdicts = session.verdicts().into_iter();
-        let of_goals = verdicts.by_ref().take(self.goals.len());
-        let goals = of_goals.map(|verdict| goal_result(&session, verdict)).collect();
+        let goal_verdicts = verdicts.by_ref().take(self.goals.len());
+        let goals = goal_verdicts.map(|verdict| goal_result(&session, verdict)).collect();
         let violations = verdicts
             .filter(|verdict| verdict.outcome() == Outcome::Failed)
             .map(|verdict| format!("`{}` ({})", verdict.text, verdict.measured))
@@ -80,19 +80,21 @@ pub(crate) fn is_met(verdict: &Verdict) -> bool {
 
 fn goal_result(session: &Session, verdict: Verdict) -> GoalResult {
     let evidence = verdict.evidence.iter().filter_map(|seq| session.timeline().trace().get(*seq));
-    let at = evidence.map(|event| event.at).max().or(verdict.at).unwrap_or(session.end());
+    let last_evidence_time = evidence.map(|event| event.at).max();
+    let time = last_evidence_time.or(verdict.at).unwrap_or(session.end());
     GoalResult {
         is_met: is_met(&verdict),
         measured: verdict.measured,
         reason: verdict.reason,
-        at_micros: at.0,
+        at_micros: time.0,
     }
 }
 
 /// Runs a scenario to its end, unless it has an error.
 pub(crate) fn run(labs: Registry, scenario: &str) -> Result<Session, String> {
     let mut session = Session::open(labs, scenario);
-    if let Some(error) = session.diagnostics().into_iter().find(|it| !it.is_warning) {
+    if let Some(error) = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.is_warning)
+    {
         return Err(format!("line {} of the scenario: {}", error.line, error.message));
     }
     session.run_to_end();

@@ -43,6 +43,7 @@ pub struct Task {
     pub hints: Vec<String>,
     /// The author's answer, which must pass.
     pub solution: Answer,
+    /// Explains why the solution works. It is shown after a pass, and with the solution.
     pub explanation: String,
     /// Plausible answers that must fail.
     pub wrong: Vec<Answer>,
@@ -92,19 +93,22 @@ impl Control {
     pub fn chosen(&self, answer: &Answer) -> &Setting {
         self.options
             .iter()
-            .find(|it| answer.get(&self.name) == Some(&it.label))
+            .find(|setting| answer.get(&self.name) == Some(&setting.label))
             .unwrap_or(&self.options[0])
     }
 
     /// Replaces this control's placeholders in `text` with the chosen setting's values. A
     /// `${name.key}` that only other settings define becomes empty.
     fn fill(&self, text: &str, answer: &Answer) -> String {
-        let (Setting { label, value, with, .. }, name) = (self.chosen(answer), &self.name);
-        let text = text.replace(&format!("${{{name}}}"), value.as_ref().unwrap_or(label));
-        let keys = self.options.iter().flat_map(|it| it.with.keys());
-        keys.fold(text, |text, key| {
-            text.replace(&format!("${{{name}.{key}}}"), with.get(key).map_or("", |it| it))
-        })
+        let name = &self.name;
+        let chosen = self.chosen(answer);
+        let value = chosen.value.as_ref().unwrap_or(&chosen.label);
+        let mut text = text.replace(&format!("${{{name}}}"), value);
+        for key in self.options.iter().flat_map(|setting| setting.with.keys()) {
+            let value = chosen.with.get(key).map_or("", String::as_str);
+            text = text.replace(&format!("${{{name}.{key}}}"), value);
+        }
+        text
     }
 }
 
@@ -121,16 +125,16 @@ impl Task {
         {
             return Err("`controls`, `goals`, `hints` and `wrong` each need an entry".into());
         }
-        if let Some(control) = self.controls.iter().find(|it| it.options.len() < 2) {
+        if let Some(control) = self.controls.iter().find(|control| control.options.len() < 2) {
             return Err(format!("control `{}` needs at least two options", control.name));
         }
         if self.scenario.lines().any(|line| line.starts_with("expect ")) {
             return Err("a task's expectations belong in `goals`".into());
         }
         for (name, label) in self.wrong.iter().flatten().chain(&self.solution) {
-            let mut options =
-                self.controls.iter().filter(|it| it.name == *name).flat_map(|it| &it.options);
-            if !options.any(|it| it.label == *label) {
+            let named = self.controls.iter().filter(|control| control.name == *name);
+            let mut settings = named.flat_map(|control| &control.options);
+            if !settings.any(|setting| setting.label == *label) {
                 return Err(format!("no control `{name}` has an option labelled `{label}`"));
             }
         }
@@ -142,15 +146,15 @@ impl Task {
     pub fn scenario(&self, answer: &Answer, seed: u64) -> String {
         let mut text = format!("{}\n", self.scenario.trim_end());
         text.extend(self.goals.iter().map(|goal| format!("expect   {}\n", goal.expect)));
-        with_seed(
-            &self.controls.iter().fold(text, |text, control| control.fill(&text, answer)),
-            seed,
-        )
+        for control in &self.controls {
+            text = control.fill(&text, answer);
+        }
+        with_seed(&text, seed)
     }
 
     #[must_use]
     pub fn cost(&self, answer: &Answer) -> u32 {
-        self.controls.iter().map(|it| it.chosen(answer).cost).fold(0, u32::saturating_add)
+        self.controls.iter().map(|control| control.chosen(answer).cost).fold(0, u32::saturating_add)
     }
 
     #[must_use]
@@ -161,17 +165,18 @@ impl Task {
     /// Every combination of settings.
     #[must_use]
     pub fn answers(&self) -> Vec<Answer> {
-        self.controls.iter().fold(vec![Answer::new()], |answers, control| {
-            let extend = |answer: Answer| {
-                control.options.iter().map(move |it| {
-                    answer
-                        .clone()
-                        .into_iter()
-                        .chain([(control.name.clone(), it.label.clone())])
-                        .collect()
-                })
-            };
-            answers.into_iter().flat_map(extend).collect()
-        })
+        let mut answers = vec![Answer::new()];
+        for control in &self.controls {
+            let mut extended = Vec::new();
+            for partial in &answers {
+                for setting in &control.options {
+                    let mut answer = partial.clone();
+                    answer.insert(control.name.clone(), setting.label.clone());
+                    extended.push(answer);
+                }
+            }
+            answers = extended;
+        }
+        answers
     }
 }
