@@ -21,7 +21,9 @@ use shardlab_base::text::token::{Token, TokenKind};
 use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
-use crate::statement::{Splice, Statement, insertion, span, splice, statements};
+use crate::statement::{
+    Splice, Statement, deletion, insertion, replacement, span, splice, statements,
+};
 use crate::timing;
 
 /// A cluster's name within a token, as in `a.n1`, `moved(a)`, `load a:` or `on a`.
@@ -33,8 +35,8 @@ struct Reference<'t> {
 }
 
 fn cluster_names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
-    let clusters = statements.iter().filter(|it| Kind::of(it).is_some_and(Kind::is_cluster));
-    clusters.filter_map(|it| Some(it.name()?.raw)).collect()
+    let is_cluster = |statement: &&Statement<'_>| Kind::of(statement).is_some_and(Kind::is_cluster);
+    statements.iter().filter(is_cluster).filter_map(Statement::name).map(|name| name.raw).collect()
 }
 
 /// Finds the places where a statement mentions one of the clusters in `names`.
@@ -45,12 +47,14 @@ fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t
         let name = token.raw[offset..].split(['.', ')']).next()?;
         // A name inside a longer token is a reference. A bare name is one only after `on` or before
         // a colon, unless it is the name of a traffic source or of a set of nodes.
-        let is_reference = name != token.raw
-            || match index.checked_sub(1).map_or("", word) {
-                "on" => true,
-                "traffic" | "group" | "rack" | "region" => false,
-                _ => word(index + 1) == ":",
-            };
+        let is_inside_token = name != token.raw;
+        let previous_word = index.checked_sub(1).map_or("", word);
+        let is_reference = match previous_word {
+            _ if is_inside_token => true,
+            "on" => true,
+            "traffic" | "group" | "rack" | "region" => false,
+            _ => word(index + 1) == ":",
+        };
         let start = token.start as usize + offset;
         (token.kind == TokenKind::Word && is_reference && names.contains(&name))
             .then_some(Reference { name, bytes: start..start + name.len(), token: *token })
@@ -130,11 +134,16 @@ fn renamed_copy(
     name: &str,
     delay: &str,
 ) -> String {
+    // The splices apply to a copy of this statement alone, so their ranges are relative to it.
     let Range { start, end } = statement.bytes;
-    let renames = references.iter().map(|reference| (reference.bytes.clone(), name));
-    let delay = statement.starts_with("after").then(|| (span(&statement.timing()[1..]), delay));
-    let splices =
-        renames.chain(delay).map(|(at, new)| (at.start - start..at.end - start, new.to_owned()));
+    let replace = |bytes: &Range<usize>, new: &str| {
+        replacement(bytes.start - start..bytes.end - start, new.to_owned())
+    };
+    let mut splices: Vec<_> =
+        references.iter().map(|reference| replace(&reference.bytes, name)).collect();
+    if statement.starts_with("after") {
+        splices.push(replace(&span(&statement.timing()[1..]), delay));
+    }
     splice(&text[start..end], splices)
 }
 
@@ -150,24 +159,26 @@ pub(crate) fn remove(
     let mut splices: Vec<Splice> = Vec::new();
     let mut deleted = Vec::new();
     for statement in &statements {
-        let (own, others): (Vec<_>, Vec<_>) =
-            references(statement, &names).into_iter().partition(|it| it.name == name.raw);
+        let (own, others): (Vec<_>, Vec<_>) = references(statement, &names)
+            .into_iter()
+            .partition(|reference| reference.name == name.raw);
         if !own.is_empty() && (others.is_empty() || statement.starts_with("expect")) {
             deleted.push(statement.bytes.clone());
         } else {
-            splices.extend(own.iter().map(|it| (span(&[it.token]), String::new())));
+            splices.extend(own.iter().map(|reference| deletion(span(&[reference.token]))));
             // The nodes of a lone cluster have no qualified names, so `b.n1` becomes `n1` when only
             // one cluster remains.
             if names.len() == 2 {
-                let qualifiers = others.iter().map(|it| it.bytes.start..it.bytes.end + 1);
-                splices.extend(
-                    qualifiers
-                        .filter(|it| text.get(it.clone()).is_some_and(|it| it.ends_with('.')))
-                        .map(|it| (it, String::new())),
-                );
+                splices.extend(others.iter().filter_map(|other| delete_qualifier(text, other)));
             }
         }
     }
     splices.extend(timing::delete(labs, text, |statement| deleted.contains(&statement.bytes))?);
     Ok(splice(text, splices))
+}
+
+/// Deletes the `a.` of a reference such as `a.n1`. Returns `None` for any other kind of reference.
+fn delete_qualifier(text: &str, reference: &Reference<'_>) -> Option<Splice> {
+    let Range { start, end } = reference.bytes;
+    text[end..].starts_with('.').then(|| deletion(start..end + 1))
 }

@@ -57,14 +57,20 @@ pub fn apply(
 
 /// Accepts an edited scenario unless it has an error that `before` lacks.
 pub fn validate(labs: Registry, before: &str, text: String) -> Result<Edited, String> {
-    let ((_, old), (_, new)) = (parse(labs, before), parse(labs, &text));
-    let mut added = new.iter().filter(|it| old.iter().all(|old| old.message != it.message));
-    match added.clone().find(|it| !it.is_warning) {
-        Some(error) => Err(explain(&text, error)),
-        None => Ok(Edited { warning: added.next().map(|it| explain(&text, it)), text }),
+    let (_, old) = parse(labs, before);
+    let (_, new) = parse(labs, &text);
+    // Positions shift with the edit, so diagnostics are compared by their messages.
+    let is_added =
+        |diagnostic: &&Diagnostic| old.iter().all(|known| known.message != diagnostic.message);
+    let added: Vec<_> = new.iter().filter(is_added).collect();
+    if let Some(error) = added.iter().find(|diagnostic| !diagnostic.is_warning) {
+        return Err(explain(&text, error));
     }
+    let warning = added.first().map(|warning| explain(&text, warning));
+    Ok(Edited { text, warning })
 }
 
+/// Makes the change to the text, without checking that the result is valid.
 fn rewrite(
     labs: Registry,
     text: &str,
@@ -86,14 +92,18 @@ fn rewrite(
     }
 }
 
+/// The statement that a section stands for.
 fn find(text: &str, id: SectionId) -> Result<Statement<'_>, String> {
-    let mut matching = statements(text).into_iter().filter(|it| Kind::of(it) == Some(id.kind));
+    let mut matching =
+        statements(text).into_iter().filter(|statement| Kind::of(statement) == Some(id.kind));
     matching.nth(id.index).ok_or_else(|| "the statement no longer exists".to_owned())
 }
 
+/// Writes a control's new value, and removes the options that this value makes meaningless.
 fn set(text: &str, id: SectionId, label: &str, value: &str) -> Result<String, String> {
-    let (_, controls) = id.kind.title_and_controls();
-    let control = controls.iter().find(|it| it.label == label).ok_or("unknown control")?;
+    let controls = id.kind.controls();
+    let control =
+        controls.iter().find(|control| control.label == label).ok_or("unknown control")?;
     let mut text = splice(text, control.field.write(text, &find(text, id)?, value));
     // The first option holds the value just written, so it must survive even if it contains one of
     // the obsolete words.
@@ -110,29 +120,33 @@ fn without_option(text: &str, id: SectionId, kept: usize, words: Words) -> Optio
     let option = statement
         .options()
         .skip(kept)
-        .find(|option| option.iter().any(|it| words.contains(&it.raw)))?;
+        .find(|option| option.iter().any(|token| words.contains(&token.raw)))?;
     Some(splice(text, statement.remove(text, option)))
 }
 
 /// Inserts lines after the declarations of clusters, the network and data.
 pub(crate) fn add_lines(text: &str, lines: &str) -> String {
-    let is_declaration = |it: &Statement<'_>| {
-        it.starts_with("network")
-            || it.starts_with("load")
-            || Kind::of(it).is_some_and(Kind::is_cluster)
+    let is_declaration = |statement: &Statement<'_>| {
+        statement.starts_with("network")
+            || statement.starts_with("load")
+            || Kind::of(statement).is_some_and(Kind::is_cluster)
     };
-    let offset =
-        statements(text).into_iter().rfind(is_declaration).map_or(text.len(), |it| it.bytes.end);
+    let offset = statements(text)
+        .into_iter()
+        .rfind(is_declaration)
+        .map_or(text.len(), |last| last.bytes.end);
     splice(text, [insertion(offset, lines.to_owned())])
 }
 
 /// Formats a diagnostic for the user. The message quotes the statement concerned, unless the form
 /// has a section for that statement.
 fn explain(text: &str, diagnostic: &Diagnostic) -> String {
-    let statement =
-        statements(text).into_iter().find(|it| it.bytes.contains(&(diagnostic.start as usize)));
-    match statement.filter(|it| Kind::of(it).is_none()) {
-        Some(it) => format!("{}, in the script line “{}”", diagnostic.message, join(&it.tokens)),
-        None => diagnostic.message.clone(),
+    let offset = diagnostic.start as usize;
+    let culprit = statements(text).into_iter().find(|statement| statement.bytes.contains(&offset));
+    match culprit {
+        Some(statement) if Kind::of(&statement).is_none() => {
+            format!("{}, in the script line “{}”", diagnostic.message, join(&statement.tokens))
+        }
+        _ => diagnostic.message.clone(),
     }
 }

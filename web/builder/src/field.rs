@@ -5,7 +5,7 @@
 
 use shardlab_base::text::token::Token;
 
-use crate::statement::{Splice, Statement, join, span};
+use crate::statement::{Splice, Statement, join, replacement, span};
 
 /// The place in a statement where a control's value is written.
 #[derive(Clone, Copy)]
@@ -29,6 +29,7 @@ pub(crate) enum Field {
 }
 
 impl Field {
+    /// Returns the tokens that hold this field's value, or `None` if the statement omits it.
     fn find<'s, 't>(self, statement: &'s Statement<'t>) -> Option<&'s [Token<'t>]> {
         match self {
             Self::Keyword => Some(&statement.tokens[..1]),
@@ -72,15 +73,16 @@ impl Field {
         let Some(tokens) = self.find(statement) else {
             return Vec::from_iter((!value.is_empty()).then(|| self.insert(statement, value)));
         };
-        let replacement = match self {
+        let new_text = match self {
             _ if value.is_empty() => return statement.remove(text, tokens),
             Self::Count(_) => counted(value, singular(tokens[1].raw)),
             Self::Noun(..) => counted(tokens[0].raw, value),
             _ => value.to_owned(),
         };
-        vec![(span(tokens), replacement)]
+        vec![replacement(span(tokens), new_text)]
     }
 
+    /// Adds the option to a statement that lacks it.
     fn insert(self, statement: &Statement<'_>, value: &str) -> Splice {
         match self {
             Self::Count(nouns) => statement.append(&counted(value, nouns[0])),

@@ -70,20 +70,26 @@ impl ControlView {
     ) -> Self {
         let mut choices = Vec::from_iter(automatic.map(|label| Choice::new("", label)));
         match values {
-            Values::Amounts(all) => choices.extend(all.split(' ').map(|it| Choice::new(it, it))),
-            Values::Named(all) => choices.extend(all.iter().map(|it| Choice::new(it.0, it.1))),
+            Values::Amounts(amounts) => {
+                choices.extend(amounts.split(' ').map(|amount| Choice::new(amount, amount)));
+            }
+            Values::Named(named) => {
+                choices.extend(named.iter().map(|(text, label)| Choice::new(text, label)));
+            }
         }
         if choices.iter().all(|choice| choice.value != value) {
             choices.push(Choice::new(&value, if value.is_empty() { "Default" } else { &value }));
         }
         let is_ordered = matches!(values, Values::Amounts(_));
         if is_ordered {
-            choices.sort_by_key(|choice| parse_quantity(&choice.value).map(|it| it.millionths));
+            choices.sort_by_key(|choice| {
+                parse_quantity(&choice.value).map(|quantity| quantity.millionths)
+            });
         }
         Self { label, value, choices, is_ordered }
     }
 
-    /// The value `steps` choices after the current one.
+    /// The value `steps` choices after the current one, or `None` beyond either end of the list.
     #[must_use]
     pub fn step(&self, steps: isize) -> Option<String> {
         let index = self.choices.iter().position(|choice| choice.value == self.value)?;
@@ -95,18 +101,20 @@ impl ControlView {
 #[must_use]
 pub fn sections(text: &str) -> Vec<Section> {
     let statements = statements(text);
-    let (mut sections, settings): (Vec<_>, Vec<_>) =
-        declared_sections(&statements).into_iter().partition(|it| it.id.kind.is_cluster());
+    let (mut sections, settings): (Vec<_>, Vec<_>) = declared_sections(&statements)
+        .into_iter()
+        .partition(|section| section.id.kind.is_cluster());
     if let [only_cluster] = &mut sections[..] {
         only_cluster.can_remove = false;
     }
     for kind in [Kind::Regions, Kind::Data, Kind::Traffic, Kind::Workload] {
-        if settings.iter().any(|it| it.id.kind == kind) {
-            sections.extend(settings.iter().filter(|it| it.id.kind == kind).cloned());
-        } else if sections.iter().any(|it| kind.applies_to(it.id.kind)) {
+        if settings.iter().any(|section| section.id.kind == kind) {
+            sections.extend(settings.iter().filter(|section| section.id.kind == kind).cloned());
+        } else if sections.iter().any(|section| kind.applies_to(section.id.kind)) {
+            // The scenario lacks a setting that would apply, so its section offers to add it.
             sections.push(Section {
                 id: SectionId { kind, index: 0 },
-                title: kind.title_and_controls().0,
+                title: kind.title(),
                 detail: String::new(),
                 controls: Vec::from_iter(
                     (kind == Kind::Regions).then(|| regions::control(&statements)),
@@ -123,7 +131,7 @@ fn declared_sections(statements: &[Statement<'_>]) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for statement in statements {
         let Some(kind) = Kind::of(statement) else { continue };
-        let index = sections.iter().filter(|it| it.id.kind == kind).count();
+        let index = sections.iter().filter(|section| section.id.kind == kind).count();
         if index < MAX_SECTIONS_PER_KIND {
             sections.push(section(SectionId { kind, index }, statement));
         }
@@ -132,7 +140,7 @@ fn declared_sections(statements: &[Statement<'_>]) -> Vec<Section> {
 }
 
 fn section(id: SectionId, statement: &Statement<'_>) -> Section {
-    let (title, controls) = id.kind.title_and_controls();
+    let applicable = id.kind.controls().iter().filter(|control| (control.applies)(statement));
     let view = |control: &Control| {
         let value = control.field.read(statement).unwrap_or_else(|| control.default.to_owned());
         ControlView::new(control.label, control.values, control.automatic, value)
@@ -140,9 +148,9 @@ fn section(id: SectionId, statement: &Statement<'_>) -> Section {
     let prefix = statement.prefix().iter().copied().filter(|token| token.raw != ":");
     Section {
         id,
-        title,
+        title: id.kind.title(),
         detail: join(&Vec::from_iter(statement.name().into_iter().chain(prefix))),
-        controls: controls.iter().filter(|it| (it.applies)(statement)).map(view).collect(),
+        controls: applicable.map(view).collect(),
         can_remove: true,
     }
 }

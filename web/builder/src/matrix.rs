@@ -6,7 +6,7 @@
 use shardlab_base::text::token::Token;
 
 use crate::parts;
-use crate::statement::{Statement, insertion, join, span, splice, statements};
+use crate::statement::{Statement, insertion, join, replacement, span, splice, statements};
 
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_REGIONS: usize = 6;
@@ -30,8 +30,34 @@ pub fn regions(text: &str) -> Vec<String> {
         .collect()
 }
 
+/// Whether the statement sets the prices of data that leaves the region `from`.
 fn is_egress(statement: &Statement<'_>, from: &str) -> bool {
-    statement.starts_with("egress") && statement.body().first().is_some_and(|it| it.raw == from)
+    statement.starts_with("egress")
+        && statement.body().first().is_some_and(|region| region.raw == from)
+}
+
+/// The tokens after `latency`, if this is a `link` between the two regions in either order.
+fn latency<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<&'s [Token<'t>]> {
+    let [left, bar, right, options @ ..] = statement.body() else { return None };
+    let joins_pair = (left.raw == from && right.raw == to) || (left.raw == to && right.raw == from);
+    if !(statement.starts_with("link") && bar.raw == "|" && joins_pair) {
+        return None;
+    }
+    options.split(|token| token.raw == ",").find_map(|option| match option {
+        [word, value @ ..] if word.raw == "latency" => Some(value),
+        _ => None,
+    })
+}
+
+/// The tokens after `to REGION`, if this is the `egress` statement of `from`.
+fn price<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<&'s [Token<'t>]> {
+    if !is_egress(statement, from) {
+        return None;
+    }
+    statement.options().find_map(|option| match option {
+        [_, region, value @ ..] if region.raw == to => Some(value),
+        _ => None,
+    })
 }
 
 impl Matrix {
@@ -42,19 +68,9 @@ impl Matrix {
         from: &str,
         to: &str,
     ) -> Option<&'s [Token<'t>]> {
-        let value = match (self, statement.body()) {
-            (Self::Latency, [a, bar, b, options @ ..])
-                if statement.starts_with("link")
-                    && bar.raw == "|"
-                    && [(from, to), (to, from)].contains(&(a.raw, b.raw)) =>
-            {
-                let mut options = options.split(|it| it.raw == ",").filter_map(<[_]>::split_first);
-                options.find(|(word, _)| word.raw == "latency")?.1
-            }
-            (Self::Price, _) if is_egress(statement, from) => {
-                &statement.options().find(|it| it.get(1).is_some_and(|it| it.raw == to))?[2..]
-            }
-            _ => return None,
+        let value = match self {
+            Self::Latency => latency(statement, from, to)?,
+            Self::Price => price(statement, from, to)?,
         };
         (!value.is_empty()).then_some(value)
     }
@@ -62,7 +78,7 @@ impl Matrix {
     /// Returns a cell's value from the last statement that sets it, if there is one.
     #[must_use]
     pub fn get(self, text: &str, from: &str, to: &str) -> Option<String> {
-        statements(text).iter().rev().find_map(|it| self.cell(it, from, to)).map(join)
+        statements(text).iter().rev().find_map(|statement| self.cell(statement, from, to)).map(join)
     }
 
     /// Returns the scenario text with the cell set to `value`. The result is not validated.
@@ -70,25 +86,28 @@ impl Matrix {
     pub fn set(self, text: &str, from: &str, to: &str, value: &str) -> String {
         let text = format!("{}\n", text.trim_end());
         let all = statements(&text);
-        let old = all.iter().rev().find_map(|it| self.cell(it, from, to));
-        let edit = match (old, self, all.iter().find(|it| is_egress(it, from))) {
-            (Some(old), ..) => (span(old), value.to_owned()),
-            (None, Self::Price, Some(row)) => row.append(&format!("to {to} {value}")),
-            (None, Self::Price, None) => {
-                return parts::add(&text, "", &format!("egress   {from}, to {to} {value}"));
+        let old = all.iter().rev().find_map(|statement| self.cell(statement, from, to));
+        if let Some(old) = old {
+            return splice(&text, [replacement(span(old), value.to_owned())]);
+        }
+        match self {
+            Self::Price => match all.iter().find(|statement| is_egress(statement, from)) {
+                Some(row) => splice(&text, [row.append(&format!("to {to} {value}"))]),
+                None => {
+                    let row = format!("egress   {from}, to {to} {value}");
+                    parts::add(&text, /* cluster */ "", &row)
+                }
+            },
+            Self::Latency => {
+                // A later rule overrides an earlier one, so the new link follows all of them.
+                let last_rule = all.iter().rfind(|statement| {
+                    ["region", "network", "link"].iter().any(|word| statement.starts_with(word))
+                });
+                let offset = last_rule.map_or(text.len(), |rule| rule.bytes.end);
+                let link = format!("link     {from} | {to} latency {value}\n");
+                splice(&text, [insertion(offset, link)])
             }
-            (None, Self::Latency, _) => {
-                // A later rule overrides an earlier one.
-                let last = all
-                    .iter()
-                    .rfind(|it| ["region", "network", "link"].contains(&it.tokens[0].raw));
-                insertion(
-                    last.map_or(text.len(), |it| it.bytes.end),
-                    format!("link     {from} | {to} latency {value}\n"),
-                )
-            }
-        };
-        splice(&text, [edit])
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use shardlab_base::text::token::Token;
 use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
-use crate::statement::{Statement, insertion, join, span, splice, statements};
+use crate::statement::{Statement, insertion, join, replacement, span, splice, statements};
 use crate::timing;
 
 /// Scenarios are untrusted, so the form is bounded.
@@ -28,13 +28,19 @@ pub struct Part {
 }
 
 impl Part {
-    /// The positions of the options with these words. Each `words[0]` begins a group, as a saga's
-    /// `step` does for its `undo`.
+    /// The positions of the options with these words, in groups that each begin at a `words[0]`.
+    ///
+    /// For example, with the words `step` and `undo`, the options `step a, poll 1s, step b, undo y`
+    /// give `[[0], [2, 3]]`. This lets the form move a saga's step together with its compensation.
     #[must_use]
     pub fn groups(&self, words: &[&str]) -> Vec<Vec<usize>> {
-        let word = |position: &usize| self.options[*position].0.as_str();
-        let all = Vec::from_iter((0..self.options.len()).filter(|it| words.contains(&word(it))));
-        all.chunk_by(|_, next| word(next) != words[0]).map(<[usize]>::to_vec).collect()
+        let word_at = |position: &usize| {
+            let (word, _) = &self.options[*position];
+            word.as_str()
+        };
+        let positions: Vec<_> =
+            (0..self.options.len()).filter(|position| words.contains(&word_at(position))).collect();
+        positions.chunk_by(|_, next| word_at(next) != words[0]).map(<[usize]>::to_vec).collect()
     }
 
     /// The order of all options after an edit of the groups, for [`PartChange::Arrange`].
@@ -42,7 +48,8 @@ impl Part {
         let mut groups = self.groups(words);
         let grouped = groups.concat();
         edit(&mut groups);
-        (0..self.options.len()).filter(|it| !grouped.contains(it)).chain(groups.concat()).collect()
+        let ungrouped = (0..self.options.len()).filter(|position| !grouped.contains(position));
+        ungrouped.chain(groups.concat()).collect()
     }
 }
 
@@ -61,7 +68,10 @@ pub enum PartChange<'a> {
 }
 
 fn find<'t>(text: &'t str, keywords: &[&str]) -> impl Iterator<Item = Statement<'t>> {
-    statements(text).into_iter().filter(|it| keywords.contains(&it.keyword().raw)).take(MAX_PARTS)
+    statements(text)
+        .into_iter()
+        .filter(|statement| keywords.contains(&statement.keyword().raw))
+        .take(MAX_PARTS)
 }
 
 /// The commands that have one of the keywords.
@@ -89,10 +99,12 @@ pub fn change(
     change: PartChange<'_>,
 ) -> Result<String, String> {
     let Some(statement) = find(text, keywords).nth(index) else { return Ok(text.to_owned()) };
+    // `Statement::options` counts the name as its first item, so the positions below are shifted by
+    // one.
     let set = |position, new: &str| {
         let new = new.replace('\n', " ");
         match statement.options().nth(position) {
-            Some(old) => vec![(span(old), new)],
+            Some(old) => vec![replacement(span(old), new)],
             None => vec![statement.append(&new)],
         }
     };
@@ -102,13 +114,12 @@ pub fn change(
         PartChange::RemoveOption(position) => statement
             .options()
             .nth(position + 1)
-            .map(|it| statement.remove(text, it))
+            .map(|option| statement.remove(text, option))
             .unwrap_or_default(),
         PartChange::InsertAfter(position, option) => {
             let new = format!("{OPTION_SEPARATOR}{}", option.replace('\n', " "));
-            Vec::from_iter(
-                statement.options().nth(position + 1).map(|it| insertion(span(it).end, new)),
-            )
+            let previous = statement.options().nth(position + 1);
+            Vec::from_iter(previous.map(|previous| insertion(span(previous).end, new)))
         }
         PartChange::Arrange(order) => return Ok(arrange(text, &statement, order)),
         PartChange::Remove => timing::delete(labs, text, |other| other.bytes == statement.bytes)?,
@@ -116,12 +127,13 @@ pub fn change(
     Ok(splice(text, splices))
 }
 
+/// Rewrites everything after the part's name as the options at the positions in `order`.
 fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
     let spans = Vec::from_iter(statement.options().map(span));
     let [name, .., last] = &spans[..] else { return text.to_owned() };
     let kept = order.iter().filter_map(|position| spans.get(position + 1));
-    let options: String = kept.flat_map(|it| [OPTION_SEPARATOR, &text[it.clone()]]).collect();
-    splice(text, [(name.end..last.end, options)])
+    let options: String = kept.flat_map(|bytes| [OPTION_SEPARATOR, &text[bytes.clone()]]).collect();
+    splice(text, [replacement(name.end..last.end, options)])
 }
 
 /// Adds a command for one cluster, or for all if `cluster` is empty. The command goes before the
@@ -129,11 +141,11 @@ fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
 #[must_use]
 pub fn add(text: &str, cluster: &str, command: &str) -> String {
     let text = format!("{}\n", text.trim_end());
-    let is_later = |it: &Statement<'_>| {
-        ["at", "when", "every", "end", "expect"].iter().any(|word| it.starts_with(word))
+    let is_later = |statement: &Statement<'_>| {
+        ["at", "when", "every", "end", "expect"].iter().any(|word| statement.starts_with(word))
     };
     let offset =
-        statements(&text).into_iter().find(is_later).map_or(text.len(), |it| it.bytes.start);
+        statements(&text).into_iter().find(is_later).map_or(text.len(), |later| later.bytes.start);
     let colon = if cluster.is_empty() { "" } else { ": " };
     splice(&text, [insertion(offset, format!("{cluster}{colon}{command}\n"))])
 }
@@ -143,16 +155,20 @@ pub fn add(text: &str, cluster: &str, command: &str) -> String {
 /// `2 workers`, is left unchanged.
 #[must_use]
 pub fn with_requirement(text: &str, cluster: &str, option: &str) -> String {
-    let Some(noun) = option.split([' ', ',']).find(|it| it.starts_with(char::is_alphabetic)) else {
+    let Some(noun) = option.split([' ', ',']).find(|word| word.starts_with(char::is_alphabetic))
+    else {
         return text.to_owned();
     };
     let singular = noun.trim_end_matches('s');
-    let lacks_option = |it: &&Statement<'_>| {
-        Kind::of(it) == Some(Kind::Sql)
-            && (cluster.is_empty() || it.name().is_some_and(|name| name.raw == cluster))
-            && !it.has_any(&[singular, &format!("{singular}s")])
+    let lacks_option = |statement: &&Statement<'_>| {
+        Kind::of(statement) == Some(Kind::Sql)
+            && (cluster.is_empty() || statement.name().is_some_and(|name| name.raw == cluster))
+            && !statement.has_any(&[singular, &format!("{singular}s")])
     };
-    splice(text, statements(text).iter().filter(lacks_option).map(|it| it.append(option)))
+    splice(
+        text,
+        statements(text).iter().filter(lacks_option).map(|statement| statement.append(option)),
+    )
 }
 
 #[cfg(test)]
@@ -164,7 +180,7 @@ mod tests {
     #[test]
     fn edits_only_the_chosen_option() {
         let text = "cache a\nat 1s b: cache posts, ttl 1s,\n  leases # note\n";
-        let edit = |it| change(LABS, text, &["cache"], 1, it).unwrap();
+        let edit = |part_change| change(LABS, text, &["cache"], 1, part_change).unwrap();
         assert_eq!(edit(PartChange::SetOption(0, "ttl 2s")), text.replace("ttl 1s", "ttl 2s"));
         assert_eq!(edit(PartChange::SetOption(2, "x")), text.replace("leases", "leases, x"));
         assert_eq!(edit(PartChange::RemoveOption(0)), text.replace(" ttl 1s,", ""));
@@ -175,9 +191,10 @@ mod tests {
     #[test]
     fn compensation_stays_with_its_step() {
         let text = "saga t, step a, poll 1s, step b, undo y\n";
-        let order = read(text, &["saga"])[0].regroup(&["step", "undo"], |it| it.swap(0, 1));
-        let edit =
-            |it| change(LABS, text, &["saga"], 0, it).unwrap().replace(OPTION_SEPARATOR, ", ");
+        let order = read(text, &["saga"])[0].regroup(&["step", "undo"], |groups| groups.swap(0, 1));
+        let edit = |part_change| {
+            change(LABS, text, &["saga"], 0, part_change).unwrap().replace(OPTION_SEPARATOR, ", ")
+        };
         assert_eq!(edit(PartChange::Arrange(&order)), "saga t, poll 1s, step b, undo y, step a\n");
         assert_eq!(edit(PartChange::InsertAfter(0, "undo x")), text.replace("a,", "a, undo x,"));
     }

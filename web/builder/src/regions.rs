@@ -26,9 +26,12 @@ const LATENCY: &str = "15ms";
 /// The distinct region names, in order of first appearance. A region may be declared over several
 /// lines.
 pub(crate) fn names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
-    let regions = statements.iter().filter(|it| it.starts_with("region"));
+    let regions = statements.iter().filter(|statement| statement.starts_with("region"));
     let mut seen = BTreeSet::new();
-    regions.filter_map(|it| Some(it.name()?.raw)).filter(|name| seen.insert(*name)).collect()
+    regions
+        .filter_map(|region| Some(region.name()?.raw))
+        .filter(|name| seen.insert(*name))
+        .collect()
 }
 
 pub(crate) fn control(statements: &[Statement<'_>]) -> ControlView {
@@ -36,13 +39,14 @@ pub(crate) fn control(statements: &[Statement<'_>]) -> ControlView {
     ControlView::new("Regions", Values::Amounts("1 2 3"), None, count.to_string())
 }
 
-/// Replaces all regions and the links between them.
+/// Replaces all regions and the links between them with `count` generated regions.
 pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, String> {
     let statements = statements(text);
     let names = names(&statements);
-    let is_regional = |it: &Statement<'_>| {
-        it.starts_with("region")
-            || (it.starts_with("link") || it.starts_with("egress")) && it.has_any(&names)
+    let is_regional = |statement: &Statement<'_>| {
+        statement.starts_with("region")
+            || (statement.starts_with("link") || statement.starts_with("egress"))
+                && statement.has_any(&names)
     };
     let text = splice(text, timing::delete(labs, text, is_regional)?);
     if count < 2 {
@@ -60,9 +64,12 @@ pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, St
 /// Reassigns the nodes after an edit, unless the regions were written by hand.
 pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Result<String, String> {
     let count = names(&statements(before)).len();
-    match (count > 1).then(|| region_lines(labs, before, count)) {
-        Some(Ok(old)) if after.contains(&old) => {
-            Ok(after.replacen(&old, &region_lines(labs, &after, count)?, 1))
+    if count < 2 {
+        return Ok(after);
+    }
+    match region_lines(labs, before, count) {
+        Ok(generated) if after.contains(&generated) => {
+            Ok(after.replacen(&generated, &region_lines(labs, &after, count)?, 1))
         }
         _ => Ok(after),
     }
@@ -73,12 +80,18 @@ pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Resu
 fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {
     let (scenario, _) = parse(labs, text);
     // If no cluster parses, the caller reports the parser's error instead.
-    let nodes = scenario.clusters.iter().map(|it| it.common.nodes as usize).max().unwrap_or(count);
+    let nodes = scenario
+        .clusters
+        .iter()
+        .map(|cluster| cluster.common.nodes as usize)
+        .max()
+        .unwrap_or(count);
     if nodes < count {
         return Err(format!("{count} regions need at least {count} nodes"));
     }
     let line = |(first, name): (usize, &str)| {
-        let members = Vec::from_iter((first..=nodes).step_by(count).map(|it| format!("n{it}")));
+        let members =
+            Vec::from_iter((first..=nodes).step_by(count).map(|number| format!("n{number}")));
         format!("region   {name}: {}\n", members.join(" "))
     };
     Ok((1..=count).zip(NAMES).map(line).chain(service_lines(&scenario, count)).collect())

@@ -13,7 +13,10 @@ use shardlab_base::text::token::{Token, tokenize};
 
 /// One replacement in the scenario text: a byte range and its new text. An empty range inserts, and
 /// an empty text deletes.
-pub(crate) type Splice = (Range<usize>, String);
+pub(crate) struct Splice {
+    bytes: Range<usize>,
+    text: String,
+}
 
 /// One statement of a scenario, in the form `[at TIME] [subject:] keyword [name:] option, option`.
 pub(crate) struct Statement<'t> {
@@ -24,10 +27,11 @@ pub(crate) struct Statement<'t> {
     keyword_index: usize,
 }
 
+/// Splits a scenario into its statements. Each extends to the start of the next.
 pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
     let lines = tokenize(text);
-    let ends: Vec<_> =
-        lines.iter().skip(1).map(|it| it.start as usize).chain([text.len()]).collect();
+    let next_starts = lines.iter().skip(1).map(|line| line.start as usize);
+    let ends: Vec<_> = next_starts.chain([text.len()]).collect();
     let lines = lines.into_iter().zip(ends);
     lines.filter_map(|(line, end)| Statement::new(line.tokens, line.start as usize..end)).collect()
 }
@@ -44,9 +48,10 @@ fn timing_length(tokens: &[Token<'_>]) -> usize {
 }
 
 impl<'t> Statement<'t> {
+    /// Returns `None` if no keyword follows the timing and the subject.
     fn new(tokens: Vec<Token<'t>>, bytes: Range<usize>) -> Option<Self> {
         let timing = timing_length(&tokens);
-        let has_subject = tokens.get(timing + 1).is_some_and(|it| it.raw == ":");
+        let has_subject = tokens.get(timing + 1).is_some_and(|token| token.raw == ":");
         let keyword_index = if has_subject { timing + 2 } else { timing };
         (keyword_index < tokens.len()).then_some(Self { tokens, bytes, keyword_index })
     }
@@ -88,7 +93,8 @@ impl<'t> Statement<'t> {
 
     /// The tokens after the keyword and the name.
     pub(crate) fn body(&self) -> &[Token<'t>] {
-        &self.tokens[self.keyword_index + if self.name().is_some() { 3 } else { 1 }..]
+        let name_and_colon = if self.name().is_some() { 2 } else { 0 };
+        &self.tokens[self.keyword_index + 1 + name_and_colon..]
     }
 
     /// The comma-separated groups of tokens in the body. No group is empty.
@@ -98,15 +104,18 @@ impl<'t> Statement<'t> {
 
     /// Whether the keyword or a token of the body is one of `words`.
     pub(crate) fn has_any(&self, words: &[&str]) -> bool {
-        words.contains(&self.keyword().raw) || self.body().iter().any(|it| words.contains(&it.raw))
+        words.contains(&self.keyword().raw)
+            || self.body().iter().any(|token| words.contains(&token.raw))
     }
 
+    /// Adds an option after the existing ones.
     pub(crate) fn append(&self, option: &str) -> Splice {
         let last = self.tokens[self.tokens.len() - 1];
         let comma = if self.body().is_empty() || last.raw == "," { "" } else { "," };
         insertion(last.end() as usize, format!("{comma} {option}"))
     }
 
+    /// Adds an option before the existing ones.
     pub(crate) fn prepend(&self, option: &str) -> Splice {
         match self.body().first() {
             Some(first) => insertion(first.start as usize, format!("{option}, ")),
@@ -117,19 +126,21 @@ impl<'t> Statement<'t> {
     /// Removes consecutive tokens, with one comma if they are a whole option.
     pub(crate) fn remove(&self, text: &str, tokens: &[Token<'_>]) -> Vec<Splice> {
         let bytes = span(tokens);
-        let before = self.body().iter().rfind(|it| (it.start as usize) < bytes.start);
-        let after = self.body().iter().find(|it| it.start as usize >= bytes.end);
-        let is_whole_option = before.iter().chain(&after).all(|it| it.raw == ",");
+        let before = self.body().iter().rfind(|token| (token.start as usize) < bytes.start);
+        let after = self.body().iter().find(|token| token.start as usize >= bytes.end);
+        let is_whole_option = before.iter().chain(&after).all(|token| token.raw == ",");
         let comma = before.or(after).filter(|_| is_whole_option);
-        // Indentation marks a continuation line, so it must stay.
+        // The space before the tokens is removed with them, unless it is indentation, which marks a
+        // continuation line.
         let head = &text[..bytes.start];
         let has_space = head.ends_with(' ') && !head.trim_end_matches(' ').ends_with('\n');
-        let ranges = std::iter::once(bytes.start - usize::from(has_space)..bytes.end);
-        ranges.chain(comma.map(|it| span(&[*it]))).map(|range| (range, String::new())).collect()
+        let mut splices = vec![deletion(bytes.start - usize::from(has_space)..bytes.end)];
+        splices.extend(comma.map(|comma| deletion(span(&[*comma]))));
+        splices
     }
 
     pub(crate) fn delete(&self) -> Splice {
-        (self.bytes.clone(), String::new())
+        deletion(self.bytes.clone())
     }
 }
 
@@ -138,22 +149,31 @@ pub(crate) fn span(tokens: &[Token<'_>]) -> Range<usize> {
     tokens[0].start as usize..tokens[tokens.len() - 1].end() as usize
 }
 
+/// The text of the tokens, separated by single spaces.
 pub(crate) fn join(tokens: &[Token<'_>]) -> String {
     tokens.iter().map(|token| token.raw).collect::<Vec<_>>().join(" ")
 }
 
 pub(crate) fn insertion(offset: usize, text: String) -> Splice {
-    (offset..offset, text)
+    replacement(offset..offset, text)
+}
+
+pub(crate) fn deletion(bytes: Range<usize>) -> Splice {
+    replacement(bytes, String::new())
+}
+
+pub(crate) fn replacement(bytes: Range<usize>, text: String) -> Splice {
+    Splice { bytes, text }
 }
 
 /// Applies splices whose ranges are disjoint. They are applied from the end of the text to its
 /// start, so that no replacement shifts the ranges still to come.
 pub(crate) fn splice(text: &str, splices: impl IntoIterator<Item = Splice>) -> String {
     let mut splices = Vec::from_iter(splices);
-    splices.sort_by_key(|(range, _)| (range.start, range.end));
+    splices.sort_by_key(|splice| (splice.bytes.start, splice.bytes.end));
     let mut text = text.to_owned();
-    for (range, replacement) in splices.into_iter().rev() {
-        text.replace_range(range, &replacement);
+    for splice in splices.into_iter().rev() {
+        text.replace_range(splice.bytes, &splice.text);
     }
     text
 }

@@ -10,7 +10,7 @@ use shardlab_base::Duration;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{When, parse};
 
-use crate::statement::{Splice, Statement, join, span, statements};
+use crate::statement::{Splice, Statement, join, replacement, span, statements};
 
 /// The splices that delete the chosen statements and correct the `after` clauses that follow them.
 ///
@@ -33,7 +33,7 @@ pub(crate) fn delete(
         if let Some(command) = command {
             if !is_deleted && statement.starts_with("after") && old_anchor != new_anchor {
                 match clause(&new_anchor, &command.when) {
-                    Some(clause) => splices.push((span(statement.timing()), clause)),
+                    Some(clause) => splices.push(replacement(span(statement.timing()), clause)),
                     None if statement.keyword().raw == "caption" => is_deleted = true,
                     None => return Err(lost_trigger(&statement)),
                 }
@@ -53,6 +53,8 @@ fn clause(anchor: &When, when: &When) -> Option<String> {
     match (anchor, when) {
         (_, When::At(time)) => Some(format!("at {time}")),
         (When::On { delay: elapsed, .. }, When::On { node, event, repeats, from, delay }) => {
+            // Both are delays after an event. `after` works only if that is the same event, which
+            // is tested by comparing the two with their delays made equal.
             let same_trigger = When::On {
                 node: node.clone(),
                 event: event.clone(),

@@ -1,4 +1,9 @@
-//! The controls of cluster declarations, as one table for each lab.
+//! The controls of cluster declarations, as one table for each lab. The crate's documentation
+//! defines controls and options.
+//!
+//! For example, `count("Shards", &["shard"], "1 2 4").or("4")` is a control labelled "Shards" that
+//! edits the number in `4 shards`, offers 1, 2 and 4, and shows 4 if the statement has no such
+//! option. A `choice` lists pairs of the scenario text to write and the label to show.
 //!
 //! The form shows a table's controls in the order given here. A value passed to `or` is only
 //! displayed, never written, so it must match the engine's own default.
@@ -6,13 +11,16 @@
 use super::{Control, Words, amount, choice, count};
 use crate::field::Field::{After, First, Keyword, Noun, Phrase, Rate};
 
+/// The numbers of nodes or machines on offer.
 const SIZES: &str = "1 2 3 4 5 6 7 8 9 12 16";
 const NODES: Control = count("Nodes", &["node"], SIZES).or("3");
 const REPLICAS: Control = count("Replicas", &["replica"], "1 2 3 5").or("1");
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16");
-const VNODES: Control = count("Virtual nodes", &["vnode"], "1 4 16 64 128 256")
-    .or("128")
-    .only_if(|it| it.has_any(&["ring", "md5ring", "bounded"]) && !it.has_any(&["at"]));
+/// Only ring strategies have virtual nodes, and not if `at` places each node by hand.
+const VNODES: Control =
+    count("Virtual nodes", &["vnode"], "1 4 16 64 128 256").or("128").only_if(|statement| {
+        statement.has_any(&["ring", "md5ring", "bounded"]) && !statement.has_any(&["at"])
+    });
 
 const STRATEGIES: &[(&str, &str)] = &[
     ("ring", "Consistent hashing"),
@@ -62,7 +70,7 @@ pub(super) const SQL: &[Control] = &[
         After("cold-read"),
         &[("20ms", "20 ms"), ("100ms", "100 ms"), ("500ms", "500 ms")],
     )
-    .only_if(|it| it.has_any(&["cold-read"])),
+    .only_if(|statement| statement.has_any(&["cold-read"])),
     amount("Memory per machine", After("memory"), "16kB 64kB 256kB 1MB").automatic("Unlimited"),
 ];
 
@@ -173,8 +181,9 @@ pub(super) const TRANSACTIONS: &[Control] = &[
     )
     .automatic("Product default"),
     REPLICAS,
-    count("Rows", &["row"], "2 10 50 100 500").only_if(|it| it.has_any(&["row", "rows"])),
-    CLIENTS.only_if(|it| it.has_any(&["client", "clients"])),
+    count("Rows", &["row"], "2 10 50 100 500")
+        .only_if(|statement| statement.has_any(&["row", "rows"])),
+    CLIENTS.only_if(|statement| statement.has_any(&["client", "clients"])),
 ];
 
 /// The words that can begin a commit protocol, including protocols that the form does not offer.
@@ -212,7 +221,9 @@ pub(super) const STORAGE: &[Control] = &[
     amount("Cache", After("cache"), "16kB 64kB 256kB 1MB").or("256kB"),
     count("Keys", &["key"], "500 2000 10000").or("10000"),
     count("Workers", &["worker"], "1 2 4 8").or("8"),
-    amount("Reads", After("reads"), "0% 30% 50% 90%").or("0%").only_if(|it| !it.has_any(&["ycsb"])),
+    amount("Reads", After("reads"), "0% 30% 50% 90%")
+        .or("0%")
+        .only_if(|statement| !statement.has_any(&["ycsb"])),
 ];
 
 pub(super) const IDS: &[Control] = &[

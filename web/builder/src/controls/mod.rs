@@ -80,22 +80,43 @@ impl Kind {
         }
     }
 
-    pub(crate) fn title_and_controls(self) -> (&'static str, &'static [Control]) {
+    /// The heading of this kind's section.
+    pub(crate) fn title(self) -> &'static str {
         match self {
-            Self::Sql => ("SQL cluster", clusters::SQL),
-            Self::Shards => ("Sharded store", clusters::SHARDS),
-            Self::Ring => ("Partitioned store", clusters::RING),
-            Self::Quorum => ("Leaderless store", clusters::QUORUM),
-            Self::Raft => ("Raft group", clusters::RAFT),
-            Self::Transactions => ("Database", clusters::TRANSACTIONS),
-            Self::Commit => ("Sharded bank", clusters::COMMIT),
-            Self::Storage => ("Storage engine", clusters::STORAGE),
-            Self::Placement => ("Placement", clusters::PLACEMENT),
-            Self::Ids => ("ID generators", clusters::IDS),
-            Self::Regions => ("Geography", &[]),
-            Self::Data => ("Data", workloads::DATA),
-            Self::Traffic => ("Traffic", workloads::TRAFFIC),
-            Self::Workload => ("Data and traffic", workloads::SQL),
+            Self::Sql => "SQL cluster",
+            Self::Shards => "Sharded store",
+            Self::Ring => "Partitioned store",
+            Self::Quorum => "Leaderless store",
+            Self::Raft => "Raft group",
+            Self::Transactions => "Database",
+            Self::Commit => "Sharded bank",
+            Self::Storage => "Storage engine",
+            Self::Placement => "Placement",
+            Self::Ids => "ID generators",
+            Self::Regions => "Geography",
+            Self::Data => "Data",
+            Self::Traffic => "Traffic",
+            Self::Workload => "Data and traffic",
+        }
+    }
+
+    pub(crate) fn controls(self) -> &'static [Control] {
+        match self {
+            Self::Sql => clusters::SQL,
+            Self::Shards => clusters::SHARDS,
+            Self::Ring => clusters::RING,
+            Self::Quorum => clusters::QUORUM,
+            Self::Raft => clusters::RAFT,
+            Self::Transactions => clusters::TRANSACTIONS,
+            Self::Commit => clusters::COMMIT,
+            Self::Storage => clusters::STORAGE,
+            Self::Placement => clusters::PLACEMENT,
+            Self::Ids => clusters::IDS,
+            // Regions span several statements, so the `regions` module builds their control.
+            Self::Regions => &[],
+            Self::Data => workloads::DATA,
+            Self::Traffic => workloads::TRAFFIC,
+            Self::Workload => workloads::SQL,
         }
     }
 }
@@ -164,6 +185,7 @@ impl Control {
     }
 }
 
+/// A control for a quantity, such as a duration or a size.
 const fn amount(label: &'static str, field: Field, amounts: &'static str) -> Control {
     Control::new(label, field, Values::Amounts(amounts))
 }
@@ -173,6 +195,7 @@ const fn count(label: &'static str, nouns: Words, amounts: &'static str) -> Cont
     amount(label, Field::Count(nouns), amounts)
 }
 
+/// A control for named alternatives. `values` maps the scenario text of each to its label.
 const fn choice(
     label: &'static str,
     field: Field,

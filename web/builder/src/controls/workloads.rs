@@ -11,12 +11,13 @@ const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s")
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
 
 pub(super) const DATA: &[Control] = &[
-    count("Keys", &["key"], "100 300 1000 3000 10000").only_if(|it| it.has_any(&["keys"])),
+    count("Keys", &["key"], "100 300 1000 3000 10000")
+        .only_if(|statement| statement.has_any(&["keys"])),
     amount("Value size", After("values"), "10B 100B 500B 1kB").or("100B"),
 ];
 
 pub(super) const TRAFFIC: &[Control] = &[
-    RATE.or("100/s").only_if(|it| !it.has_any(&["closed"])),
+    RATE.or("100/s").only_if(|statement| !statement.has_any(&["closed"])),
     CLIENTS.or("10"),
     choice(
         "Operations",
@@ -40,7 +41,7 @@ pub(super) const TRAFFIC: &[Control] = &[
         ],
     )
     .or("keys uniform")
-    .only_if(|it| it.has_any(&["keys"]) || !it.has_any(&["ycsb"])),
+    .only_if(|statement| statement.has_any(&["keys"]) || !statement.has_any(&["ycsb"])),
 ];
 
 pub(super) const SQL: &[Control] = &[
@@ -55,15 +56,18 @@ pub(super) const SQL: &[Control] = &[
             ("tpcc", "Orders (TPC-C)"),
         ],
     )
-    .only_if(|it| it.body().iter().all(|token| token.kind != TokenKind::Quoted))
+    // A workload that is written as quoted SQL has no name to choose.
+    .only_if(|statement| statement.body().iter().all(|token| token.kind != TokenKind::Quoted))
     .dropping(options_of_other_workloads),
     count("Accounts", &["account"], "10 100 1000 5000")
         .or("100")
-        .only_if(|it| it.has_any(&["bank"])),
+        .only_if(|statement| statement.has_any(&["bank"])),
     count("Rows", &["record"], "100 1000 5000 10000")
         .or("1000")
-        .only_if(|it| it.body().iter().any(|token| token.raw.starts_with("ycsb"))),
-    count("Warehouses", &["warehouse"], "1 2 4 8").or("4").only_if(|it| it.has_any(&["tpcc"])),
+        .only_if(|statement| statement.body().iter().any(|token| token.raw.starts_with("ycsb"))),
+    count("Warehouses", &["warehouse"], "1 2 4 8")
+        .or("4")
+        .only_if(|statement| statement.has_any(&["tpcc"])),
     RATE,
     CLIENTS,
 ];

@@ -1,10 +1,13 @@
+//! Checks the text that each kind of change in the form produces, and the changes that it refuses.
+
 use shardlab::LABS;
 use shardlab_builder::{Change, Kind, apply, sections};
 
 fn set(text: &str, label: &str, value: &str) -> Result<String, String> {
-    let section =
-        sections(text).into_iter().find(|it| it.controls.iter().any(|it| it.label == label));
-    apply(LABS, text, section.unwrap().id, Change::Set { label, value }).map(|it| it.text)
+    let section = sections(text)
+        .into_iter()
+        .find(|section| section.controls.iter().any(|control| control.label == label));
+    apply(LABS, text, section.unwrap().id, Change::Set { label, value }).map(|edited| edited.text)
 }
 
 fn change(text: &str, section: usize, change: Change<'_>) -> String {
@@ -97,7 +100,7 @@ fn a_duplicate_waits_for_its_own_events() {
 
 #[test]
 fn offers_only_applicable_settings() {
-    let kinds = |text| Vec::from_iter(sections(text).iter().map(|it| it.id.kind));
+    let kinds = |text| Vec::from_iter(sections(text).iter().map(|section| section.id.kind));
     assert_eq!(kinds("engine btree"), [Kind::Storage]);
     assert_eq!(kinds("sql 2 shards"), [Kind::Sql, Kind::Regions, Kind::Workload]);
     for (text, section) in [("sql 2 shards", 2), ("raft 3 nodes", 2), ("raft 3 nodes", 3)] {
@@ -107,11 +110,13 @@ fn offers_only_applicable_settings() {
 
 #[test]
 fn edits_gallery_scenarios() {
-    let list = |path| std::fs::read_dir(path).into_iter().flatten().map(|it| it.unwrap().path());
+    let list =
+        |path| std::fs::read_dir(path).into_iter().flatten().map(|entry| entry.unwrap().path());
     for path in list(std::path::PathBuf::from("../../static/scenarios")).flat_map(list) {
         let text = std::fs::read_to_string(&path).unwrap();
-        let clusters =
-            |text: &str| sections(text).iter().filter(|it| it.id.kind.is_cluster()).count();
+        let clusters = |text: &str| {
+            sections(text).iter().filter(|section| section.id.kind.is_cluster()).count()
+        };
         let count = shardlab_runtime::scenario::parse(LABS, &text).0.clusters.len();
         assert_eq!(clusters(&text), count, "{path:?}");
         let Some(first) = sections(&text).into_iter().next() else { continue };

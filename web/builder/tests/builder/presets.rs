@@ -1,3 +1,5 @@
+//! Checks that every preset runs, both as it is and after a change to any one control.
+
 use shardlab::LABS;
 use shardlab_base::Time;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
@@ -17,11 +19,12 @@ fn run(text: &str) -> Result<u32, String> {
     let mut session = Session::open(LABS, text);
     session.run_to_end();
     let metrics = session.final_metrics();
-    let is_positive = |keyword| metrics.iter().any(|it| it.keyword == keyword && it.value > 0);
+    let is_positive =
+        |keyword| metrics.iter().any(|metric| metric.keyword == keyword && metric.value > 0);
     let has_traffic = sections(text)
         .iter()
-        .flat_map(|it| &it.controls)
-        .any(|it| matches!(it.label, "Clients" | "Workers") && !it.value.is_empty());
+        .flat_map(|section| &section.controls)
+        .any(|control| matches!(control.label, "Clients" | "Workers") && !control.value.is_empty());
     if is_positive("failed") || has_traffic && !is_positive("throughput") {
         return Err(format!("requests fail in:\n{text}"));
     }
@@ -33,15 +36,15 @@ fn variants(text: &str) -> Vec<Result<String, String>> {
     let mut variants = Vec::new();
     for (index, section) in sections(text).iter().enumerate() {
         for control in &section.controls {
-            for choice in control.choices.iter().filter(|it| it.value != control.value) {
+            for choice in control.choices.iter().filter(|choice| choice.value != control.value) {
                 let change = Change::Set { label: control.label, value: &choice.value };
-                let edited = apply(LABS, text, section.id, change).map(|it| it.text);
+                let edited = apply(LABS, text, section.id, change).map(|edited| edited.text);
                 variants.push(edited.inspect(|text| {
                     let controls = &sections(text)[index].controls;
                     assert!(
-                        controls
-                            .iter()
-                            .any(|it| it.label == control.label && it.value == choice.value),
+                        controls.iter().any(
+                            |shown| shown.label == control.label && shown.value == choice.value
+                        ),
                         "{text}"
                     );
                 }));
@@ -53,7 +56,7 @@ fn variants(text: &str) -> Vec<Result<String, String>> {
 
 #[test]
 fn every_lab_has_a_preset() {
-    let kinds = SYSTEMS.iter().map(|it| sections(&it.scenario())[0].id.kind);
+    let kinds = SYSTEMS.iter().map(|preset| sections(&preset.scenario())[0].id.kind);
     assert_eq!(kinds.collect::<std::collections::HashSet<Kind>>().len(), LABS.iter().count());
 }
 
@@ -70,12 +73,12 @@ fn presets_run_and_can_be_duplicated() {
 
 #[test]
 fn every_control_value_runs_or_conflicts_with_another() {
-    let variants = Vec::from_iter(presets().flat_map(|it| variants(&it.scenario())));
+    let variants = Vec::from_iter(presets().flat_map(|preset| variants(&preset.scenario())));
     let is_conflict = |reason: &str| {
-        ["at least", "exceeds", "does not support"].iter().any(|it| reason.contains(it))
+        ["at least", "exceeds", "does not support"].iter().any(|phrase| reason.contains(phrase))
     };
-    let reasons = variants.iter().filter_map(|it| it.clone().err());
-    let mut failures = Vec::from_iter(reasons.filter(|it| !is_conflict(it)));
+    let reasons = variants.iter().filter_map(|variant| variant.clone().err());
+    let mut failures = Vec::from_iter(reasons.filter(|reason| !is_conflict(reason)));
     for text in variants.iter().flatten().step_by(shardlab_test_scale::step(7, 1)) {
         let end = Time(3_000_000);
         failures.extend(run(&apply_edit(text, &Edit::End(end), end)).err());
