@@ -25,6 +25,7 @@ pub(crate) async fn library() -> Option<&'static Library> {
     Some(CACHE.get_or_init(|| Library::parse(files, &gallery)))
 }
 
+/// The text of a cited source file or a chapter of the tour, or `None` if it cannot be fetched.
 pub(crate) async fn source_file(path: String) -> Option<String> {
     fetch("data-sources").await?.remove(&path)
 }

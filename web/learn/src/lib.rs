@@ -23,24 +23,32 @@ use leptos::prelude::*;
 use shardlab_app::pages::site_header::{LEARN_ROUTE, SiteHeader};
 use shardlab_ui::url::UrlState;
 
+/// The parts of the URL on which a page of the course depends.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Route {
+    /// The path within the course, such as `lessons/quorums`.
+    path: String,
+    /// Whether the page is shown in another site's frame, without the site header.
+    is_embedded: bool,
+}
+
 /// Shows the page that the URL names, once the course has loaded.
 pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     let library = LocalResource::new(bundle::library);
     let is_embedded = move || url_state.read().embed;
-    // The route is the path within the course, and whether the page is embedded.
     let route = move || {
         let link = url_state.get().encoded_scenario;
-        Some((link.strip_prefix(LEARN_ROUTE)?.trim_matches('/').to_owned(), is_embedded()))
+        let path = link.strip_prefix(LEARN_ROUTE)?.trim_matches('/').to_owned();
+        Some(Route { path, is_embedded: is_embedded() })
     };
-    let content = move || {
-        match library.get() {
+    let content = move || match library.get() {
         None => view! { <p role="status">"Loading the course …"</p> }.into_any(),
         Some(None) => pages::load_error(),
-        // `For` discards a page and its player when the route changes.
-        Some(Some(library)) => view! {
-            <For each=route key=|route| route.clone() children=move |(path, _)| untrack(|| pages::open(library, &path)) />
-        }.into_any(),
-    }
+        Some(Some(library)) => {
+            let open = move |route: Route| untrack(|| pages::open(library, &route.path));
+            // `For` discards a page and its player when the route changes.
+            view! { <For each=route key=|route| route.clone() children=open /> }.into_any()
+        }
     };
     view! {
         <div class="gallery-page learn" class:embedded=is_embedded>

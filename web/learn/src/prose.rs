@@ -11,7 +11,7 @@ use leptos::tachys::html::element::custom;
 use shardlab_course::figure;
 use shardlab_ui::widgets::term::Term;
 
-use crate::model::glossary::Glossary;
+use crate::model::glossary::{Glossary, TermMatch};
 use crate::model::markdown::{self, Node};
 use crate::step::run::Run;
 
@@ -54,6 +54,7 @@ impl Prose {
         nodes.iter().map(|node| self.node(node)).collect_view().into_any()
     }
 
+    /// Renders nodes in which a definition would be out of place, such as links and code.
     fn without_terms(&self, nodes: &[Node]) -> AnyView {
         Self { run: self.run, ..Self::default() }.nodes(nodes)
     }
@@ -75,29 +76,33 @@ impl Prose {
         // Each figure's name is wrapped in NUL characters. After splitting on those, the parts at
         // even positions are prose and the parts at odd positions are names.
         let separated = figure::substitute(text, |name| format!("\0{name}\0"));
-        let part = |(index, part): (usize, &str)| match (index % 2, self.run) {
-            (0, _) => self.mark_terms(part),
-            (_, Some(run)) => {
-                view! { <b data-figure=part.to_owned()>{run.figure(part.to_owned())}</b> }
-                    .into_any()
-            }
-            (_, None) => "…".into_any(),
+        let render = |(index, part): (usize, &str)| {
+            let is_prose = index.is_multiple_of(2);
+            if is_prose { self.mark_terms(part) } else { self.figure(part) }
         };
-        separated.split('\0').enumerate().map(part).collect_view().into_any()
+        separated.split('\0').enumerate().map(render).collect_view().into_any()
     }
 
+    fn figure(&self, name: &str) -> AnyView {
+        let Some(run) = self.run else { return "…".into_any() };
+        view! { <b data-figure=name.to_owned()>{run.figure(name.to_owned())}</b> }.into_any()
+    }
+
+    /// Attaches a definition to each glossary term that this section has not used before.
     fn mark_terms(&mut self, mut text: &str) -> AnyView {
         let mut parts = Vec::new();
-        while let Some((range, definition)) = self.glossary.and_then(|it| it.find(text)) {
-            let term = text[range.clone()].to_owned();
-            parts.push(text[..range.start].to_owned().into_any());
+        while let Some(TermMatch { bytes, definition }) =
+            self.glossary.and_then(|glossary| glossary.find(text))
+        {
+            let term = text[bytes.clone()].to_owned();
+            parts.push(text[..bytes.start].to_owned().into_any());
             parts.push(if self.defined.insert(definition) {
                 // The style sheet shows the definition, since a `title` does not appear on focus.
                 view! { <Term term definition attr:title="" /> }.into_any()
             } else {
                 term.into_any()
             });
-            text = &text[range.end..];
+            text = &text[bytes.end..];
         }
         (parts, text.to_owned()).into_any()
     }

@@ -48,7 +48,8 @@ pub(crate) fn update(change: impl FnOnce(&mut Progress)) {
     let stored = load();
     progress.adopt_changes(&LAST_STORED.get_untracked(), &stored);
     change(&mut progress);
-    let is_saved = storage().is_some_and(|it| it.set_item(KEY, &progress.encode()).is_ok());
+    let is_saved =
+        storage().is_some_and(|storage| storage.set_item(KEY, &progress.encode()).is_ok());
     LAST_STORED.set(if is_saved { progress.clone() } else { stored });
     WARNING.set((!is_saved).then_some(NOT_SAVED));
     PROGRESS.set(progress);
@@ -62,6 +63,7 @@ pub(crate) fn warning() -> impl IntoView {
 pub(crate) fn export_and_import() -> impl IntoView {
     let status = RwSignal::new("");
     let export = |()| {
+        // An empty update picks up what other tabs have saved.
         update(|_| ());
         download_text(
             "shardlab-progress.json",
@@ -88,7 +90,7 @@ pub(crate) fn export_and_import() -> impl IntoView {
 }
 
 async fn import(file: File) -> &'static str {
-    let text = JsFuture::from(file.text()).await.ok().and_then(|it| it.as_string());
+    let text = JsFuture::from(file.text()).await.ok().and_then(|text| text.as_string());
     let Some(imported) = text.and_then(|json| Progress::decode(&json)) else {
         return "This file is not an export of course progress. Nothing was changed.";
     };

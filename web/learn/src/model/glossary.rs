@@ -14,31 +14,51 @@ use super::markdown::plain_text;
 /// Every spelling of every glossary term, with the term's definition as plain text.
 #[derive(Default)]
 pub(crate) struct Glossary {
-    /// Spellings and their definitions, longest first, so that "shard key" wins over "shard".
-    spellings: Vec<(String, String)>,
+    /// Sorted longest first, so that "shard key" wins over "shard".
+    spellings: Vec<Spelling>,
+}
+
+/// One way of writing a term.
+struct Spelling {
+    text: String,
+    definition: String,
+}
+
+/// A glossary term that was found in a text.
+pub(crate) struct TermMatch<'g> {
+    /// The position of the term in the text.
+    pub(crate) bytes: Range<usize>,
+    pub(crate) definition: &'g str,
 }
 
 impl Glossary {
+    /// Indexes a document in which each section defines the term in its title.
     pub(crate) fn new(document: &Document) -> Self {
         let mut spellings = Vec::new();
         for term in &document.sections {
             let definition = plain_text(&String::from_iter(term.prose()));
-            for name in term.meta.aliases.iter().chain([&term.title]).filter(|it| !it.is_empty()) {
-                spellings.extend([name.clone(), plural(name)].map(|it| (it, definition.clone())));
+            let names = term.meta.aliases.iter().chain([&term.title]);
+            for name in names.filter(|name| !name.is_empty()) {
+                for text in [name.clone(), plural(name)] {
+                    spellings.push(Spelling { text, definition: definition.clone() });
+                }
             }
         }
-        spellings.sort_by_key(|(spelling, _)| Reverse(spelling.len()));
+        spellings.sort_by_key(|spelling| Reverse(spelling.text.len()));
         Self { spellings }
     }
 
-    /// The position and definition of the first term in `text`.
-    pub(crate) fn find(&self, text: &str) -> Option<(Range<usize>, &str)> {
-        let starts = text.char_indices().map(|(start, _)| start);
-        starts.filter(|start| !text[..*start].ends_with(char::is_alphanumeric)).find_map(|start| {
+    /// Finds the first term in `text`.
+    pub(crate) fn find(&self, text: &str) -> Option<TermMatch<'_>> {
+        let offsets = text.char_indices().map(|(offset, _)| offset);
+        let mut word_starts =
+            offsets.filter(|offset| !text[..*offset].ends_with(char::is_alphanumeric));
+        word_starts.find_map(|start| {
             let rest = &text[start..];
-            let (spelling, definition) =
-                self.spellings.iter().find(|it| starts_with_term(rest, &it.0))?;
-            Some((start..start + spelling.len(), definition.as_str()))
+            let spelling =
+                self.spellings.iter().find(|spelling| starts_with_term(rest, &spelling.text))?;
+            let bytes = start..start + spelling.text.len();
+            Some(TermMatch { bytes, definition: &spelling.definition })
         })
     }
 }
@@ -46,17 +66,18 @@ impl Glossary {
 /// Whether `text` begins with `term`, followed by a word boundary. Case is ignored except in
 /// acronyms: "cap" is not "CAP".
 fn starts_with_term(text: &str, term: &str) -> bool {
-    text.split_at_checked(term.len()).is_some_and(|(head, rest)| {
-        head.eq_ignore_ascii_case(term)
-            && !rest.starts_with(char::is_alphanumeric)
-            && (head == term || term.trim_end_matches('s').contains(char::is_lowercase))
-    })
+    let Some((head, rest)) = text.split_at_checked(term.len()) else { return false };
+    let is_acronym = || !term.trim_end_matches('s').contains(char::is_lowercase);
+    let is_same_word = head == term || (head.eq_ignore_ascii_case(term) && !is_acronym());
+    is_same_word && !rest.starts_with(char::is_alphanumeric)
 }
 
 fn plural(noun: &str) -> String {
     match noun.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o']) => format!("{stem}ies"),
-        _ if ["s", "x", "sh", "tch"].iter().any(|it| noun.ends_with(it)) => format!("{noun}es"),
+        _ if ["s", "x", "sh", "tch"].iter().any(|ending| noun.ends_with(ending)) => {
+            format!("{noun}es")
+        }
         _ => format!("{noun}s"),
     }
 }
@@ -70,7 +91,7 @@ mod tests {
         let source =
             "# G\n## Shard\n## Shard key\n## CAP\n## Replica\n```meta\naliases = ['copy']\n```";
         let glossary = Glossary::new(&Document::parse(source, &|_| None).unwrap());
-        let find = |text: &'static str| glossary.find(text).map(|(range, _)| &text[range]);
+        let find = |text: &'static str| glossary.find(text).map(|term| &text[term.bytes]);
         assert_eq!(find("naïve shard keys"), Some("shard keys"));
         assert_eq!(find("Copies."), Some("Copies"));
         assert_eq!(find("reshard a sharded cap"), None);

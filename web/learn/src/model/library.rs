@@ -26,7 +26,7 @@ impl Library {
     ) -> Self {
         let documents: BTreeMap<_, _> =
             files.into_iter().map(|(id, text)| (id, Document::parse(&text, gallery))).collect();
-        let glossary = documents.get("glossary").and_then(|it| it.as_ref().ok());
+        let glossary = documents.get("glossary").and_then(|parsed| parsed.as_ref().ok());
         Self { glossary: glossary.map(Glossary::new).unwrap_or_default(), documents }
     }
 
@@ -36,7 +36,7 @@ impl Library {
 
     /// A document's title, or its ID if the document is missing or invalid.
     pub(crate) fn title(&self, id: &str) -> String {
-        self.get(id).map_or(id, |it| &it.intro.title).to_owned()
+        self.get(id).map_or(id, |document| &document.intro.title).to_owned()
     }
 
     pub(crate) fn ids_in(&self, folder: &str) -> Vec<String> {
@@ -45,17 +45,22 @@ impl Library {
 
     /// The IDs of all lessons, in teaching order.
     pub(crate) fn lessons(&self) -> Vec<String> {
-        self.get("index").iter().flat_map(|it| &it.sections).flat_map(track_lessons).collect()
+        self.get("index").iter().flat_map(|index| &index.sections).flat_map(track_lessons).collect()
     }
 
     /// Finds the step at `path`. A path without a heading names the document's first step.
     pub(crate) fn step(&'static self, path: &str) -> Option<Step> {
-        let first = |id: &str| {
-            let (id, document) = self.documents.get_key_value(id)?;
-            Step { library: self, id, document: document.as_ref().ok()?, index: 0 }.sibling(0)
-        };
-        first(path)
-            .or_else(|| first(path.rsplit_once('/')?.0)?.siblings().find(|it| it.path() == path))
+        self.first_step(path).or_else(|| {
+            let (id, _heading) = path.rsplit_once('/')?;
+            self.first_step(id)?.siblings().find(|step| step.path() == path)
+        })
+    }
+
+    /// Returns `None` if the document is missing, is invalid or has no sections.
+    fn first_step(&'static self, id: &str) -> Option<Step> {
+        let (id, parsed) = self.documents.get_key_value(id)?;
+        let document = parsed.as_ref().ok()?;
+        (!document.sections.is_empty()).then_some(Step { library: self, id, document, index: 0 })
     }
 }
 

@@ -17,9 +17,10 @@ pub(crate) enum Node {
 }
 
 pub(crate) fn parse(markdown: &str) -> Vec<Node> {
-    nodes(&mut events(markdown), "td")
+    nodes(&mut events(markdown), /* cell */ "td")
 }
 
+/// The text without any markup.
 pub(crate) fn plain_text(markdown: &str) -> String {
     let texts = events(markdown).filter_map(|event| match event {
         Event::Text(text) | Event::Code(text) => Some(text.into_string()),
@@ -49,6 +50,7 @@ fn nodes<'a>(events: &mut impl Iterator<Item = Event<'a>>, cell: &'static str) -
             Some(Event::Start(Tag::TableHead)) => Node::Element("tr", nodes(events, "th")),
             Some(Event::Start(Tag::TableCell)) => {
                 let content = nodes(events, cell);
+                // An empty header cell, such as a table's top left corner, labels nothing.
                 Node::Element(if content.is_empty() { "td" } else { cell }, content)
             }
             Some(Event::Start(tag)) => element(&tag, nodes(events, cell)),

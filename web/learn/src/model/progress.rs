@@ -60,7 +60,8 @@ impl Progress {
 
     /// A lesson is complete when its last step, the task, is done.
     pub(crate) fn is_complete(&self, library: &'static Library, id: &str) -> bool {
-        library.step(id).and_then(|it| it.siblings().last()).is_some_and(|it| self.is_done(it))
+        let last_step = library.step(id).and_then(|first| first.siblings().last());
+        last_step.is_some_and(|step| self.is_done(step))
     }
 
     /// The last step visited or, if its lesson is complete, the next lesson that is not.
@@ -71,7 +72,7 @@ impl Progress {
         // The search starts at the current lesson and wraps around to the earlier ones.
         lessons.rotate_left(position.unwrap_or(0));
         let starts = lessons.iter().filter_map(|id| library.step(id));
-        last.into_iter().chain(starts).find(|it| !self.is_complete(library, it.id))
+        last.into_iter().chain(starts).find(|step| !self.is_complete(library, step.id))
     }
 }
 

@@ -40,7 +40,7 @@ pub(super) fn page(library: &'static Library, index: &'static Document) -> AnyVi
             <p>{inline(summary(&index.intro))}</p>
             <div class="button-row">{resume}{tally(library, library.lessons())}</div>
             <nav class="button-row" aria-label="Practice and reference">{links}</nav>
-            {index.sections.iter().map(|it| track(library, it)).collect_view()}
+            {index.sections.iter().map(|section| track(library, section)).collect_view()}
             {store::export_and_import()}
         </div>
     }
@@ -84,7 +84,7 @@ fn card(library: &'static Library, id: String) -> impl IntoView {
             let progress = PROGRESS.read();
             let is_complete = progress.is_complete(library, first.id);
             let total = first.document.sections.len();
-            let text = match first.siblings().filter(|it| progress.is_done(*it)).count() {
+            let text = match first.siblings().filter(|step| progress.is_done(*step)).count() {
                 _ if is_complete => "✓ Complete".to_owned(),
                 0 => return None,
                 done => format!("{done} of {total} steps"),

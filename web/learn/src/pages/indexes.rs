@@ -10,6 +10,7 @@ use crate::prose::{Prose, inline};
 use crate::step::tag;
 use crate::store::PROGRESS;
 
+/// The label of each filter button, and the `level` of the questions that it selects.
 const LEVELS: [(&str, Option<&str>); 4] = [
     ("All", None),
     ("Junior", Some("junior")),
@@ -89,7 +90,7 @@ fn ledger(first: Step) -> AnyView {
 
 fn glossary(first: Step) -> AnyView {
     let mut terms = Vec::from_iter(first.siblings());
-    terms.sort_by_cached_key(|it| it.section().title.to_lowercase());
+    terms.sort_by_cached_key(|term| term.section().title.to_lowercase());
     let entry = |term: Step| view! { <div><dt>{link(term)}</dt><dd>{inline(summary(term.section()))}</dd></div> };
     view! { <dl class="learn-glossary">{terms.into_iter().map(entry).collect_view()}</dl> }
         .into_any()

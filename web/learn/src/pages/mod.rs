@@ -29,7 +29,8 @@ pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
     }
     // The path names either a document or a step of one, so both possible IDs are checked for a
     // parse error.
-    for id in [path, path.rsplit_once('/').unwrap_or_default().0] {
+    let (parent, _) = path.rsplit_once('/').unwrap_or_default();
+    for id in [path, parent] {
         if let Some(Err(reason)) = library.documents.get(id) {
             return error("This document has an error", format!("static/course/{id}.md, {reason}"));
         }
@@ -97,13 +98,19 @@ fn source(path: String) -> AnyView {
         view! { <span class:muted=is_comment>{format!("{text}\n")}</span> }
     };
     let content = move || {
-        match file.get() {
-        None => view! { <p role="status">"Loading the file …"</p> }.into_any(),
-        Some(None) => view! { <p data-role="learn-error">"This file could not be loaded."</p> }.into_any(),
-        Some(Some(text)) => view! {
-            <pre class="learn-source" tabindex="0" role="group" aria-label="Source code">{text.lines().map(line).collect_view()}</pre>
-        }.into_any(),
-    }
+        let Some(fetched) = file.get() else {
+            return view! { <p role="status">"Loading the file …"</p> }.into_any();
+        };
+        let Some(text) = fetched else {
+            return view! { <p data-role="learn-error">"This file could not be loaded."</p> }
+                .into_any();
+        };
+        view! {
+            <pre class="learn-source" tabindex="0" role="group" aria-label="Source code">
+                {text.lines().map(line).collect_view()}
+            </pre>
+        }
+        .into_any()
     };
     frame(&title, content.into_any())
 }

@@ -27,6 +27,8 @@ pub(super) fn prediction(
                 on_answer.run(());
             }
         };
+        // Once a choice is made, the correct one is marked, and so is the chosen one if it is
+        // wrong.
         let result = move || match (chosen.get()?, &choice.expect) {
             (_, Some(_)) => Some("correct"),
             (chosen, None) => (chosen == choice).then_some("wrong"),

@@ -34,6 +34,48 @@ pub(super) struct Grading {
     results: RwSignal<Vec<SeedResult>>,
 }
 
+/// The overall result of grading, as shown below the goals.
+struct Outcome {
+    class: &'static str,
+    markdown: String,
+}
+
+impl Outcome {
+    fn passed(markdown: String) -> Self {
+        Self { class: "good", markdown }
+    }
+
+    fn failed(markdown: String) -> Self {
+        Self { class: "fault", markdown }
+    }
+}
+
+/// The result of one goal in the run with one seed.
+#[derive(Clone, PartialEq)]
+struct GradedGoal {
+    seed: u64,
+    result: GoalResult,
+}
+
+/// The appearance of a goal's mark in the list of goals.
+struct GoalStyle {
+    class: &'static str,
+    symbol: &'static str,
+    /// The symbol in words, for screen readers.
+    label: &'static str,
+}
+
+impl GoalStyle {
+    /// `is_met` is `None` until grading has finished.
+    fn new(is_met: Option<bool>) -> Self {
+        match is_met {
+            None => Self { class: "verdict", symbol: "○", label: "Not checked" },
+            Some(true) => Self { class: "verdict good", symbol: "✓", label: "Met" },
+            Some(false) => Self { class: "verdict fault", symbol: "✗", label: "Missed" },
+        }
+    }
+}
+
 impl Grading {
     pub(super) fn new(step: Step, task: &'static Task, answer: RwSignal<Answer>, run: Run) -> Self {
         Self { step, task, answer, run, worker: Worker::default(), results: RwSignal::default() }
@@ -75,24 +117,30 @@ impl Grading {
             && self.task.is_within_budget(&self.answer.read())
     }
 
-    /// The CSS class and text of the overall result.
-    fn outcome(self) -> Option<(&'static str, String)> {
+    /// Returns `None` while grading is unfinished and has met no error.
+    fn outcome(self) -> Option<Outcome> {
         let (results, total) = (self.results.get(), Task::SEEDS.count());
-        let error = results.iter().find_map(|it| it.goals.clone().err());
-        if let Some(error) = error.or(self.worker.error().map(|it| it.to_string())) {
-            return Some(("fault", format!("The check could not run: {error}")));
+        let run_error = results.iter().find_map(|run| run.goals.clone().err());
+        let worker_error = self.worker.error().map(|error| error.to_string());
+        if let Some(error) = run_error.or(worker_error) {
+            return Some(Outcome::failed(format!("The check could not run: {error}")));
         }
-        let violation = results.iter().find_map(|run| Some((run.seed, run.violations.first()?)));
-        if let Some((seed, violation)) = violation.filter(|_| self.is_finished()) {
-            let text = format!("**Not yet.** Run {seed} violated the invariant {violation}.");
-            return Some(("fault", text));
+        if !self.is_finished() {
+            return None;
         }
-        self.is_finished().then(|| match results.iter().filter(|it| !it.passed()).count() {
-            0 if self.has_passed() => {
-                ("good", format!("**Passed all {total} runs.** {}", self.task.explanation))
+        for SeedResult { seed, violations, .. } in &results {
+            if let Some(violation) = violations.first() {
+                let text = format!("**Not yet.** Run {seed} violated the invariant {violation}.");
+                return Some(Outcome::failed(text));
             }
-            0 => ("fault", "**Not yet.** Every goal is met, but you are over budget.".to_owned()),
-            failed => ("fault", format!("**Not yet.** {failed} of {total} runs missed a goal.")),
+        }
+        let failed = results.iter().filter(|run| !run.passed()).count();
+        Some(if failed > 0 {
+            Outcome::failed(format!("**Not yet.** {failed} of {total} runs missed a goal."))
+        } else if self.has_passed() {
+            Outcome::passed(format!("**Passed all {total} runs.** {}", self.task.explanation))
+        } else {
+            Outcome::failed("**Not yet.** Every goal is met, but you are over budget.".to_owned())
         })
     }
 
@@ -102,10 +150,12 @@ impl Grading {
         });
         let (finished, total) = (move || self.results.read().len(), Task::SEEDS.count());
         let outcome = move || {
-            let (class, text) = self.outcome()?;
-            Some(
-                view! { <div class=format!("learn-note {class}") data-role="grade">{Prose::default().blocks(&text)}</div> },
-            )
+            let Outcome { class, markdown } = self.outcome()?;
+            Some(view! {
+                <div class=format!("learn-note {class}") data-role="grade">
+                    {Prose::default().blocks(&markdown)}
+                </div>
+            })
         };
         view! {
             <ul>{(0..self.task.goals.len()).map(|index| self.goal(index, prose)).collect_view()}</ul>
@@ -122,23 +172,23 @@ impl Grading {
 
     /// The seed and the result to show for a goal once grading has finished: the first seed that
     /// misses the goal, or else the first seed.
-    fn deciding_result(self, goal: usize) -> Option<(u64, GoalResult)> {
+    fn deciding_result(self, goal: usize) -> Option<GradedGoal> {
         let results = self.is_finished().then(|| self.results.get())?;
-        let by_seed =
-            results.into_iter().filter_map(|it| Some((it.seed, it.goals.ok()?.get(goal)?.clone())));
-        by_seed.min_by_key(|(_, result)| result.is_met)
+        let by_seed = results.into_iter().filter_map(|run| {
+            let result = run.goals.ok()?.get(goal)?.clone();
+            Some(GradedGoal { seed: run.seed, result })
+        });
+        // `false` sorts first, and `min_by_key` returns the first of equal items.
+        by_seed.min_by_key(|graded| graded.result.is_met)
     }
 
     fn goal(self, index: usize, prose: &mut Prose) -> AnyView {
         let goal = &self.task.goals[index];
-        let result = Memo::new(move |_| self.deciding_result(index));
-        let style = move || match result.get().map(|(_, it)| it.is_met) {
-            None => ("verdict", "○", "Not checked"),
-            Some(true) => ("verdict good", "✓", "Met"),
-            Some(false) => ("verdict fault", "✗", "Missed"),
-        };
+        let deciding = Memo::new(move |_| self.deciding_result(index));
+        let style = move || GoalStyle::new(deciding.get().map(|graded| graded.result.is_met));
         let details = move || {
-            let (seed, GoalResult { is_met, measured, reason, at_micros }) = result.get()?;
+            let GradedGoal { seed, result } = deciding.get()?;
+            let GoalResult { is_met, measured, reason, at_micros } = result;
             // A metric's reason only adds its definition from the reference.
             let measurement =
                 if is_met || reason.starts_with("Measured") { measured } else { reason };
@@ -152,8 +202,8 @@ impl Grading {
             })
         };
         view! {
-            <li class=move || style().0>
-                <span class="verdict-symbol" role="img" aria-label=move || style().2>{move || style().1}</span>
+            <li class=move || style().class>
+                <span class="verdict-symbol" role="img" aria-label=move || style().label>{move || style().symbol}</span>
                 <div><p>{prose.inline(&goal.text)}</p>{details}</div>
             </li>
         }.into_any()

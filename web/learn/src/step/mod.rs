@@ -54,7 +54,7 @@ pub(crate) fn page(step: Step) -> AnyView {
         .meta
         .source
         .as_deref()
-        .map(|it| view! { <small class="muted">"Source: "{inline(it)}</small> });
+        .map(|source| view! { <small class="muted">"Source: "{inline(source)}</small> });
     view! {
         <div class="learn-step" class:text-only=run.is_none()>
             <div class="learn-text">
@@ -111,9 +111,11 @@ fn body(step: Step, run: Option<Run>, questions: Questions) -> Vec<AnyView> {
     for block in &step.section().blocks {
         let content = match block {
             Block::Prose(text) => Some(prose.blocks(text)),
-            Block::Prediction(it) => Some(blocks::prediction(it, &mut prose, on_answer)),
-            Block::Switch(it) => run.map(|run| blocks::switch(it, run)),
-            Block::Task(it) => run.map(|run| task::form(step, it, run, &mut prose)),
+            Block::Prediction(prediction) => {
+                Some(blocks::prediction(prediction, &mut prose, on_answer))
+            }
+            Block::Switch(switch) => run.map(|run| blocks::switch(switch, run)),
+            Block::Task(task) => run.map(|run| task::form(step, task, run, &mut prose)),
         };
         let is_hidden = move || questions.answered.get() < earlier_questions;
         views.push(view! { <div hidden=is_hidden>{content}</div> }.into_any());

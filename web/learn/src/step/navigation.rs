@@ -42,15 +42,15 @@ pub(super) fn footer(step: Step, run: Option<Run>, questions: Questions) -> impl
     let is_pending = move || questions.are_pending();
     // While the run is still at its start, "Watch the run" is highlighted instead of "Continue".
     let is_unwatched = Memo::new(move |_| {
-        step.section().task().is_none() && run.is_some_and(|it| it.player.clock.get() == 0)
+        step.section().task().is_none() && run.is_some_and(|run| run.player.clock.get() == 0)
     });
     let label = move || if is_pending() { "Skip" } else { "Continue" };
     view! {
         <nav class="learn-footer" aria-label="Steps">
             <div class="button-row">
-                {previous.map(|it| view! { <a class="button" data-role="back" href=href(&it.path())>"Back"</a> })}
+                {previous.map(|previous| view! { <a class="button" data-role="back" href=href(&previous.path())>"Back"</a> })}
                 {run.map(|run| view! { <span hidden=is_pending>{watch_button(run, is_unwatched)}</span> })}
-                {next.map(|it| view! { <a class="button" class:main=move || !is_pending() && !is_unwatched.get() data-role="continue" href=href(&it.path())>{label}</a> })}
+                {next.map(|next| view! { <a class="button" class:main=move || !is_pending() && !is_unwatched.get() data-role="continue" href=href(&next.path())>{label}</a> })}
                 {next.is_none().then(|| next_lesson(step))}
             </div>
             {step.document.intro.meta.source.as_deref().filter(|_| next.is_none()).map(|path| view! {
@@ -96,7 +96,7 @@ fn share(step: Step) -> impl IntoView {
     let embed_code = move || {
         format!(
             r#"<iframe src="{}" width="100%" height="680" title="Shardlab"></iframe>"#,
-            link(true)
+            link(/* embed */ true)
         )
     };
     let copy = move |text: String| {
@@ -104,7 +104,7 @@ fn share(step: Step) -> impl IntoView {
         status.set(format!("{label}: {text}"));
     };
     view! {
-        <button type="button" data-role="copy-link" on:click=move |_| copy(link(false))>"Copy link"</button>
+        <button type="button" data-role="copy-link" on:click=move |_| copy(link(/* embed */ false))>"Copy link"</button>
         <button type="button" data-role="copy-embed" on:click=move |_| copy(embed_code())>"Copy embed code"</button>
         <p role="status">{status}</p>
     }

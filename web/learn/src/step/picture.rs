@@ -54,7 +54,9 @@ pub(super) fn bring_into_view(player: Player) {
         player.stage_mode.set(StageMode::Nodes);
     }
     let Some(stage) = document().get_element_by_id("stage") else { return };
-    let height = window().inner_height().ok().and_then(|it| it.as_f64()).unwrap_or_default();
+    let height =
+        window().inner_height().ok().and_then(|height| height.as_f64()).unwrap_or_default();
+    // Do not scroll if the picture already starts in the top third of the window.
     if !(0.0..height / 3.0).contains(&stage.get_bounding_client_rect().top()) {
         stage.scroll_into_view();
     }
@@ -69,7 +71,7 @@ fn held(step: Step, player: Player) -> AnyView {
         player.revision.track();
         !is_interview(step)
             && player.progress.get().is_none()
-            && !player.read(|it| reveals_answer(it, step.section()))
+            && !player.read(|session| reveals_answer(session, step.section()))
     });
     let note = if is_interview(step) {
         "The run appears with the answer."
@@ -84,9 +86,9 @@ fn held(step: Step, player: Player) -> AnyView {
 
 /// Whether a predicted metric has a value before the run, as the imbalance of a ring does.
 fn reveals_answer(session: &Session, section: &Section) -> bool {
-    let proofs =
-        section.predictions().flat_map(|it| &it.choices).filter_map(|it| it.expect.as_ref());
-    let words = Vec::from_iter(proofs.flat_map(|it| it.split([' ', '('])));
+    let choices = section.predictions().flat_map(|prediction| &prediction.choices);
+    let proofs = choices.filter_map(|choice| choice.expect.as_ref());
+    let words = Vec::from_iter(proofs.flat_map(|proof| proof.split([' ', '('])));
     // The picture shows each node's `share`, which the list of metrics omits.
     words.contains(&"share")
         || session
@@ -101,12 +103,13 @@ fn live(run: Run) -> AnyView {
     let selected_series =
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let has_captions = player.watch_text(Session::has_captions);
-    let errors = player.watch_text(|session| {
-        session.diagnostics().into_iter().find(|it| !it.is_warning).map(|it| it.message)
+    let first_error = player.watch_text(|session| {
+        let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.is_warning);
+        error.map(|error| error.message)
     });
     view! {
         <div class="lab-footer collapsed"><PlaybackControls player /><Timeline player selected_series /></div>
-        {move || errors.get().map(|it| view! { <p class="learn-note fault">"The scenario has an error: "{it}</p> })}
+        {move || first_error.get().map(|message| view! { <p class="learn-note fault">"The scenario has an error: "{message}</p> })}
         <Show when=move || run.is_modified()>
             <p class="learn-note" role="status">
                 "You changed this run. The text and the checks refer to the original. "

@@ -37,7 +37,7 @@ impl Run {
         let section = step.section();
         let text = match (section.task(), section.switch()) {
             (Some(task), _) => task.scenario(&saved_answer(step), *Task::SEEDS.start()),
-            (_, Some(switch)) => switch.scenario(false),
+            (_, Some(switch)) => switch.scenario(/* is_on */ false),
             _ => section.scenario.clone()?,
         };
         let stage_mode = section.meta.view.as_deref().and_then(StageMode::decode);
@@ -47,7 +47,8 @@ impl Run {
         });
         let player =
             open_player(use_labs(), &text, &UrlState { stage_mode, ..UrlState::default() });
-        player.speed_index.set(speed::for_duration(player.read(|it| it.end().0), PLAYBACK_SECONDS));
+        let duration_micros = player.read(|session| session.end().0);
+        player.speed_index.set(speed::for_duration(duration_micros, PLAYBACK_SECONDS));
         Some(Self { player, authored: RwSignal::new(player.text.get_untracked()) })
     }
 
@@ -76,10 +77,14 @@ impl Run {
     /// value measured is kept, so later changes to the run do not alter the prose.
     pub(crate) fn figure(self, name: String) -> impl IntoView {
         let value = Memo::new(move |known: Option<&Option<String>>| {
-            known.cloned().flatten().or_else(|| {
-                self.player.run_revision.track();
-                (!self.is_modified()).then(|| self.player.read(|it| figure::measure(it, &name)))?
-            })
+            if let Some(Some(value)) = known {
+                return Some(value.clone());
+            }
+            self.player.run_revision.track();
+            if self.is_modified() {
+                return None;
+            }
+            self.player.read(|session| figure::measure(session, &name))
         });
         move || value.get().unwrap_or_else(|| "…".to_owned())
     }

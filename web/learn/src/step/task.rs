@@ -24,7 +24,11 @@ pub(super) fn form(step: Step, task: &'static Task, run: Run, prose: &mut Prose)
         run.replay();
         store::update(|progress| _ = progress.answers.insert(step.path(), answer.clone()));
     };
-    Effect::watch(move || answer.get(), move |answer, _, _| apply(answer), false);
+    Effect::watch(
+        move || answer.get(),
+        move |answer, _, _| apply(answer),
+        /* immediate */ false,
+    );
     let title = match task.kind {
         TaskKind::Fix => "Fix it",
         TaskKind::Break => "Break it",
@@ -33,7 +37,7 @@ pub(super) fn form(step: Step, task: &'static Task, run: Run, prose: &mut Prose)
     view! {
         <div class="learn-box">
             <h2>{title}</h2>
-            {task.controls.iter().map(|it| control(task, it, answer, prose)).collect_view()}
+            {task.controls.iter().map(|control| radio_group(task, control, answer, prose)).collect_view()}
             {budget(task, answer)}
             <h3>"Goals"</h3>
             {grading.view(prose)}
@@ -44,13 +48,13 @@ pub(super) fn form(step: Step, task: &'static Task, run: Run, prose: &mut Prose)
 }
 
 /// A group of radio buttons for one of the task's controls.
-fn control(
+fn radio_group(
     task: &'static Task,
     control: &'static Control,
     answer: RwSignal<Answer>,
     prose: &mut Prose,
 ) -> AnyView {
-    let has_costs = task.budget.is_some() && control.options.iter().any(|it| it.cost > 0);
+    let has_costs = task.budget.is_some() && control.options.iter().any(|setting| setting.cost > 0);
     let radio = |setting: &'static Setting| {
         let is_chosen = move || control.chosen(&answer.read()) == setting;
         let choose =
