@@ -30,19 +30,25 @@ pub fn bench_sql(rounds: u32) -> Vec<f64> {
 pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
     const SHARDS: usize = 1;
     const QUERY_COUNT: usize = 4;
-    let clock = web_sys::window().and_then(|window| window.performance());
-    let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let (mut orders, mut best_ms) =
-        (shardlab::sql::benchmark::OrdersBenchmark::new(SHARDS), vec![f64::MAX; QUERY_COUNT]);
-    for iteration in 0..QUERY_COUNT * rounds as usize {
-        let started_ms = now();
-        let has_rows = orders.run_query(iteration % QUERY_COUNT);
-        if has_rows {
-            best_ms[iteration % QUERY_COUNT] =
-                best_ms[iteration % QUERY_COUNT].min(now() - started_ms);
+    let now = wall_clock();
+    let mut orders = shardlab::sql::benchmark::OrdersBenchmark::new(SHARDS);
+    let mut best_ms = vec![f64::MAX; QUERY_COUNT];
+    for _ in 0..rounds {
+        for (query, best) in best_ms.iter_mut().enumerate() {
+            let started_ms = now();
+            let has_rows = orders.run_query(query);
+            if has_rows {
+                *best = best.min(now() - started_ms);
+            }
         }
     }
     best_ms
+}
+
+/// Returns a function that reads the browser's clock, in milliseconds.
+fn wall_clock() -> impl Fn() -> f64 {
+    let clock = web_sys::window().and_then(|window| window.performance());
+    move || clock.as_ref().map_or(0.0, web_sys::Performance::now)
 }
 
 /// Runs a scenario for at least `events` events, then seeks to each of `fractions`, given as
@@ -52,18 +58,16 @@ pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     let mut session = benchmark::run_events(engines(), text, events);
-    // The memory size is filled in after the seeks.
-    let mut result = vec![f64::from(session.event_count()), 0.0];
-    let clock = web_sys::window().and_then(|window| window.performance());
-    let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
+    let event_count = f64::from(session.event_count());
+    let now = wall_clock();
     let simulated_micros = session.frontier_time().0 as f64;
+    let mut seek_times_ms = Vec::new();
     for fraction in fractions {
         let started_ms = now();
         session.seek(Time((simulated_micros * fraction) as u64));
-        result.push(now() - started_ms);
+        seek_times_ms.push(now() - started_ms);
     }
-    result[1] = shardlab_ui::shell::memory_bytes().into();
-    result
+    [event_count, f64::from(memory_bytes())].into_iter().chain(seek_times_ms).collect()
 }
 
 /// The size of the wasm memory. It never shrinks, so this is also the peak.

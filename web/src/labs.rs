@@ -37,6 +37,8 @@ pub static LABS: Labs = Labs {
     ],
 };
 
+/// Everything in the second wasm file that the first one uses. Calling through these pointers hides
+/// the calls from the splitter.
 #[derive(Clone, Copy)]
 pub(crate) struct EntryPoints {
     pub(crate) labs: &'static Labs,
@@ -48,6 +50,7 @@ pub(crate) struct EntryPoints {
     pub(crate) time_sql: fn(u32) -> Vec<f64>,
 }
 
+/// `None` until `load_labs` completes. This is a signal so that a waiting page appears by itself.
 pub(crate) static LOADED: LazyLock<ArcRwSignal<Option<EntryPoints>>> =
     LazyLock::new(ArcRwSignal::default);
 
@@ -72,6 +75,7 @@ pub(crate) fn loaded() -> EntryPoints {
     LOADED.get_untracked().expect("`load_labs` has completed")
 }
 
+/// The simulations of all labs, without their views.
 pub(crate) fn engines() -> Registry {
     loaded().labs.simulation_registry
 }

@@ -1,4 +1,8 @@
 //! The Shardlab page: the application with all labs registered.
+//!
+//! This is the only crate of the page that names the labs, which it does in `labs`. The same wasm
+//! module also runs inside web workers, whose jobs are in `worker`. `console`, `bench` and
+//! `preview` export functions to JavaScript. `web/README.md` has a map of the other crates.
 
 pub mod bench;
 pub mod console;

@@ -1,4 +1,8 @@
 //! The JavaScript API, exported by both the standalone JavaScript package and the web page.
+//!
+//! Each function takes scenario text, runs or parses it with the given labs, and returns one of the
+//! types in `report` as a plain JavaScript object. An invalid argument becomes a JavaScript
+//! exception. An invalid scenario does not: its errors are listed in the result.
 
 pub mod report;
 
@@ -10,6 +14,7 @@ use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
 
+/// A sweep blocks its caller and keeps every report in memory, so its length is limited.
 const MAX_SWEEP_SEEDS: u32 = 100_000;
 
 fn run_to_end(labs: Registry, text: &str) -> Session {

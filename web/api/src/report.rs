@@ -1,4 +1,8 @@
-//! Serializable results. The field names are part of the JavaScript API.
+//! The results that the JavaScript API returns, converted from the engine's view of a `Session`.
+//!
+//! These types are separate from the engine's own because their field names are public: they are
+//! declared in `web/package/js/index.d.ts`, and must not change when the engine is refactored. An
+//! *expectation* is an `expect` line of the scenario, or an invariant that its lab always checks.
 
 use serde::Serialize;
 use shardlab_runtime::session::{self, Session};
@@ -12,15 +16,19 @@ pub struct Verdict {
     holds: Option<bool>,
     /// The run never exercised the invariant.
     untested: bool,
+    /// The value that was observed, formatted with its unit.
     measured: String,
+    /// A sentence that explains the outcome.
     reason: String,
     /// The simulated time, in microseconds, at which the expectation was decided.
     at_us: Option<u64>,
 }
 
+/// One measurement at the end of a run, such as the throughput.
 #[derive(Clone, Debug, Serialize)]
 pub struct Metric {
     name: String,
+    /// The value with its unit, for display.
     formatted: String,
     /// In millionths of the metric's unit.
     value: i64,
@@ -44,6 +52,7 @@ pub struct Diagnostic {
 pub struct Parsed {
     title: String,
     summary: String,
+    /// The scenario as the engine would print it.
     canonical_text: String,
     diagnostics: Vec<Diagnostic>,
     /// The scenario, encoded for a share link.
@@ -58,6 +67,7 @@ pub struct Report {
     ok: bool,
     /// The reason why the run stopped early.
     truncated: Option<String>,
+    /// The simulated time, in microseconds, at which the run ended.
     end_us: u64,
     events: u32,
     /// Hexadecimal hash of the run's event trace.
@@ -65,6 +75,7 @@ pub struct Report {
     verdicts: Vec<Verdict>,
     metrics: Vec<Metric>,
     diagnostics: Vec<Diagnostic>,
+    /// Problems that appeared only while the scenario ran, rather than when it was parsed.
     runtime_warnings: Vec<Diagnostic>,
 }
 
@@ -97,13 +108,13 @@ fn diagnostics(session: &Session) -> Vec<Diagnostic> {
 fn convert_diagnostics(diagnostics: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
     diagnostics
         .into_iter()
-        .map(|item| Diagnostic {
-            line: item.line,
-            start: item.start,
-            end: item.end,
-            message: item.message,
-            suggestion: item.suggestion,
-            is_warning: item.is_warning,
+        .map(|diagnostic| Diagnostic {
+            line: diagnostic.line,
+            start: diagnostic.start,
+            end: diagnostic.end,
+            message: diagnostic.message,
+            suggestion: diagnostic.suggestion,
+            is_warning: diagnostic.is_warning,
         })
         .collect()
 }
@@ -117,7 +128,7 @@ fn hash(session: &Session) -> String {
 }
 
 impl Report {
-    /// The simulation must have run to completion.
+    /// Describes a session whose simulation has run to completion.
     #[must_use]
     pub fn of(session: &Session) -> Self {
         let verdicts = session.verdicts();
@@ -130,23 +141,23 @@ impl Report {
             hash: hash(session),
             verdicts: verdicts
                 .into_iter()
-                .map(|item| Verdict {
-                    untested: item.is_untested(),
-                    text: item.text,
-                    holds: item.holds,
-                    measured: item.measured,
-                    reason: item.reason,
-                    at_us: item.at.map(|at| at.0),
+                .map(|verdict| Verdict {
+                    untested: verdict.is_untested(),
+                    text: verdict.text,
+                    holds: verdict.holds,
+                    measured: verdict.measured,
+                    reason: verdict.reason,
+                    at_us: verdict.at.map(|time| time.0),
                 })
                 .collect(),
             metrics: session
                 .final_metrics()
                 .into_iter()
-                .map(|item| Metric {
-                    name: item.name,
-                    formatted: item.formatted,
-                    value: item.value,
-                    description: item.description,
+                .map(|metric| Metric {
+                    name: metric.name,
+                    formatted: metric.formatted,
+                    value: metric.value,
+                    description: metric.description,
                 })
                 .collect(),
             diagnostics: diagnostics(session),

@@ -1,4 +1,8 @@
-//! The JavaScript package. `js/` has its entry points, types and README.
+//! The WebAssembly exports of the JavaScript package, which runs scenarios without a user
+//! interface.
+//!
+//! Each export passes the registry of all labs to the function of the same name in
+//! `shardlab_js_api`. The package's entry points, types and README are in `js/`.
 
 use shardlab::LABS;
 use wasm_bindgen::prelude::*;

@@ -17,8 +17,11 @@ use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 
 use super::{now_ms, respond};
 
+/// The amount of simulation between two progress reports.
 const EVENTS_PER_STEP: u32 = 12_500;
+/// One lookup is far too fast for the browser's clock, so many are timed together.
 const TIMED_LOOKUPS: usize = 100_000;
+const NANOS_PER_MS: f64 = 1e6;
 
 pub(super) fn run(job: CompareJob) {
     let mut session =
@@ -41,8 +44,8 @@ pub(super) fn run(job: CompareJob) {
         let elapsed_ms = best_time_ms(|| {
             views::benchmark_lookups(session.cluster_nodes(cluster), TIMED_LOOKUPS)
         });
-        let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
-        // Each cell has a display text and a numeric value, in millionths of its column's unit.
+        let lookup_ns = elapsed_ms * NANOS_PER_MS / TIMED_LOOKUPS as f64;
+        /// Each cell has a text to display and a number to sort by. The last is the lookup time.
         let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
         let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
         let (cells, values) = columns.chain([lookup]).unzip();

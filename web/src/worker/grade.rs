@@ -1,4 +1,5 @@
-//! Grades an answer to a task of the course.
+//! Grades a learner's answer to a task of the course inside the web worker. Each seed is reported
+//! as soon as it has run, so that the page can show progress.
 
 use shardlab_worker::grade::GradeJob;
 

@@ -1,4 +1,9 @@
-//! Checks an imported history.
+//! Checks an imported history, which is a log of client operations, for consistency violations.
+//!
+//! The checker's search can take minutes, so it advances in steps with a progress report after
+//! each. The cost of a step depends on the history. Its budget is therefore doubled after a fast
+//! step and halved after a slow one. The finished check is kept, so that the page can ask for other
+//! keys without repeating it.
 
 use std::cell::RefCell;
 
@@ -12,6 +17,7 @@ use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
 /// How many operations the checker's search may visit in its first step. The budget then adapts
 /// until a step takes about one progress report interval.
 const INITIAL_BUDGET: u64 = 200_000;
+/// The most that an error message quotes from the offending line.
 const MAX_EXCERPT_CHARS: usize = 160;
 
 thread_local! {

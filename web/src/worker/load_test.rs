@@ -1,4 +1,5 @@
-//! Simulates a capacity plan.
+//! Load-tests a capacity plan inside the web worker. The plan is turned into a scenario, which is
+//! simulated in steps with a progress report after each, and measured at its end.
 
 use shardlab::LABS;
 use shardlab::session::Session;

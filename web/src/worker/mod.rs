@@ -66,6 +66,7 @@ pub(crate) async fn run_job(request: Request) {
     }
 }
 
+/// Sends one response of a job of type `J` to the page. The error case is reserved for panics.
 fn respond<J: Job>(response: J::Response) {
     post_message(&encode(&Ok::<_, String>(response)));
 }

@@ -9,6 +9,7 @@ use shardlab_worker::parameter_sweep::{
 
 use super::{respond, yield_now};
 
+/// The most events to simulate in one call. A variant may need several calls.
 const EVENTS_PER_STEP: u32 = 50_000;
 
 pub(super) async fn run(job: ParameterSweepJob) {

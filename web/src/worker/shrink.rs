@@ -1,4 +1,5 @@
-//! Minimizes a failing scenario.
+//! Shrinks a failing scenario inside the web worker. The algorithm is in `Shrinker`; this module
+//! drives it and reports its progress to the page.
 
 use shardlab::LABS;
 use shardlab::session::shrink::Shrinker;

@@ -1,4 +1,5 @@
-//! Runs a scenario with many seeds.
+//! Runs a scenario with many seeds inside the web worker. A run can take less than a millisecond,
+//! so the reports are sent to the page in batches rather than one by one.
 
 use shardlab::LABS;
 use shardlab::session::{Session, with_seed};
@@ -27,8 +28,6 @@ pub(super) async fn run(job: SweepJob) {
 }
 
 /// Converts the JavaScript API's report to the worker's, adding the scenario's first error, if any.
-/// `holds` is true if all `expect` lines passed. `undecided` counts those the checker gave up on,
-/// `untested` lists those that the run never exercised, and `truncated` says why it stopped early.
 fn summarize(seed: u64, session: &Session) -> SeedReport {
     let report::SeedReport {
         holds,

@@ -1,4 +1,8 @@
-//! The page's handle to a web worker.
+//! The page's handle to a web worker, which runs slow jobs without blocking the user interface.
+//!
+//! A view creates a `Worker`, starts a job with a callback, and receives a stream of responses. The
+//! simulation cannot be interrupted from outside, so a job is cancelled by terminating its thread,
+//! and every job gets a new one.
 
 use std::fmt;
 
@@ -52,6 +56,7 @@ impl Worker {
     pub fn start<J: Job>(self, job: J, on_response: impl Fn(J::Response) + 'static) {
         self.reset();
         let on_message = Closure::new(move |event: MessageEvent| {
+            // The outer result is that of decoding. The inner error is a panic in the worker.
             match serde_wasm_bindgen::from_value::<Result<J::Response, String>>(event.data()) {
                 Ok(Ok(response)) => on_response(response),
                 Ok(Err(message)) => self.fail(&message),

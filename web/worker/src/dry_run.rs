@@ -24,6 +24,7 @@ impl Job for DryRunJob {
     }
 }
 
+/// A progress report of a [`DryRunJob`], or its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DryRunResponse {
     /// The number of rows processed so far.

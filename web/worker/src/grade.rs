@@ -1,4 +1,5 @@
-//! Messages of the course's grader.
+//! The message with which the course asks the web worker to grade a learner's answer to a task. The
+//! crate `shardlab_course` defines tasks and answers.
 
 use std::ops::RangeInclusive;
 
@@ -12,6 +13,7 @@ use crate::{Job, Request};
 pub struct GradeJob {
     pub task: Task,
     pub answer: Answer,
+    /// The answer is run once with each of these seeds.
     pub seeds: RangeInclusive<u64>,
 }
 

@@ -1,4 +1,7 @@
 //! Messages for the load test of a capacity plan.
+//!
+//! The capacity planner sizes a cluster from formulas. A load test simulates that cluster under the
+//! planned traffic, so that the page can show the estimate beside a measurement.
 
 use serde::{Deserialize, Serialize};
 use shardlab_capacity::{Inputs, Measurement};
@@ -17,10 +20,12 @@ impl Job for LoadTestJob {
     }
 }
 
+/// A response to a [`LoadTestJob`]. Any number of progress reports precede the result.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum LoadTestResponse {
     /// The fraction of the run that has been simulated.
     Progress(f64),
     Done(Measurement),
+    /// The plan could not be turned into a scenario, or its run could not be measured.
     Failed,
 }

@@ -1,4 +1,8 @@
 //! Messages for parameter sweeps: scenarios that differ in one parameter or in the seed.
+//!
+//! A *variant* is one of these scenarios. The worker runs them in turn and reports the final
+//! metrics of each, from which the page draws curves or estimates how much a result depends on the
+//! seed.
 
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::session::MetricView;
@@ -24,6 +28,7 @@ impl Job for ParameterSweepJob {
     }
 }
 
+/// A response to a [`ParameterSweepJob`]. `Total` comes first, and `Done` last.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ParameterSweepResponse {
     /// The number of results that will follow.
@@ -34,6 +39,7 @@ pub enum ParameterSweepResponse {
     Done,
 }
 
+/// Selects what differs between the runs of a sweep.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum Variants {
     /// One variant for each value of the scenario's `vary` statement.

@@ -1,10 +1,11 @@
-//! Messages of scenario minimization.
+//! Messages for shrinking a failing scenario. The worker repeatedly simplifies the scenario, and
+//! keeps each simplification after which the same expectation still fails.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Attachments, Job, Request};
 
-/// Finds the shortest scenario in which an expectation still fails.
+/// Finds a minimal scenario in which an expectation still fails.
 #[derive(Serialize, Deserialize)]
 pub struct ShrinkJob {
     /// The scenario source.

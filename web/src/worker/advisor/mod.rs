@@ -1,4 +1,9 @@
-//! Runs the advisor. The page cancels a job by terminating the worker.
+//! Runs the advisor, which recommends how to shard the user's tables, inside the web worker.
+//!
+//! The job first loads its input and ranks the possible designs by estimate. It then simulates the
+//! best few, the *finalists*, one at a time. A complete answer is sent after the ranking and again
+//! after each simulation, so the page has something to show early and refines it as results arrive.
+//! The page cancels a job by terminating the worker.
 
 mod read;
 pub(super) mod share;
@@ -17,12 +22,21 @@ use shardlab_worker::Bytes;
 
 use super::{respond, yield_now};
 
+/// The two things from which the advisor computes an answer.
+struct Problem {
+    input: Input,
+    options: Options,
+}
+
 pub(super) async fn run(job: AdviseJob) {
-    send(advise(job).await.map_or_else(AdviseResponse::Failed, |()| AdviseResponse::Done));
+    send(match advise(job).await {
+        Ok(()) => AdviseResponse::Done,
+        Err(failure) => AdviseResponse::Failed(failure),
+    });
 }
 
 async fn advise(job: AdviseJob) -> Result<(), Failure> {
-    let (input, options) = load(job).await?;
+    let Problem { input, options } = load(job).await?;
     send_progress("Ranking designs".into(), 0.0);
     let mut advisor = Advisor::new(input, options)?;
     let finalists = advisor.ranking.candidates.len();
@@ -30,6 +44,7 @@ async fn advise(job: AdviseJob) -> Result<(), Failure> {
     for simulated in 0..=finalists {
         let report = advisor.report();
         send(AdviseResponse::Answer(Box::new(answer(&advisor, &report))));
+        // A simulation can change which design is best. The link to the playground is then rebuilt.
         let design = &report.candidates[0].design;
         if linked_design.as_ref() != Some(design) {
             let scenario = simulate::scenario(&advisor, design);
@@ -46,25 +61,29 @@ async fn advise(job: AdviseJob) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn load(job: AdviseJob) -> Result<(Input, Options), Failure> {
-    let (input, options) = match job.origin {
-        Origin::Parsed(bytes) => return Ok((decode_input(&bytes)?, job.options)),
-        Origin::Files(files) => (read::files(&files).await?, job.options),
+/// Obtains the job's input. Newly parsed input is also sent to the page, which passes it to later
+/// jobs so that changing an option does not read the files again.
+async fn load(job: AdviseJob) -> Result<Problem, Failure> {
+    let options = job.options;
+    let problem = match job.origin {
+        Origin::Parsed(bytes) => return Ok(Problem { input: decode_input(&bytes)?, options }),
+        Origin::Files(files) => Problem { input: read::files(&files).await?, options },
         Origin::Link(link) => share::open(&link)?,
     };
-    let json = serde_json::to_vec(&input).map_err(|error| error.to_string())?;
+    let json = serde_json::to_vec(&problem.input).map_err(|error| error.to_string())?;
     send(AdviseResponse::Parsed {
         input: Bytes(json[..].into()),
-        sources: input.sources.clone(),
-        options: options.clone(),
+        sources: problem.input.sources.clone(),
+        options: problem.options.clone(),
     });
-    Ok((input, options))
+    Ok(problem)
 }
 
 fn decode_input(bytes: &Bytes) -> Result<Input, String> {
     serde_json::from_slice(&bytes.0.to_vec()).map_err(|error| error.to_string())
 }
 
+/// Renders the report for the page, together with the files that export its best design.
 fn answer(advisor: &Advisor, report: &Report) -> Answer {
     let best = &report.candidates[0];
     let saved_design = json!({ "tables": best.design.tables, "options": advisor.options });
@@ -82,17 +101,19 @@ fn answer(advisor: &Advisor, report: &Report) -> Answer {
     }
 }
 
+/// For each table, lists its design in the best candidate and the shard keys that the user could
+/// choose instead.
 fn table_choices(schema: &Schema, report: &Report) -> Vec<TableChoices> {
-    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    let mut keys_by_table = BTreeMap::<_, Vec<_>>::new();
     for candidate in &report.columns {
-        keys.entry(&candidate.table).or_default().push(candidate.clone());
+        keys_by_table.entry(&candidate.table).or_default().push(candidate.clone());
     }
     let tables = schema.tables.iter().zip(&report.candidates[0].design.tables);
     tables
         .map(|(table, design)| TableChoices {
             design: design.clone(),
             columns: table.columns.iter().map(|column| column.name.clone()).collect(),
-            keys: keys.remove(&table.name).unwrap_or_default(),
+            keys: keys_by_table.remove(&table.name).unwrap_or_default(),
         })
         .collect()
 }

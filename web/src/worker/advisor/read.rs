@@ -1,4 +1,5 @@
-//! Streams the user's files into the advisor, one chunk at a time.
+//! Streams the user's files into the advisor, one chunk at a time, so that a large query log never
+//! has to fit in the worker's memory.
 
 use shardlab_advisor::input::Reader;
 use shardlab_advisor::model::Input;
@@ -6,17 +7,24 @@ use shardlab_advisor_page::protocol::{Failure, FileHandle};
 use shardlab_app::panels::files::read_chunk;
 use web_sys::File;
 
+/// One mebibyte. The browser's file API measures sizes in `f64`.
 const CHUNK_BYTES: f64 = 1_048_576.0;
 
 pub(super) async fn files(files: &[FileHandle]) -> Result<Input, Failure> {
-    read_all(files).await.map_err(|message| {
-        // The reader's errors start with the name of the file at fault.
-        let located = files.iter().map(|file| file.0.name()).find_map(|name| {
-            let message = message.strip_prefix(&name)?.strip_prefix([':', ','])?.trim().to_owned();
-            Some(Failure { file: Some(name), message })
-        });
-        located.unwrap_or_else(|| message.into())
-    })
+    read_all(files).await.map_err(|message| locate_failure(files, message))
+}
+
+/// Finds the file that an error concerns. The reader's messages start with its name, followed by a
+/// colon or a comma.
+fn locate_failure(files: &[FileHandle], message: String) -> Failure {
+    for FileHandle(file) in files {
+        let name = file.name();
+        let detail = message.strip_prefix(&name).and_then(|rest| rest.strip_prefix([':', ',']));
+        if let Some(detail) = detail {
+            return Failure { file: Some(name), message: detail.trim().to_owned() };
+        }
+    }
+    message.into()
 }
 
 async fn read_all(files: &[FileHandle]) -> Result<Input, String> {
@@ -34,8 +42,8 @@ async fn read(reader: &mut Reader, file: &File) -> Result<(), String> {
     let mut offset = 0.0;
     while offset < file.size() {
         super::send_progress(format!("Reading {name}"), offset / file.size());
-        reader
-            .push(&read_chunk(file, offset, offset + CHUNK_BYTES).await.ok_or_else(unreadable)?)?;
+        let chunk = read_chunk(file, offset, offset + CHUNK_BYTES).await.ok_or_else(unreadable)?;
+        reader.push(&chunk)?;
         offset += CHUNK_BYTES;
     }
     reader.end_file()

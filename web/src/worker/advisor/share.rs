@@ -1,16 +1,23 @@
-//! Share links: the parsed input and the options as JSON, encoded like a scenario.
+//! Creates and opens the advisor's share links, which carry a whole problem in the URL.
+//!
+//! A link holds the JSON array `[input, options]`, compressed and encoded like a scenario. The
+//! input is redacted unless the user chooses to include values. To keep the link short, its samples
+//! of rows and queries are thinned, and fields with default values are dropped.
 
 use serde_json::{Value, json};
 use shardlab::session::{decode_link, encode_link};
 use shardlab_advisor::input::redact;
-use shardlab_advisor::model::{Input, Options};
+use shardlab_advisor::model::Input;
 use shardlab_advisor_page::protocol::{ShareJob, ShareLink};
+
+use super::Problem;
 
 /// Samples are thinned to about this much JSON, which keeps a link short enough to paste.
 const MAX_SAMPLE_BYTES: usize = 200_000;
 /// `decode_link` accepts only a scenario's size, so longer JSON is encoded in parts.
 const PART_BYTES: usize = 250_000;
 const PART_SEPARATOR: &str = "~";
+/// Links are untrusted, so this bounds the JSON that opening one can produce.
 const MAX_PARTS: usize = 8;
 const TOO_LARGE: &str = "This input is too large for a link. Share report.html instead.";
 const DAMAGED: &str = "This link is incomplete or damaged. Ask the sender for the whole link.";
@@ -19,10 +26,11 @@ pub(in crate::worker) fn run(job: &ShareJob) {
     super::respond::<ShareJob>(create(job));
 }
 
-pub(super) fn open(link: &str) -> Result<(Input, Options), String> {
+pub(super) fn open(link: &str) -> Result<Problem, String> {
     let parts = link.split(PART_SEPARATOR).take(MAX_PARTS).map(decode_link);
     let json = parts.collect::<Result<String, _>>().map_err(|_| DAMAGED)?;
-    serde_json::from_slice(json.as_bytes()).map_err(|_| DAMAGED.into())
+    let (input, options) = serde_json::from_slice(json.as_bytes()).map_err(|_| DAMAGED)?;
+    Ok(Problem { input, options })
 }
 
 fn create(job: &ShareJob) -> Result<ShareLink, String> {
@@ -37,6 +45,7 @@ fn create(job: &ShareJob) -> Result<ShareLink, String> {
     Ok(ShareLink { encoded, is_thinned })
 }
 
+/// Returns `None` if the JSON does not fit in `MAX_PARTS` parts.
 fn encode_parts(mut json: &str) -> Option<String> {
     let mut parts = Vec::new();
     while !json.is_empty() && parts.len() < MAX_PARTS {
@@ -47,10 +56,12 @@ fn encode_parts(mut json: &str) -> Option<String> {
     json.is_empty().then(|| parts.join(PART_SEPARATOR))
 }
 
-/// Returns whether the samples were too large.
+/// Keeps every n-th item of each sample, with one n for all of them. Returns whether n exceeds 1,
+/// which means that the samples were too large.
 fn thin_samples(input: &mut Input) -> bool {
     let rows: Vec<_> = input.schema.tables.iter().map(|table| &table.sample).collect();
-    let stride = json!([rows, input.workload.sample]).to_string().len().div_ceil(MAX_SAMPLE_BYTES);
+    let sample_bytes = json!([rows, input.workload.sample]).to_string().len();
+    let stride = sample_bytes.div_ceil(MAX_SAMPLE_BYTES);
     thin(&mut input.workload.sample, stride);
     for table in &mut input.schema.tables {
         thin(&mut table.sample, stride);
