@@ -7,7 +7,7 @@ use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use crate::terminal::{printable_json, with_printable_error};
 use shardlab_advisor::export::{export, quote::single_line, report};
-use shardlab_advisor::model::{COMMANDS, ExportFile, Report, TableDesign};
+use shardlab_advisor::model::{COMMANDS, ExportFile, InputCommand, Report, TableDesign};
 use shardlab_advisor::{Advisor, simulate};
 use std::fs;
 use std::io::{self, IsTerminal, Write};
@@ -45,7 +45,9 @@ struct JsonReport<'a> {
 /// The end of the long help, which lists the commands that produce the input files.
 fn file_commands() -> String {
     COMMANDS
-        .map(|(title, command)| format!("{title}:\n  {}", command.replace('\n', "\n  ")))
+        .map(|InputCommand { title, command }| {
+            format!("{title}:\n  {}", command.replace('\n', "\n  "))
+        })
         .join("\n\n")
 }
 

@@ -22,7 +22,7 @@ pub struct InputArgs {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// The database that will run the design. The default is postgres.
-    #[arg(long, value_parser = PossibleValuesParser::new(target_keywords()))]
+    #[arg(long, value_parser = PossibleValuesParser::new(Target::ALL.map(Target::keyword)))]
     target: Option<String>,
     /// Number of shards. The default is 4.
     #[arg(long, value_parser = RangedU64ValueParser::<usize>::new().range(2..=MAX_SHARDS))]
@@ -56,10 +56,6 @@ struct TableChoice {
     table: String,
     /// The names of columns, or the keyword of a placement.
     words: Vec<String>,
-}
-
-fn target_keywords() -> [&'static str; Target::ALL.len()] {
-    Target::ALL.map(|(_, keyword, _)| keyword)
 }
 
 fn parse_choice(text: &str) -> Result<TableChoice> {
@@ -136,8 +132,7 @@ impl InputArgs {
         for TableChoice { table, words } in &self.pin_indexes {
             find_or_add_pin(&mut pins, table).global_indexes = Some(words.clone());
         }
-        let mut targets = Target::ALL.into_iter().map(|(target, ..)| target);
-        let target = targets.find(|target| self.target.as_deref() == Some(target.keyword()));
+        let target = self.target.as_deref().and_then(Target::from_keyword);
         Ok(Options {
             target: target.unwrap_or(saved.target),
             shards: self.shards.unwrap_or(saved.shards),

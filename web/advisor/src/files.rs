@@ -2,7 +2,7 @@
 //! was read, and the commands that produce the files.
 
 use leptos::prelude::*;
-use shardlab_advisor_model::COMMANDS;
+use shardlab_advisor_model::{COMMANDS, InputCommand};
 use shardlab_ui::export::copy_to_clipboard;
 use shardlab_ui::widgets::button::Button;
 use wasm_bindgen::JsValue;
@@ -131,7 +131,7 @@ fn row(state: State, name: String) -> AnyView {
 
 fn commands() -> AnyView {
     let copied = RwSignal::new(None);
-    let rows = COMMANDS.iter().map(|&(title, command)| {
+    let rows = COMMANDS.iter().map(|&InputCommand { title, command }| {
         let verb = move || if copied.get() == Some(command) { "Copied" } else { "Copy" };
         view! {
             <li>

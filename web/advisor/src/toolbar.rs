@@ -51,14 +51,12 @@ fn valid_number(event: &Event) -> Option<f64> {
 
 fn target_field(state: State) -> AnyView {
     let on_change = move |event: Event| {
-        let chosen = event_target_value(&event);
-        if let Some((target, ..)) =
-            Target::ALL.into_iter().find(|(_, keyword, _)| *keyword == chosen)
-        {
+        if let Some(target) = Target::from_keyword(&event_target_value(&event)) {
             state.change_options(|options| options.target = target);
         }
     };
-    let choices = Target::ALL.map(|(target, keyword, name)| {
+    let choices = Target::ALL.map(|target| {
+        let (keyword, name) = (target.keyword(), target.name());
         let is_selected = move || state.options.read().target == target;
         view! { <option value=keyword prop:selected=is_selected>{name}</option> }
     });

@@ -2,6 +2,7 @@
 //!
 //! A design gives each table a placement and, if it is sharded, a key. It names tables and columns,
 //! but leaves the schema itself unchanged; the export derives the migrated schema from both.
+//! The crate's documentation defines pins, backfills, co-location groups and global indexes.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -25,25 +26,49 @@ pub enum Target {
 }
 
 impl Target {
-    /// Every target with its keyword and display name.
-    pub const ALL: [(Self, &'static str, &'static str); 7] = [
-        (Self::Postgres, "postgres", "PostgreSQL with postgres_fdw"),
-        (Self::Citus, "citus", "Citus"),
-        (Self::Vitess, "vitess", "Vitess"),
-        (Self::CockroachDb, "cockroachdb", "CockroachDB"),
-        (Self::MongoDb, "mongodb", "MongoDB"),
-        (Self::Cassandra, "cassandra", "Cassandra"),
-        (Self::DynamoDb, "dynamodb", "DynamoDB"),
+    /// Every target, in the order in which the user is offered them.
+    pub const ALL: [Self; 7] = [
+        Self::Postgres,
+        Self::Citus,
+        Self::Vitess,
+        Self::CockroachDb,
+        Self::MongoDb,
+        Self::Cassandra,
+        Self::DynamoDb,
     ];
 
+    /// The word that selects the target, as in `--target citus`.
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        Self::ALL[self as usize].1
+        match self {
+            Self::Postgres => "postgres",
+            Self::Citus => "citus",
+            Self::Vitess => "vitess",
+            Self::CockroachDb => "cockroachdb",
+            Self::MongoDb => "mongodb",
+            Self::Cassandra => "cassandra",
+            Self::DynamoDb => "dynamodb",
+        }
     }
 
+    /// The target that has this keyword, if any.
+    #[must_use]
+    pub fn from_keyword(keyword: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|target| target.keyword() == keyword)
+    }
+
+    /// The product's name, as shown to the user.
     #[must_use]
     pub fn name(self) -> &'static str {
-        Self::ALL[self as usize].2
+        match self {
+            Self::Postgres => "PostgreSQL with postgres_fdw",
+            Self::Citus => "Citus",
+            Self::Vitess => "Vitess",
+            Self::CockroachDb => "CockroachDB",
+            Self::MongoDb => "MongoDB",
+            Self::Cassandra => "Cassandra",
+            Self::DynamoDb => "DynamoDB",
+        }
     }
 }
 
@@ -52,6 +77,7 @@ impl Target {
 #[serde(default)]
 pub struct Options {
     pub target: Target,
+    /// The number of shards on which the designs are compared.
     pub shards: usize,
     /// The expected multiple of the present data and traffic.
     pub growth: f64,
@@ -70,8 +96,9 @@ impl Default for Options {
 pub struct Pin {
     pub table: String,
     pub placement: Option<Placement>,
-    /// May name a column that the table gets by backfill.
+    /// The columns of the shard key. A single column may be one that the table gets by backfill.
     pub key: Option<Vec<String>>,
+    /// The columns that each get a global index. An empty list forbids global indexes.
     pub global_indexes: Option<Vec<String>>,
 }
 
@@ -86,7 +113,7 @@ pub enum Placement {
     Sharded,
     /// Copied to every shard.
     Reference,
-    /// Sharded by a column that it must first be given.
+    /// Sharded by a new column, which must first be filled from the parent rows.
     Backfill,
 }
 
@@ -97,6 +124,7 @@ impl Placement {
         matches!(self, Self::Sharded | Self::Backfill)
     }
 
+    /// The word for the placement in pins and reports.
     #[must_use]
     pub fn keyword(self) -> &'static str {
         match self {
@@ -112,7 +140,7 @@ impl Placement {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Design {
-    /// In the order of `Schema::tables`.
+    /// One entry for each table, in the order of `Schema::tables`.
     pub tables: Vec<TableDesign>,
 }
 
@@ -135,6 +163,6 @@ pub struct TableDesign {
 impl Design {
     #[must_use]
     pub fn table(&self, name: &str) -> Option<&TableDesign> {
-        self.tables.iter().find(|it| it.table == name)
+        self.tables.iter().find(|design| design.table == name)
     }
 }

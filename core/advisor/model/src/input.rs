@@ -1,4 +1,5 @@
-//! The contents of the user's files.
+//! The contents of the user's files: a schema with its statistics, and a workload. The crate's
+//! documentation defines templates, calls and shares.
 //!
 //! A share link holds these types as JSON, so every string in them is untrusted. Fields that hold
 //! SQL must pass the export crate's `checked_schema` before they become part of a statement.
@@ -26,8 +27,9 @@ pub struct Input {
 #[serde(default)]
 pub struct Source {
     pub name: String,
-    /// For example `PostgreSQL csvlog`.
+    /// The detected format, such as `PostgreSQL csvlog`.
     pub format: String,
+    /// A phrase that tells the user what was found in the file.
     pub summary: String,
     pub warnings: Vec<String>,
 }
@@ -51,13 +53,14 @@ pub struct Schema {
 pub struct Table {
     pub name: String,
     pub columns: Vec<Column>,
-    /// Includes the primary key and unique constraints.
+    /// The indexes, including the primary key and unique constraints.
     pub indexes: Vec<Index>,
     pub foreign_keys: Vec<Relation>,
-    /// Conditions in PostgreSQL's syntax.
+    /// The conditions of the CHECK constraints, in PostgreSQL's syntax.
     pub checks: Vec<String>,
     /// The number of rows in the real table, if known.
     pub rows: Option<u64>,
+    /// The size of the real table on disk, if known.
     pub bytes: Option<u64>,
     /// A bounded sample of the user's rows, in their original order.
     pub sample: Vec<Vec<Cell>>,
@@ -68,16 +71,17 @@ pub struct Table {
 #[serde(default)]
 pub struct Column {
     pub name: String,
-    /// The type in PostgreSQL's syntax, never a serial.
+    /// The type in PostgreSQL's syntax. For `serial`, this is the underlying integer type.
     pub sql_type: String,
     pub kind: Kind,
+    /// The values of an enum type; empty for other types.
     pub enum_labels: Vec<String>,
     pub not_null: bool,
     /// An expression in PostgreSQL's syntax; `None` if `is_serial`.
     pub default: Option<String>,
     /// The expression of a stored generated column.
     pub generated: Option<String>,
-    /// Filled from a sequence.
+    /// Whether a sequence fills the column, as with `serial` or `AUTO_INCREMENT`.
     pub is_serial: bool,
     pub stats: Option<ColumnStats>,
 }
@@ -112,6 +116,7 @@ pub struct ColumnStats {
     pub average_bytes: u32,
     /// Values with their shares of the rows, most common first.
     pub common_values: Vec<(String, f64)>,
+    /// Ascending bounds that divide the values into buckets of about equally many rows.
     pub histogram: Vec<String>,
     /// The correlation between the order of the values and that of the rows, from -1 to 1.
     pub correlation: Option<f64>,
@@ -135,13 +140,13 @@ pub struct Index {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Relation {
-    /// Empty unless declared.
+    /// The name of the constraint; empty for an inferred relation.
     pub name: String,
     pub table: String,
     pub columns: Vec<String>,
     pub parent: String,
     pub parent_columns: Vec<String>,
-    /// For example `ON DELETE CASCADE`.
+    /// The referential actions as SQL, such as `ON DELETE CASCADE`.
     pub actions: String,
     pub evidence: Evidence,
 }
@@ -169,7 +174,7 @@ pub struct Workload {
     pub sample: Vec<Vec<Call>>,
     /// Whether `sample` comes from a log, as opposed to one example per template.
     pub is_traced: bool,
-    /// The time that the calls span.
+    /// The time that the calls span; `None` if the input does not show it.
     pub seconds: Option<f64>,
 }
 
@@ -177,10 +182,12 @@ pub struct Workload {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Template {
-    /// With `$n` in place of the parameters and literals.
+    /// The statement's text, with `$n` in place of the parameters and literals.
     pub sql: String,
     pub calls: u64,
+    /// The execution time, if the input reports it.
     pub total_ms: Option<f64>,
+    /// The rows that were returned or changed, if the input reports them.
     pub total_rows: Option<u64>,
 }
 
@@ -188,7 +195,7 @@ pub struct Template {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Call {
-    /// Index into `Workload::templates`.
+    /// The template's position in `Workload::templates`.
     pub template: usize,
     /// SQL literals, such as `7`, `'x'` or `NULL`; the first is `$1`.
     pub arguments: Vec<String>,
@@ -197,24 +204,25 @@ pub struct Call {
 impl Schema {
     #[must_use]
     pub fn table(&self, name: &str) -> Option<&Table> {
-        self.tables.iter().find(|it| it.name == name)
+        self.tables.iter().find(|table| table.name == name)
     }
 }
 
 impl Table {
+    /// The position of the named column in `columns`, and in each row of `sample`.
     #[must_use]
-    pub fn position(&self, column: &str) -> Option<usize> {
-        self.columns.iter().position(|it| it.name == column)
+    pub fn position(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|column| column.name == name)
     }
 
     #[must_use]
     pub fn column(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|it| it.name == name)
+        self.columns.iter().find(|column| column.name == name)
     }
 
     /// The columns of the primary key; empty if there is none.
     #[must_use]
     pub fn primary_key(&self) -> &[String] {
-        self.indexes.iter().find(|it| it.is_primary).map_or(&[], |it| &it.columns)
+        self.indexes.iter().find(|index| index.is_primary).map_or(&[], |index| &index.columns)
     }
 }

@@ -8,7 +8,8 @@
 //! group* are sharded by the same identifier, so that rows with equal keys share a shard. A
 //! *backfill* gives a table its parent's shard key as a new column. A *global index* finds rows by
 //! a column other than the shard key without asking every shard. A *pin* is a choice that the user
-//! has fixed.
+//! has fixed. The *baseline* is the design that shards each table by the first column of its
+//! primary key.
 //!
 //! Names are unquoted and case-sensitive. A *share* is a fraction from 0 to 1.
 #![no_std]
@@ -20,7 +21,7 @@ mod design;
 mod input;
 mod report;
 
-pub use commands::COMMANDS;
+pub use commands::{COMMANDS, InputCommand};
 pub use design::*;
 pub use input::*;
 pub use report::*;

@@ -1,7 +1,8 @@
 //! The advisor's answer and its exported files.
 //!
 //! The advisor fills these types with numbers and finished sentences, and the export crate renders
-//! a `Report` as HTML or as plain text.
+//! a `Report` as HTML or as plain text. The crate's documentation defines calls, shares, backfills
+//! and the baseline.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -22,9 +23,11 @@ pub struct Report {
     pub candidates: Vec<Candidate>,
     /// The change that would put the runner-up first.
     pub reversal: String,
-    /// Declared and inferred.
+    /// The relations between the tables, both declared and inferred.
     pub relations: Vec<Relation>,
+    /// The statements that should change under the recommended design, most frequent first.
     pub queries: Vec<QueryAdvice>,
+    /// The parts of the schema that the target cannot keep under the recommended design.
     pub constraints: Vec<RefusedConstraint>,
     pub warnings: Vec<KeyWarning>,
     /// The alternatives for the key of each table.
@@ -46,13 +49,11 @@ pub struct Verdict {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Candidate {
-    /// For example `By warehouse`.
+    /// A name made from the design's main keys, such as `By warehouse`.
     pub name: String,
     pub design: Design,
-    /// Whether this is the naive design, which shards every table by the first column of its
-    /// primary key.
     pub is_baseline: bool,
-    /// The cost model's objective; lower is better.
+    /// The mean cost of a call in the cost model, where a call to one shard costs 1.
     pub cost: f64,
     /// The cost model's predictions.
     pub estimated: Metrics,
@@ -69,12 +70,13 @@ pub struct Metrics {
     pub single_shard_share: Option<f64>,
     /// The share of the calls that go to every shard for lack of a key.
     pub scatter_share: Option<f64>,
+    /// The mean number of shards that a call touches.
     pub shards_per_call: Option<f64>,
     /// The share of the transactions that touch several shards.
     pub cross_shard_share: Option<f64>,
-    /// Rows on the fullest shard over the mean, not counting reference tables.
+    /// The ratio of the fullest shard's rows to the mean, not counting reference tables.
     pub data_skew: Option<f64>,
-    /// Calls on the busiest shard over the mean.
+    /// The ratio of the busiest shard's calls to the mean.
     pub load_skew: Option<f64>,
     /// The share of the rows or calls, whichever is larger, that belongs to one key value.
     pub largest_tenant_share: Option<f64>,
@@ -85,8 +87,11 @@ pub struct Metrics {
 #[serde(default)]
 pub struct Measurement {
     pub metrics: Metrics,
+    /// The 99th percentile of a call's latency; `None` if too few calls could be timed.
     pub p99_ms: Option<f64>,
+    /// The number of rows that were loaded.
     pub rows: u64,
+    /// The number of calls that were replayed, including the failed ones.
     pub calls: u64,
     pub failed_calls: u64,
     /// The conditions of the run: the hash, the origin of the rows, the offered load.
@@ -101,6 +106,7 @@ pub struct QueryAdvice {
     /// The statement's share of all calls.
     pub share: f64,
     pub problem: String,
+    /// Sentences that say how to solve the problem.
     pub change: String,
 }
 
@@ -120,7 +126,7 @@ pub struct RefusedConstraint {
 pub struct KeyWarning {
     pub table: String,
     pub column: String,
-    /// For example `mutable` or `monotonic`.
+    /// One of `mutable`, `personal`, `hot`, `low-cardinality`, `monotonic` and `nullable`.
     pub kind: String,
     pub message: String,
 }
@@ -134,9 +140,11 @@ pub struct KeyCandidate {
     pub needs_backfill: bool,
     /// The share of the calls on the table that give this key.
     pub routed_share: Option<f64>,
+    /// The number of distinct values, if known.
     pub distinct: Option<f64>,
+    /// The share of the rows that have the most common value, if known.
     pub largest_value_share: Option<f64>,
-    /// Kinds of `KeyWarning`.
+    /// The risks of the key, each named as in `KeyWarning::kind`.
     pub risks: Vec<String>,
 }
 
@@ -146,7 +154,9 @@ pub struct KeyCandidate {
 pub struct Coverage {
     pub sources: Vec<Source>,
     pub calls: u64,
+    /// The calls whose statements could be analyzed. The ranking rests on these alone.
     pub understood_calls: u64,
+    /// The other statements, most frequent first, each with the reason.
     pub not_understood: Vec<QueryAdvice>,
     /// Questions that the input cannot answer, each with the file that would.
     pub blind_spots: Vec<String>,

@@ -126,7 +126,7 @@ fn attacks_in_a_link_are_omitted_with_a_warning() {
     }
     input.schema.prerequisites.extend(STATEMENT_ATTACKS.map(String::from));
     input.schema.views.extend(STATEMENT_ATTACKS.map(String::from));
-    for (target, ..) in Target::ALL {
+    for target in Target::ALL {
         let advisor = advisor(&input, target);
         let mut files = outputs(&advisor);
         for name in ["runbook.md", "report.html", "report.json"] {
@@ -163,7 +163,7 @@ fn odd_names_and_values_keep_the_structure_of_every_output() {
     let mut input = read(&schema);
     input.sources[0].name = format!("{ODD_TEXT}{CONTROLS}");
     input.sources[0].warnings.push(format!("{ODD_TEXT}{CONTROLS}"));
-    for (target, ..) in Target::ALL {
+    for target in Target::ALL {
         let advisor = advisor(&input, target);
         assert_eq!(advisor.input.schema.omitted, []);
         assert_eq!(checked_schema(&advisor.input.schema), advisor.input.schema);
@@ -186,7 +186,7 @@ fn control_characters_in_a_file_never_reach_an_output() {
         create view v as select {control};\n",
         literal(&format!("\"{CONTROLS}"))
     );
-    for (target, ..) in Target::ALL {
+    for target in Target::ALL {
         let advisor = advisor(&read(&schema), target);
         assert!(advisor.input.schema.omitted.len() >= 6, "{:#?}", advisor.input.schema);
         let files = outputs(&advisor);

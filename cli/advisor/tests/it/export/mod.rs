@@ -92,7 +92,7 @@ fn hostile_names_do_not_change_the_structure_of_a_runbook() {
     let cells = |text: &str| {
         text.lines().map(|line| line.replace(r"\|", "").matches('|').count()).collect::<Vec<_>>()
     };
-    for (target, ..) in Target::ALL {
+    for target in Target::ALL {
         let [plain, hostile] = cases.each_ref().map(|case| case.file(target, "runbook.md"));
         assert_eq!(cells(&plain), cells(&hostile));
         assert_eq!(rehearsal::commands(&plain), rehearsal::commands(&hostile));

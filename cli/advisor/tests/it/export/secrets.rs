@@ -116,7 +116,7 @@ fn check_outputs(input: &Input, target: Target) -> String {
 
 #[test]
 fn no_format_of_a_workload_leaks() {
-    for (workload, (target, ..)) in workloads().iter().zip(Target::ALL.iter().cycle()) {
+    for (workload, target) in workloads().iter().zip(Target::ALL.iter().cycle()) {
         let input = read(&[SCHEMA, workload]).expect(workload);
         assert!(input.workload.templates.len() > 10, "{workload}");
         let report = check_outputs(&input, *target);
