@@ -23,6 +23,7 @@
 //! - A *co-location group* is a set of shard keys that hold the same identifier, so that rows with
 //!   equal values share a shard. One such value is a *tenant*.
 //! - A *scatter* is a call that goes to every shard because it does not give the shard key.
+//! - A *global index* finds the shard of a row from a column other than the shard key.
 //! - The *target* is the database product that the design is meant for.
 //! - A *pin* is the user's constraint on the placement, key or global indexes of one table.
 //! - The *finalists* are the designs that are simulated and reported. They are compared with the
@@ -33,6 +34,8 @@ extern crate alloc;
 
 pub mod access;
 pub mod answer;
+#[cfg(test)]
+mod fixtures;
 pub mod input;
 pub mod risks;
 pub mod search;
@@ -51,7 +54,9 @@ pub struct Advisor {
     /// The user's schema and workload. The schema has passed `export::checked_schema`.
     pub input: Input,
     pub options: Options,
+    /// The shape of each template, and the relations between the tables.
     pub analysis: Analysis,
+    /// The finalists, best first. Their order may change once all have been simulated.
     pub ranking: Ranking,
 }
 
@@ -60,6 +65,7 @@ impl Advisor {
     /// cannot be exported, or if the options do not fit the schema.
     pub fn new(mut input: Input, options: Options) -> Result<Self, String> {
         input::validate(&input)?;
+        // The export's check drops the definitions that it could not write safely.
         let checked = export::checked_schema(&input.schema);
         // The analysis only reads SQL, so it can also use the views that cannot be exported.
         input.schema = Schema { views: input.schema.views, ..checked };
@@ -73,7 +79,8 @@ impl Advisor {
     /// Simulates the next finalist. Returns false if none was left.
     pub fn simulate_next(&mut self) -> bool {
         let candidates = &self.ranking.candidates;
-        let Some(next) = candidates.iter().position(|it| it.measured.is_none()) else {
+        let Some(next) = candidates.iter().position(|candidate| candidate.measured.is_none())
+        else {
             return false;
         };
         self.ranking.candidates[next].measured =

@@ -1,4 +1,4 @@
-//! Looks up the tables and views that a statement names.
+//! Looks up the tables and views that a statement names, for the analysis of its table accesses.
 //!
 //! A table with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
 
@@ -12,23 +12,29 @@ pub(super) struct Catalog<'a> {
     pub schema: &'a Schema,
     /// Positions in `Schema::tables`, under both the exact and the lowercase name.
     tables: BTreeMap<String, usize>,
+    /// The views, under their lowercase names.
     views: BTreeMap<String, CreateView>,
 }
 
 impl<'a> Catalog<'a> {
     pub(super) fn new(schema: &'a Schema) -> Self {
-        let names = || schema.tables.iter().map(|it| &it.name);
-        let folded = names().map(|it| it.to_lowercase()).zip(0..);
-        let tables = folded.chain(names().cloned().zip(0..)).collect();
+        // The exact names come last, so that they replace another table's lowercase name.
+        let names = || schema.tables.iter().map(|table| &table.name);
+        let lowercase = names().map(|name| name.to_lowercase()).zip(0..);
+        let exact = names().cloned().zip(0..);
+        let tables = lowercase.chain(exact).collect();
         let mut catalog = Self { schema, tables, views: BTreeMap::new() };
         for sql in &schema.views {
-            if let Ok((Statement::CreateView(view), _)) = rewrite::parse_template(&catalog, sql) {
+            if let Ok(parsed) = rewrite::parse_template(&catalog, sql)
+                && let Statement::CreateView(view) = parsed.statement
+            {
                 catalog.views.insert(view.name.text.to_lowercase(), view);
             }
         }
         catalog
     }
 
+    /// The position of the named table in `Schema::tables`.
     pub(super) fn table(&self, name: &str) -> Option<usize> {
         self.tables.get(name).or_else(|| self.tables.get(&name.to_lowercase())).copied()
     }

@@ -6,29 +6,61 @@
 //! stays the root, so it tells what the whole class is equal to.
 //!
 //! Not every equality holds for all rows. In `a LEFT JOIN b ON a.x = $1`, every row of `a` is still
-//! read. Each equality thus remembers the first access that it may filter, and a merge is skipped
-//! if it would narrow the binding of an earlier one.
+//! read. Accesses are numbered in the order in which they are found, so each equality remembers the
+//! first access that it may filter, here `b`. A merge is skipped if it would narrow the binding of
+//! an earlier access.
+//!
+//! The parent module defines shapes, accesses, terms and bindings.
 
-use super::{Access, Binding, Shape};
+use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
+use core::mem::take;
 
-/// Index into `Classes::terms`. The parameters come first, in order.
+/// A position in `Classes::terms`. The parameters come first, so the term of `$1` is 0.
 pub(super) type TermId = usize;
 
 /// A column of an access, a value or a computed expression.
 #[derive(Default)]
 pub(super) struct Term {
+    /// The term's own value. The binding of a root also holds for its whole class.
     pub binding: Binding,
-    /// The access and the column.
-    pub column: Option<(usize, usize)>,
+    /// The column that the term stands for; `None` for a value or an expression.
+    pub column: Option<AccessColumn>,
     /// The parameters that supply the term's value.
     pub parameters: Vec<usize>,
     /// The next term on the path to the root of the class; `None` for a root.
     parent: Option<TermId>,
-    /// Of a root: the earliest access with a column in the class.
+    /// For a root, the earliest access that has a column in the class.
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
+}
+
+/// Two terms that a condition requires to be equal.
+#[derive(Clone, Copy)]
+pub(super) struct EqualTerms {
+    pub left: TermId,
+    pub right: TermId,
+}
+
+/// An equality that has been recorded but not yet merged.
+struct PendingEquality {
+    terms: EqualTerms,
+    /// The value of `Classes::first_filtered` at the equality's condition.
+    first_filtered: usize,
+}
+
+/// One `column = value` in the SET clause of an UPDATE.
+struct Assignment {
+    column: TermId,
+    value: TermId,
+}
+
+/// An output column of a set operation, such as UNION.
+struct SetOutput {
+    output: TermId,
+    /// The corresponding column of each operand.
+    operands: Vec<TermId>,
 }
 
 /// The terms and equalities found so far in one statement, and the shape that is built from them.
@@ -39,89 +71,87 @@ pub(super) struct Classes {
     /// The first access that the current condition may filter. Earlier accesses are outside the
     /// current outer join or subquery.
     pub first_filtered: usize,
-    /// Columns with their new values.
-    pub assignments: Vec<(TermId, TermId)>,
-    /// The equalities that `finish` will merge, each after the `first_filtered` of its condition.
-    equalities: Vec<(usize, TermId, TermId)>,
-    /// The output columns of set operations, with those of their operands.
-    set_outputs: Vec<(TermId, Vec<TermId>)>,
+    equalities: Vec<PendingEquality>,
+    assignments: Vec<Assignment>,
+    set_outputs: Vec<SetOutput>,
 }
 
-impl Binding {
-    /// Whether the binding fixes a single value, as opposed to several or none.
-    #[must_use]
-    pub fn is_one_value(&self) -> bool {
-        matches!(self, Self::Parameter(_) | Self::Constant)
-    }
-
-    /// Ranks bindings by how specific they are. A merged class keeps the higher one.
-    fn precedence(&self) -> u8 {
-        match self {
-            Self::Free => 0,
-            Self::Array(_) => 1,
-            Self::List(_) => 2,
-            Self::Constant => 3,
-            Self::Parameter(_) => 4,
-        }
+/// Ranks bindings by how specific they are. A merged class keeps the higher one.
+fn specificity(binding: &Binding) -> u8 {
+    match binding {
+        Binding::Free => 0,
+        Binding::Array(_) => 1,
+        Binding::List(_) => 2,
+        Binding::Constant => 3,
+        Binding::Parameter(_) => 4,
     }
 }
 
 impl Classes {
-    pub(super) fn new(parameters: usize) -> Self {
+    /// Starts with one term for each of the statement's parameters.
+    pub(super) fn new(parameter_count: usize) -> Self {
         let mut classes = Self::default();
-        classes.shape.parameters = vec![None; parameters];
-        for position in 0..parameters {
+        classes.shape.parameters = vec![None; parameter_count];
+        for position in 0..parameter_count {
             classes.add(Binding::Parameter(position));
         }
         classes
     }
 
+    /// Adds a term for a value or an expression.
     pub(super) fn add(&mut self, binding: Binding) -> TermId {
         let parameters = match &binding {
             Binding::Parameter(position) | Binding::Array(position) => vec![*position],
             Binding::List(positions) => positions.clone(),
             Binding::Free | Binding::Constant => Vec::new(),
         };
-        self.terms.push(Term { binding, parameters, ..Term::default() });
+        self.push(Term { binding, parameters, ..Term::default() })
+    }
+
+    pub(super) fn add_column(&mut self, column: AccessColumn) -> TermId {
+        let first_access = Some(column.access);
+        self.push(Term { column: Some(column), first_access, ..Term::default() })
+    }
+
+    fn push(&mut self, term: Term) -> TermId {
+        self.terms.push(term);
         self.terms.len() - 1
     }
 
-    pub(super) fn add_column(&mut self, access: usize, column: usize) -> TermId {
-        let (column, first_access) = (Some((access, column)), Some(access));
-        self.terms.push(Term { column, first_access, ..Term::default() });
-        self.terms.len() - 1
-    }
-
-    /// A term that equals one of `values`.
+    /// Returns a term that equals one of `values`, as the left side of an IN list does.
     pub(super) fn add_alternatives(&mut self, values: &[TermId]) -> TermId {
         if let [first, rest @ ..] = values
-            && rest.iter().all(|it| it == first)
+            && rest.iter().all(|other| other == first)
         {
             return *first;
         }
-        let terms = || values.iter().map(|it| &self.terms[*it]);
-        if terms().any(|it| matches!(it.binding, Binding::Free | Binding::Array(_))) {
+        let terms = || values.iter().map(|&value| &self.terms[value]);
+        if terms().any(|term| matches!(term.binding, Binding::Free | Binding::Array(_))) {
             return self.add(Binding::Free);
         }
-        let mut parameters: Vec<usize> = terms().flat_map(|it| &it.parameters).copied().collect();
+        let mut parameters: Vec<usize> =
+            terms().flat_map(|term| &term.parameters).copied().collect();
+        // Nested alternatives can repeat parameters, and would otherwise grow exponentially.
         parameters.truncate(self.shape.parameters.len());
         self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
     }
 
-    /// A term for an output column of a set operation, such as UNION, given that column's term in
-    /// each operand.
+    /// Returns a term for an output column of a set operation, given that column's term in each
+    /// operand.
     pub(super) fn add_set_output(&mut self, operands: Vec<TermId>) -> TermId {
         let output = self.add_alternatives(&operands);
-        self.set_outputs.push((output, operands));
+        self.set_outputs.push(SetOutput { output, operands });
         output
     }
 
-    /// The table and column that a term stands for.
-    pub(super) fn origin(&self, term: TermId) -> Option<(usize, usize)> {
-        self.terms[term].column.map(|(access, column)| (self.shape.accesses[access].table, column))
+    /// The column of the schema that a term stands for, if any.
+    pub(super) fn origin(&self, term: TermId) -> Option<ColumnId> {
+        let AccessColumn { access, column } = self.terms[term].column?;
+        Some(ColumnId { table: self.shape.accesses[access].table, column })
     }
 
-    /// Records that the parameters of each term are values of the other term's column.
+    /// Records in `Shape::parameters` that the parameters of each term are values of the other
+    /// term's column. The terms need not be equal, as in `price < $1`.
     pub(super) fn associate(&mut self, left: TermId, right: TermId) {
         for (column, value) in [(left, right), (right, left)] {
             let Some(origin) = self.origin(column) else { continue };
@@ -132,60 +162,24 @@ impl Classes {
     }
 
     /// Records an equality. The classes are not merged until `finish`.
-    pub(super) fn equate(&mut self, left: TermId, right: TermId) {
-        self.associate(left, right);
-        self.equalities.push((self.first_filtered, left, right));
+    pub(super) fn equate(&mut self, terms: EqualTerms) {
+        self.associate(terms.left, terms.right);
+        self.equalities.push(PendingEquality { terms, first_filtered: self.first_filtered });
     }
 
-    /// Adds the term's column, if any, to a list of its access.
-    pub(super) fn mark(&mut self, term: TermId, list: fn(&mut Access) -> &mut Vec<usize>) {
-        let Some((access, column)) = self.terms[term].column else { return };
-        let list = list(&mut self.shape.accesses[access]);
+    /// Records an assignment of an UPDATE. `finish` decides whether it can change the column.
+    pub(super) fn assign(&mut self, column: TermId, value: TermId) {
+        self.associate(column, value);
+        self.assignments.push(Assignment { column, value });
+    }
+
+    /// Adds the term's column, if any, to the list of its access that `select_list` returns, such
+    /// as `Access::ranges`.
+    pub(super) fn mark(&mut self, term: TermId, select_list: fn(&mut Access) -> &mut Vec<usize>) {
+        let Some(AccessColumn { access, column }) = self.terms[term].column else { return };
+        let list = select_list(&mut self.shape.accesses[access]);
         if !list.contains(&column) {
             list.push(column);
-        }
-    }
-
-    /// Finds the root of a term's class, and shortens the path to it on the way.
-    fn root(&mut self, mut term: TermId) -> TermId {
-        while let Some(parent) = self.terms[term].parent {
-            self.terms[term].parent = self.terms[parent].parent.or(Some(parent));
-            term = parent;
-        }
-        term
-    }
-
-    /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
-    fn merge(&mut self, first_filtered: usize, left: TermId, right: TermId) {
-        if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
-            self.shape.joins.push([left, right]);
-        }
-        let mut roots = [self.root(left), self.root(right)];
-        roots.sort_by_key(|it| self.terms[*it].binding.precedence());
-        let [weak, strong] = roots.map(|it| &self.terms[it]);
-        let narrows = weak.binding.precedence() < strong.binding.precedence();
-        if roots[0] == roots[1]
-            || narrows && weak.first_access.is_some_and(|it| it < first_filtered)
-        {
-            return;
-        }
-        let first_access = weak.first_access.into_iter().chain(strong.first_access).min();
-        self.terms[roots[1]].first_access = first_access;
-        self.terms[roots[0]].parent = Some(roots[1]);
-        self.terms[left].is_equated = true;
-        self.terms[right].is_equated = true;
-    }
-
-    /// A condition on a set operation applies to each operand, but no operand filters another.
-    fn push_into_operands(&mut self, output: TermId, operands: &[TermId]) {
-        let roots: Vec<TermId> = operands.iter().map(|it| self.root(*it)).collect();
-        let is_one_class = roots.iter().all(|it| *it == roots[0]);
-        for (operand, root) in operands.iter().zip(roots) {
-            if self.terms[output].is_equated
-                && (is_one_class || self.terms[root].binding == Binding::Free)
-            {
-                self.merge(0, output, *operand);
-            }
         }
     }
 
@@ -193,34 +187,90 @@ impl Classes {
     pub(super) fn finish(mut self) -> Shape {
         // Outer conditions go first, so that the values they fix can pass into the outer joins and
         // subqueries.
-        self.equalities.sort_by_key(|it| it.0);
-        for (first_filtered, left, right) in core::mem::take(&mut self.equalities) {
-            self.merge(first_filtered, left, right);
+        self.equalities.sort_by_key(|equality| equality.first_filtered);
+        for PendingEquality { terms, first_filtered } in take(&mut self.equalities) {
+            self.merge(terms, first_filtered);
         }
-        while let Some((output, operands)) = self.set_outputs.pop() {
+        // An enclosing set operation was recorded after those inside it, and must go before them.
+        while let Some(SetOutput { output, operands }) = self.set_outputs.pop() {
             self.push_into_operands(output, &operands);
         }
         // An assignment changes nothing if the column already equals the value, as in
         // `SET a = $1 WHERE a = $1`.
-        for (column, value) in core::mem::take(&mut self.assignments) {
+        for Assignment { column, value } in take(&mut self.assignments) {
             if self.root(column) != self.root(value) {
-                self.mark(column, |it| &mut it.updated);
+                self.mark(column, |access| &mut access.updated);
             }
         }
-        // Number the classes that contain a column, and list each column under its access.
-        let mut classes = BTreeMap::new();
+        self.number_classes();
+        self.shape
+    }
+
+    /// Finds the root of a term's class, and shortens the path to it on the way.
+    fn root(&mut self, mut term: TermId) -> TermId {
+        while let Some(parent) = self.terms[term].parent {
+            let grandparent = self.terms[parent].parent.unwrap_or(parent);
+            self.terms[term].parent = Some(grandparent);
+            term = parent;
+        }
+        term
+    }
+
+    /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
+    fn merge(&mut self, EqualTerms { left, right }: EqualTerms, first_filtered: usize) {
+        if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
+            self.shape.joins.push(EquiJoin { left, right });
+        }
+        let mut roots = [self.root(left), self.root(right)];
+        roots.sort_by_key(|&root| specificity(&self.terms[root].binding));
+        let [weak_root, strong_root] = roots;
+        let (weak, strong) = (&self.terms[weak_root], &self.terms[strong_root]);
+        let narrows_weak = specificity(&weak.binding) < specificity(&strong.binding);
+        let is_weak_protected = weak.first_access.is_some_and(|access| access < first_filtered);
+        if weak_root == strong_root || (narrows_weak && is_weak_protected) {
+            return;
+        }
+        let first_access = weak.first_access.into_iter().chain(strong.first_access).min();
+        self.terms[strong_root].first_access = first_access;
+        self.terms[weak_root].parent = Some(strong_root);
+        self.terms[left].is_equated = true;
+        self.terms[right].is_equated = true;
+    }
+
+    /// Applies a condition on the output of a set operation to each operand.
+    ///
+    /// An operand with a value of its own stays apart, or else that value would filter the others.
+    /// In `SELECT k FROM a WHERE k = $1 UNION SELECT k FROM b`, nothing restricts `b.k`.
+    fn push_into_operands(&mut self, output: TermId, operands: &[TermId]) {
+        if !self.terms[output].is_equated {
+            return;
+        }
+        let roots: Vec<TermId> = operands.iter().map(|&operand| self.root(operand)).collect();
+        let is_one_class = roots.iter().all(|&root| root == roots[0]);
+        for (&operand, root) in operands.iter().zip(roots) {
+            if is_one_class || self.terms[root].binding == Binding::Free {
+                self.merge(
+                    EqualTerms { left: output, right: operand },
+                    /* first_filtered */ 0,
+                );
+            }
+        }
+    }
+
+    /// Numbers the classes that contain a column, and lists each such column under its access.
+    fn number_classes(&mut self) {
+        let mut class_by_root = BTreeMap::new();
         for term in 0..self.terms.len() {
-            let Term { column: Some((access, column)), is_equated: true, .. } = self.terms[term]
-            else {
+            let Some(AccessColumn { access, column }) = self.terms[term].column else { continue };
+            if !self.terms[term].is_equated {
                 continue;
-            };
+            }
             let root = self.root(term);
-            let class = *classes.entry(root).or_insert_with(|| {
+            let class = *class_by_root.entry(root).or_insert_with(|| {
                 self.shape.classes.push(self.terms[root].binding.clone());
                 self.shape.classes.len() - 1
             });
-            self.shape.accesses[access].equalities.push((column, class));
+            self.shape.accesses[access].equalities.push(Equality { column, class });
         }
-        self.shape
     }
 }

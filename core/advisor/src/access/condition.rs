@@ -5,11 +5,13 @@
 //! example, `a = $1 OR a = $2` limits `a` to a list of two values, whereas `a = $1 OR b = $2`
 //! limits neither column. A condition that is not recognized implies nothing, and is only searched
 //! for subqueries.
+//!
+//! The parent module defines accesses, terms and bindings.
 
 use super::Binding;
-use super::classes::TermId;
+use super::classes::{EqualTerms, TermId};
 use super::expression::as_composite;
-use super::statement::{Result, Walker, not_in_schema};
+use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql::operator::{BinaryOp, Comparison};
 use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, QuantifiedOperator, Query};
@@ -17,21 +19,35 @@ use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, QuantifiedOperator
 /// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
 
-type Equalities = Vec<(TermId, TermId)>;
+/// The equalities that hold whenever a condition is true.
+type Equalities = Vec<EqualTerms>;
+
+/// Equates two rows field by field.
+fn equate_fields(left: &[TermId], right: &[TermId]) -> Equalities {
+    left.iter().zip(right).map(|(&left, &right)| EqualTerms { left, right }).collect()
+}
+
+/// Whether the expression is an unqualified name in quotes. The parser removes the quotes from the
+/// name's text, but its span still includes them.
+fn is_quoted_name(expr: &Expr) -> bool {
+    let ExprKind::Column { table: None, name } = &expr.kind else { return false };
+    (name.span.end - name.span.start) as usize > name.text.len()
+}
 
 impl Walker<'_> {
     /// Records the equalities that a WHERE or ON condition implies.
     pub(super) fn filter(&mut self, condition: &Expr) -> Result<()> {
-        for (left, right) in self.implied(condition)? {
-            self.classes.equate(left, right);
+        for equality in self.implied(condition)? {
+            self.classes.equate(equality);
         }
         Ok(())
     }
 
-    /// The pairs of terms that are equal whenever `condition` is true.
+    /// Returns the equalities of a condition without recording them, since it may be a branch of an
+    /// OR.
     fn implied(&mut self, condition: &Expr) -> Result<Equalities> {
         self.nested(|walker| match &condition.kind {
-            ExprKind::And(all) => Ok(walker.implied_by_each(all)?.concat()),
+            ExprKind::And(operands) => Ok(walker.implied_by_each(operands)?.concat()),
             ExprKind::Or(branches) => walker.disjunction(branches),
             ExprKind::Chain(left, rest) => match &rest[..] {
                 [(BinaryOp::Compare(Comparison::Equal), right)] => walker.membership(left, [right]),
@@ -41,22 +57,25 @@ impl Walker<'_> {
                 _ => walker.other_condition(condition),
             },
             ExprKind::IsDistinct { operands, negated: true } => {
-                walker.membership(&operands.0, [&operands.1])
+                let (left, right) = &**operands;
+                walker.membership(left, [right])
             }
             ExprKind::Between { operands, negated: false } => {
-                walker.range(&operands.0, &[&operands.1, &operands.2])
+                let (value, low, high) = &**operands;
+                walker.range(value, &[low, high])
             }
             ExprKind::InList { operand, list, negated: false } => walker.membership(operand, list),
             ExprKind::InSubquery { operand, query, negated: false } => {
                 walker.semi_join(operand, query)
             }
+            // The subquery records its own conditions, which may also filter the outer tables.
             ExprKind::Exists(query) => walker.query(query).map(|_| Vec::new()),
             _ => walker.other_condition(condition),
         })
     }
 
     fn implied_by_each(&mut self, conditions: &[Expr]) -> Result<Vec<Equalities>> {
-        conditions.iter().map(|it| self.implied(it)).collect()
+        conditions.iter().map(|condition| self.implied(condition)).collect()
     }
 
     /// Handles `x = ANY (array)`. Any other condition yields no equalities.
@@ -65,17 +84,19 @@ impl Walker<'_> {
             as_composite(condition)
             && *operator == QuantifiedOperator::Compare(Comparison::Equal)
         {
-            return Ok(vec![(self.term(left)?, self.elements(right)?)]);
+            return Ok(vec![EqualTerms { left: self.term(left)?, right: self.elements(right)? }]);
         }
         self.term(condition).map(|_| Vec::new())
     }
 
-    /// The fields of a row, or a scalar as a row of one field.
+    /// The fields of a comparison's operand; a scalar is a row of one field. An unknown column is
+    /// an error here, because ignoring it might hide a filter on the shard key.
     fn row(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
         match &expr.kind {
             ExprKind::Row(fields) => self.terms(fields),
             ExprKind::Subquery(query) => {
-                Ok(self.preserving_rows(|it| it.query(query))?.iter().map(|it| it.1).collect())
+                let columns = self.preserving_rows(|walker| walker.query(query))?;
+                Ok(column_terms(&columns))
             }
             ExprKind::Column { table, name }
                 if self.resolve(table.as_ref(), &name.text).is_none()
@@ -90,10 +111,8 @@ impl Walker<'_> {
 
     /// Like `row`, but a quoted name that is no column is one of MySQL's double-quoted strings.
     fn right_operand(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
-        let is_quoted = matches!(&expr.kind, ExprKind::Column { table: None, name }
-            if (name.span.end - name.span.start) as usize > name.text.len());
         match self.row(expr) {
-            Err(_) if is_quoted => Ok(vec![self.classes.add(Binding::Constant)]),
+            Err(_) if is_quoted_name(expr) => Ok(vec![self.classes.add(Binding::Constant)]),
             row => row,
         }
     }
@@ -104,57 +123,68 @@ impl Walker<'_> {
         left: &Expr,
         list: impl IntoIterator<Item = &'e Expr>,
     ) -> Result<Equalities> {
-        let left = self.row(left)?;
-        let rows = list.into_iter().map(|it| self.right_operand(it)).collect::<Result<Vec<_>>>()?;
-        Ok(left.into_iter().zip(self.alternative_rows(&rows)).collect())
+        let fields = self.row(left)?;
+        let rows = list.into_iter().map(|item| self.right_operand(item));
+        let rows = rows.collect::<Result<Vec<_>>>()?;
+        Ok(equate_fields(&fields, &self.alternative_rows(&rows)))
     }
 
     /// The equalities of `left IN (query)`, which pair its fields with the query's columns.
     fn semi_join(&mut self, left: &Expr, query: &Query) -> Result<Equalities> {
-        // The parser expresses the LIMIT of UPDATE and DELETE as a subquery on the row ID.
+        // The parser expresses the LIMIT of UPDATE and DELETE as a subquery on the row ID. That
+        // subquery is not part of the user's statement, so it must not add an access.
         if matches!(&left.kind, ExprKind::Column { name, .. } if name.text == "rowid")
             && self.resolve(None, "rowid").is_none()
         {
             return Ok(Vec::new());
         }
-        Ok(self.row(left)?.into_iter().zip(self.query(query)?.into_iter().map(|it| it.1)).collect())
+        let fields = self.row(left)?;
+        let columns = self.query(query)?;
+        Ok(equate_fields(&fields, &column_terms(&columns)))
     }
 
     /// Marks the columns of a comparison such as `<` or BETWEEN, which implies no equality.
     fn range(&mut self, left: &Expr, bounds: &[&Expr]) -> Result<Equalities> {
-        let left = self.row(left)?;
+        let fields = self.row(left)?;
         for bound in bounds {
-            let right = self.right_operand(bound)?;
-            left.iter().zip(&right).for_each(|(left, right)| self.classes.associate(*left, *right));
-            // A row comparison bounds only its first field.
-            for term in left.first().into_iter().chain(right.first()) {
-                self.classes.mark(*term, |it| &mut it.ranges);
+            let limits = self.right_operand(bound)?;
+            for (&field, &limit) in fields.iter().zip(&limits) {
+                self.classes.associate(field, limit);
+            }
+            // A row comparison bounds only its first field. The column may be on either side.
+            for &term in fields.first().into_iter().chain(limits.first()) {
+                self.classes.mark(term, |access| &mut access.ranges);
             }
         }
         Ok(Vec::new())
     }
 
-    /// A disjunction restricts a column only if every branch does.
+    /// The equalities of an OR. A term that every branch equates with something equals one of those
+    /// alternatives. A column that only some branches equate is marked as optional.
     fn disjunction(&mut self, branches: &[Expr]) -> Result<Equalities> {
-        // For each unbound term, collect one value from every branch that equates it with
-        // something.
-        let mut values: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
+        // For each term without a value, collect one alternative from each branch that has one.
+        let mut alternatives: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
         for branch in self.preserving_rows(|walker| walker.implied_by_each(branches))? {
-            let both_ways: BTreeMap<_, _> =
-                branch.iter().flat_map(|it| [*it, (it.1, it.0)]).collect();
-            for (term, value) in both_ways {
-                self.classes.associate(term, value);
+            let mut counterparts = BTreeMap::new();
+            for EqualTerms { left, right } in branch {
+                counterparts.insert(left, right);
+                counterparts.insert(right, left);
+            }
+            for (term, counterpart) in counterparts {
+                self.classes.associate(term, counterpart);
                 if self.classes.terms[term].binding == Binding::Free {
-                    values.entry(term).or_default().push(value);
+                    alternatives.entry(term).or_default().push(counterpart);
                 }
             }
         }
+
         let mut equalities = Vec::new();
-        for (term, values) in values {
+        for (term, values) in alternatives {
             if values.len() == branches.len() {
-                equalities.push((term, self.classes.add_alternatives(&values)));
+                let any_value = self.classes.add_alternatives(&values);
+                equalities.push(EqualTerms { left: term, right: any_value });
             } else {
-                self.classes.mark(term, |it| &mut it.optional);
+                self.classes.mark(term, |access| &mut access.optional);
             }
         }
         Ok(equalities)

@@ -3,19 +3,23 @@
 //! The analysis never evaluates an expression; it only needs to know whether the expression has one
 //! value for the whole call. For example, `$1 + 1` does and becomes a constant, whereas `price + 1`
 //! varies by row and is free. Casts are ignored, so `$1::uuid` is still the parameter `$1`.
+//!
+//! Along the way, parameters are associated with the columns that they are compared with, so that
+//! the simulation can invent fitting arguments. The parent module defines terms and bindings.
 
 use super::Binding;
 use super::classes::TermId;
 use super::rewrite::parameter_position;
-use super::statement::{Result, Walker};
+use super::walker::{Result, Walker};
 use crate::model::Kind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql::Value;
 use shardlab_sql::operator::BinaryOp;
 use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, FunctionCall, Query};
 
-/// Functions whose arguments are of the same domain as their result.
-const DOMAIN_PRESERVING: [&str; 7] =
+/// Functions that return one of their arguments, or a variant of it. In `email = lower($1)`, the
+/// parameter is therefore still an e-mail address.
+const PASS_THROUGH_FUNCTIONS: [&str; 7] =
     ["coalesce", "greatest", "ifnull", "least", "lower", "nullif", "upper"];
 /// Built-in functions that are known not to run statements on the user's tables.
 const SESSION_FUNCTIONS: [&str; 8] = [
@@ -29,10 +33,11 @@ const SESSION_FUNCTIONS: [&str; 8] = [
     "version",
 ];
 
+/// The direct subexpressions of an operator, from left to right except in a CASE.
 fn operands(expr: &Expr) -> Vec<&Expr> {
     match &expr.kind {
         ExprKind::Chain(first, rest) => {
-            [&**first].into_iter().chain(rest.iter().map(|it| &it.1)).collect()
+            [&**first].into_iter().chain(rest.iter().map(|(_, operand)| operand)).collect()
         }
         ExprKind::And(all) | ExprKind::Or(all) | ExprKind::Row(all) => all.iter().collect(),
         ExprKind::Not(operand)
@@ -40,12 +45,21 @@ fn operands(expr: &Expr) -> Vec<&Expr> {
         | ExprKind::BitNot(operand)
         | ExprKind::IsNull { operand, .. }
         | ExprKind::IsTruth { operand, .. } => vec![operand],
-        ExprKind::IsDistinct { operands, .. } => vec![&operands.0, &operands.1],
-        ExprKind::Between { operands, .. } => vec![&operands.0, &operands.1, &operands.2],
+        ExprKind::IsDistinct { operands, .. } => {
+            let (left, right) = &**operands;
+            vec![left, right]
+        }
+        ExprKind::Between { operands, .. } => {
+            let (value, low, high) = &**operands;
+            vec![value, low, high]
+        }
         ExprKind::InList { operand, list, .. } => [&**operand].into_iter().chain(list).collect(),
-        ExprKind::Like(operands, _) => vec![&operands.0, &operands.1],
+        ExprKind::Like(operands, _) => {
+            let (text, pattern, _escape) = &**operands;
+            vec![text, pattern]
+        }
         ExprKind::Case { operand, arms, else_result } => {
-            let arms = arms.iter().flat_map(|it| [&it.0, &it.1]);
+            let arms = arms.iter().flat_map(|(condition, result)| [condition, result]);
             arms.chain(operand.as_deref()).chain(else_result.as_deref()).collect()
         }
         ExprKind::Composite(composite) => match &**composite {
@@ -60,16 +74,18 @@ fn operands(expr: &Expr) -> Vec<&Expr> {
     }
 }
 
+/// The expression as an operation on arrays or rows, if it is one.
 pub(super) fn as_composite(expr: &Expr) -> Option<&CompositeExpr> {
     if let ExprKind::Composite(composite) = &expr.kind { Some(composite) } else { None }
 }
 
 impl Walker<'_> {
+    /// The term of each expression, in order.
     pub(super) fn terms<'e>(
         &mut self,
         exprs: impl IntoIterator<Item = &'e Expr>,
     ) -> Result<Vec<TermId>> {
-        exprs.into_iter().map(|it| self.term(it)).collect()
+        exprs.into_iter().map(|expr| self.term(expr)).collect()
     }
 
     /// The term that stands for an expression. Subqueries in it add their accesses to the shape.
@@ -79,7 +95,7 @@ impl Walker<'_> {
                 // `rewrite` has turned each parameter into a string such as `'$1'`. A parameter's
                 // position is also its term ID.
                 let count = walker.classes.shape.parameters.len();
-                let parameter = parameter_position(text).filter(|it| *it < count);
+                let parameter = parameter_position(text).filter(|position| *position < count);
                 Ok(parameter.unwrap_or_else(|| walker.classes.add(Binding::Constant)))
             }
             ExprKind::Column { table, name } => {
@@ -98,11 +114,16 @@ impl Walker<'_> {
         })
     }
 
+    /// The term of a scalar subquery's result. Its conditions do not filter the outer tables.
     fn subquery(&mut self, query: &Query) -> Result<TermId> {
         let columns = self.preserving_rows(|walker| walker.query(query))?;
-        Ok(columns.first().map_or_else(|| self.classes.add(Binding::Free), |it| it.1))
+        Ok(match columns.first() {
+            Some(column) => column.term,
+            None => self.classes.add(Binding::Free),
+        })
     }
 
+    /// The term of any expression that has no rule of its own, including literals.
     fn operator(&mut self, expr: &Expr) -> Result<TermId> {
         if let Some(CompositeExpr::ArraySubquery(query)) = as_composite(expr) {
             self.subquery(query)?;
@@ -111,7 +132,7 @@ impl Walker<'_> {
         let terms = self.terms(operands(expr))?;
         // In a comparison or in arithmetic on a number, such as `balance + $1`, the parameters are
         // values of the same kind as the first operand's column.
-        let shares_domain = match &expr.kind {
+        let has_like_operands = match &expr.kind {
             ExprKind::Chain(_, rest) => {
                 matches!(rest[..], [(BinaryOp::Compare(_), _)]) || self.is_number(terms[0])
             }
@@ -121,39 +142,48 @@ impl Walker<'_> {
             | ExprKind::Like(..) => true,
             _ => false,
         };
-        if shares_domain {
-            terms.iter().for_each(|it| self.classes.associate(terms[0], *it));
+        if has_like_operands {
+            for &operand in &terms {
+                self.classes.associate(terms[0], operand);
+            }
         }
         Ok(self.computed(&terms))
     }
 
+    /// Whether the term is a column of a numeric type.
     fn is_number(&self, term: TermId) -> bool {
-        self.classes.origin(term).is_some_and(|(table, column)| {
-            let kind = self.catalog.schema.tables[table].columns[column].kind;
+        self.classes.origin(term).is_some_and(|origin| {
+            let kind = self.catalog.schema.tables[origin.table].columns[origin.column].kind;
             matches!(kind, Kind::Integer | Kind::Numeric | Kind::Float)
         })
     }
 
     /// A term for the result of an operation: constant if each operand has one value, or else free.
     fn computed(&mut self, operands: &[TermId]) -> TermId {
-        let is_constant = operands.iter().all(|it| self.classes.terms[*it].binding.is_one_value());
+        let is_constant =
+            operands.iter().all(|&operand| self.classes.terms[operand].binding.is_one_value());
         self.classes.add(if is_constant { Binding::Constant } else { Binding::Free })
     }
 
+    /// The term of a function call. An unknown function is assumed to return one value for one set
+    /// of arguments.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {
             return self.elements(array);
         }
         let arguments = self.terms(call.arguments.iter().chain(&call.filter))?;
+        // The first test matches `generate_series` and `generate_subscripts`.
         let returns_set = name.starts_with("generate_s") || name.contains("_array_elements");
-        if call.star || call.over.is_some() || returns_set {
+        let depends_on_rows = call.star || call.over.is_some();
+        if depends_on_rows || returns_set {
             return Ok(self.classes.add(Binding::Free));
         }
         let result = self.computed(&arguments);
-        if DOMAIN_PRESERVING.contains(&name) {
-            let parameters =
-                arguments.iter().filter_map(|it| self.classes.terms[*it].parameters.first());
+        if PASS_THROUGH_FUNCTIONS.contains(&name) {
+            let parameters = arguments
+                .iter()
+                .filter_map(|&argument| self.classes.terms[argument].parameters.first());
             self.classes.terms[result].parameters = parameters.copied().collect();
         } else if !name.starts_with("pg_") && !SESSION_FUNCTIONS.contains(&name) {
             self.opaque_function.get_or_insert_with(|| name.into());

@@ -9,13 +9,15 @@
 //! accesses and one class, which holds `o.id` and `i.order_id` and is bound to `$1`. The statement
 //! needs only one shard if the tables are co-located by those columns.
 //!
-//! `rewrite` parses a template, and `statement`, `query`, `condition` and `expression` walk its
-//! syntax tree, looking up names in `catalog`. They report equalities to `classes`, which builds
-//! the shape. `relations` then infers undeclared foreign keys from the joins and from names.
+//! `rewrite` parses a template, and a `walker` visits its syntax tree with the methods in
+//! `statement`, `query`, `condition` and `expression`, looking up names in `catalog`. The walker
+//! turns each column, value and computed expression into a *term*, and reports the equalities
+//! between terms to `classes`, which builds the shape. `relations` then infers undeclared foreign
+//! keys from the joins and from names.
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified. Tables and columns are identified by their positions in the
-//! schema.
+//! schema. The crate's documentation defines templates, calls and designs.
 
 mod catalog;
 mod classes;
@@ -27,6 +29,9 @@ mod relations;
 mod relations_by_name;
 mod rewrite;
 mod statement;
+#[cfg(test)]
+mod tests;
+mod walker;
 
 pub(crate) use relations::unique_keys;
 
@@ -47,12 +52,46 @@ pub struct Analysis {
 pub struct Shape {
     /// One for each table reference, including those in subqueries, CTEs and views.
     pub accesses: Vec<Access>,
-    /// The sets of columns that the statement equates, and what it equates each with.
+    /// The binding of each class. `Access::equalities` says which columns the classes hold.
     pub classes: Vec<Binding>,
-    /// For each parameter, the table and column that it is compared with or assigned to.
-    pub parameters: Vec<Option<(usize, usize)>>,
-    /// Columns that are equated directly, not through a value, as pairs of access and column.
-    pub joins: Vec<[(usize, usize); 2]>,
+    /// For each parameter, the first column that it is compared with or assigned to, if any.
+    pub parameters: Vec<Option<ColumnId>>,
+    /// The columns that are equated with each other directly, and not only through a value.
+    pub joins: Vec<EquiJoin>,
+}
+
+/// A column of the schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ColumnId {
+    /// The position in `Schema::tables`.
+    pub table: usize,
+    /// The position in `Table::columns`.
+    pub column: usize,
+}
+
+/// A column of one table reference. Unlike `ColumnId`, it tells the sides of a self-join apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AccessColumn {
+    /// The position in `Shape::accesses`.
+    pub access: usize,
+    /// The position in `Table::columns`.
+    pub column: usize,
+}
+
+/// An equality between two columns, such as `i.order_id = o.id`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EquiJoin {
+    pub left: AccessColumn,
+    pub right: AccessColumn,
+}
+
+/// The fact that a column of an access belongs to a class, and so equals its other members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Equality {
+    /// The position in `Table::columns`.
+    pub column: usize,
+    /// The position in `Shape::classes`.
+    pub class: usize,
 }
 
 /// One reference to a table in a statement, with the columns that the statement constrains.
@@ -60,8 +99,8 @@ pub struct Shape {
 pub struct Access {
     pub table: usize,
     pub operation: Operation,
-    /// Filtered, joined or inserted columns, each with an index into `Shape::classes`.
-    pub equalities: Vec<(usize, usize)>,
+    /// The columns that are filtered by equality, joined or inserted, each with its class.
+    pub equalities: Vec<Equality>,
     /// Columns compared by `<`, `>` or BETWEEN.
     pub ranges: Vec<usize>,
     /// Columns that UPDATE or DO UPDATE may change.
@@ -97,11 +136,33 @@ pub enum Binding {
     Array(usize),
 }
 
+impl Binding {
+    /// Whether the binding fixes a single value, as opposed to several or none.
+    #[must_use]
+    pub fn is_one_value(&self) -> bool {
+        matches!(self, Self::Parameter(_) | Self::Constant)
+    }
+}
+
+impl EquiJoin {
+    /// The join as it is written, and with its sides swapped.
+    pub(crate) fn both_ways(self) -> [Self; 2] {
+        [self, Self { left: self.right, right: self.left }]
+    }
+}
+
 impl Access {
     /// The index in `Shape::classes` of the column's class, if the column is equated with anything.
     #[must_use]
     pub fn class_of(&self, column: usize) -> Option<usize> {
-        self.equalities.iter().find(|it| it.0 == column).map(|it| it.1)
+        let equality = self.equalities.iter().find(|equality| equality.column == column)?;
+        Some(equality.class)
+    }
+
+    /// The first column of this access that belongs to `class`, if any.
+    pub(crate) fn column_in(&self, class: usize) -> Option<usize> {
+        let equality = self.equalities.iter().find(|equality| equality.class == class)?;
+        Some(equality.column)
     }
 }
 
@@ -116,12 +177,12 @@ impl Shape {
 impl Analysis {
     /// Fails if there are statements, but none of them uses the schema.
     pub(crate) fn check_workload(&self) -> Result<(), String> {
-        if self.shapes.is_empty() || self.shapes.iter().flatten().any(|it| !it.accesses.is_empty())
-        {
+        let uses_schema = self.shapes.iter().flatten().any(|shape| !shape.accesses.is_empty());
+        if uses_schema || self.shapes.is_empty() {
             return Ok(());
         }
-        let reason = self.shapes.iter().find_map(|it| it.as_ref().err());
-        let reason = reason.map(|it| format!(" ({it})")).unwrap_or_default();
+        let first_error = self.shapes.iter().find_map(|shape| shape.as_ref().err());
+        let reason = first_error.map(|error| format!(" ({error})")).unwrap_or_default();
         Err(format!(
             "no statement of the workload matches a table of the schema{reason}; \
              check that the files come from the same database"
@@ -129,7 +190,7 @@ impl Analysis {
     }
 }
 
-/// A test of whether the analysis can parse a template.
+/// Returns a function that tells whether the analysis can parse a template.
 pub(crate) fn syntax_check(schema: &Schema) -> impl Fn(&str) -> bool {
     let catalog = catalog::Catalog::new(schema);
     move |sql| rewrite::parse_template(&catalog, sql).is_ok()
@@ -140,7 +201,7 @@ pub(crate) fn syntax_check(schema: &Schema) -> impl Fn(&str) -> bool {
 pub fn analyze(input: &Input) -> Analysis {
     let catalog = catalog::Catalog::new(&input.schema);
     let templates = input.workload.templates.iter();
-    let shapes: Vec<_> = templates.map(|it| statement::shape(&catalog, &it.sql)).collect();
+    let shapes: Vec<_> = templates.map(|template| walker::shape(&catalog, &template.sql)).collect();
     let relations = relations::infer(&input.schema, &shapes);
     Analysis { shapes, relations }
 }

@@ -7,9 +7,14 @@
 use crate::model::Table;
 use alloc::{format, string::String, vec::Vec};
 
+/// A first word is a mere prefix if at least this share of a table's columns start with it.
+const MIN_PREFIXED_SHARE: f64 = 0.75;
+
 /// The lowercase words of a name in snake case or camel case.
 pub(crate) fn words(name: &str) -> Vec<String> {
-    let (mut spaced, mut previous) = (String::new(), ' ');
+    // A space before each run of capitals turns camel case into separated words.
+    let mut spaced = String::new();
+    let mut previous = ' ';
     for character in name.chars() {
         if character.is_uppercase() && !previous.is_uppercase() {
             spaced.push(' ');
@@ -18,13 +23,14 @@ pub(crate) fn words(name: &str) -> Vec<String> {
         previous = character;
     }
     spaced
-        .split(|it: char| !it.is_alphanumeric())
-        .filter(|it| !it.is_empty())
+        .split(|character: char| !character.is_alphanumeric())
+        .filter(|word| !word.is_empty())
         .map(String::from)
         .collect()
 }
 
-/// A form that the singular and the plural share; not necessarily a word.
+/// A form that the singular and the plural share. It need not be a word: `company` and `companies`
+/// both become `compani`, and `address` and `addresses` both become `addr`.
 fn stem(word: &str) -> String {
     let word = match word {
         "people" => "person",
@@ -33,6 +39,7 @@ fn stem(word: &str) -> String {
     };
     match word.strip_suffix('y') {
         Some(start) => format!("{start}i"),
+        // A word of one or two letters is an abbreviation, and could be trimmed away entirely.
         None if word.len() > 2 => word.trim_end_matches(['e', 's']).into(),
         None => word.into(),
     }
@@ -44,15 +51,16 @@ pub(crate) fn entity(words: &[String]) -> String {
     stem(&words.concat())
 }
 
-/// The words of each column, without a prefix that most columns have, such as `o_` in `o_total`.
+/// The words of each column's name, without a prefix that most columns have, such as `o_` in
+/// `o_total`. The prefix is taken from the first column.
 pub(crate) fn column_words(table: &Table) -> Vec<Vec<String>> {
-    let mut columns: Vec<_> = table.columns.iter().map(|it| words(&it.name)).collect();
-    let prefix = columns.first().and_then(|it| it.first()).cloned().unwrap_or_default();
-    let has_prefix = |words: &[String]| words.len() > 1 && words[0] == prefix;
-    let count = columns.iter().filter(|it| has_prefix(it)).count();
-    if count > 1 && count * 4 >= columns.len() * 3 {
-        for words in columns.iter_mut().filter(|it| has_prefix(it)) {
-            words.remove(0);
+    let mut columns: Vec<_> = table.columns.iter().map(|column| words(&column.name)).collect();
+    let prefix = columns.first().and_then(|name| name.first()).cloned().unwrap_or_default();
+    let has_prefix = |name: &[String]| name.len() > 1 && name[0] == prefix;
+    let prefixed = columns.iter().filter(|name| has_prefix(name)).count();
+    if prefixed > 1 && prefixed as f64 >= MIN_PREFIXED_SHARE * columns.len() as f64 {
+        for name in columns.iter_mut().filter(|name| has_prefix(name)) {
+            name.remove(0);
         }
     }
     columns

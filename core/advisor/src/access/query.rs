@@ -1,20 +1,25 @@
-//! Walks queries and resolves the names in them.
+//! Walks queries: their CTEs, FROM clauses, joins, select lists and set operations.
 //!
 //! Each item of FROM becomes a source, which maps column names to terms, and a query returns the
 //! terms of its output columns. A subquery, a CTE or a view thus exposes the very terms of the
 //! tables beneath it. In `SELECT * FROM (SELECT id AS n FROM t) s WHERE n = $1`, the name `n`
 //! resolves to the term of `t.id`, so the outer filter routes the access to `t`.
+//!
+//! Clauses that cannot filter a table, such as ORDER BY, are walked only to find their subqueries.
+//! The parent module defines accesses, terms and bindings.
 
-use super::classes::TermId;
-use super::statement::{Columns, Result, Source, Walker, find_column};
+use super::classes::{EqualTerms, TermId};
+use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
 use super::{Binding, Operation};
-use alloc::{string::String, vec, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql::parse::ast::{
-    Cte, CteBody, Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, Query, QueryTerm, Select,
-    SelectItem, TableRef, TableRefKind, TableWithJoins,
+    Cte, CteBody, Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query,
+    QueryTerm, Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
+use shardlab_sql::parse::statement::CreateView;
 
+/// The name of an output column that has no alias; empty if the expression suggests none.
 fn output_name(expr: &Expr) -> &str {
     match &expr.kind {
         ExprKind::Column { name, .. } => &name.text,
@@ -24,38 +29,27 @@ fn output_name(expr: &Expr) -> &str {
     }
 }
 
+/// Applies a list of column aliases, as in `AS s (a, b)`. Further columns keep their names.
 fn renamed(mut columns: Columns, aliases: &[Ident]) -> Columns {
     for (column, alias) in columns.iter_mut().zip(aliases) {
-        column.0.clone_from(&alias.text);
+        column.name.clone_from(&alias.text);
     }
     columns
 }
 
-impl Source {
-    /// A table of another schema is named `schema.table`, and is referred to as `table`.
-    fn matches(&self, qualifier: Option<&Ident>) -> bool {
-        let name = self.name.rsplit('.').next().unwrap_or_default();
-        qualifier.is_none_or(|it| it.text.eq_ignore_ascii_case(name) || it.text == self.name)
-    }
+/// The equality that `USING (name)` states; `None` unless both sides have the column.
+fn common_column(left: &[Source], right: &[Source], name: &str) -> Option<EqualTerms> {
+    let find = |side: &[Source]| side.iter().find_map(|source| find_column(&source.columns, name));
+    Some(EqualTerms { left: find(left)?, right: find(right)? })
 }
 
 impl Walker<'_> {
-    /// The term of a column name, searching from the innermost query outwards.
-    pub(super) fn resolve(&self, table: Option<&Ident>, name: &str) -> Option<TermId> {
-        let sources = self.scopes.iter().rev().flatten();
-        sources.filter(|it| it.matches(table)).find_map(|it| find_column(&it.columns, name))
-    }
-
-    fn sources(&self) -> &[Source] {
-        self.scopes.last().map_or(&[], |it| it)
-    }
-
     /// Declares the CTEs of a WITH clause. Each is walked once, and all references to it share its
     /// accesses.
-    pub(super) fn with(&mut self, ctes: &[Cte]) -> Result<()> {
+    pub(super) fn declare_ctes(&mut self, ctes: &[Cte]) -> Result<()> {
         // A recursive CTE refers to itself before its columns are known, so it is first declared
         // without any.
-        for cte in ctes.iter().filter(|it| it.recursive) {
+        for cte in ctes.iter().filter(|cte| cte.recursive) {
             self.has_unknown_columns = true;
             self.ctes.push(Source { name: cte.name.text.clone(), columns: Vec::new() });
         }
@@ -75,38 +69,53 @@ impl Walker<'_> {
     /// Walks a query and returns its output columns.
     pub(super) fn query(&mut self, query: &Query) -> Result<Columns> {
         self.scoped(|walker| {
-            walker.with(&query.with)?;
-            let mut columns = walker.query_term(&query.first)?;
-            walker.terms(query.order_by.iter().map(|it| &it.expr).chain(&query.limit))?;
+            walker.declare_ctes(&query.with)?;
+            let columns = walker.set_operand(&query.first)?;
+            walker.terms(query.order_by.iter().map(|key| &key.expr).chain(&query.limit))?;
             if query.set_operations.is_empty() {
                 return Ok(columns);
             }
-            let mut operands = vec![columns.clone()];
-            for (_, term) in &query.set_operations {
-                walker.scopes.last_mut().map(take);
-                operands.push(walker.query_term(term)?);
-            }
-            for (position, column) in columns.iter_mut().enumerate() {
-                let terms = operands.iter().filter_map(|it| Some(it.get(position)?.1));
-                column.1 = walker.classes.add_set_output(terms.collect());
-            }
-            Ok(columns)
+            walker.set_operations(query, columns)
         })
     }
 
-    fn query_term(&mut self, term: &QueryTerm) -> Result<Columns> {
-        match term {
+    /// Walks the further operands of a UNION, INTERSECT or EXCEPT. The output has the names of the
+    /// first operand's `columns`, and each of its values may come from any operand.
+    fn set_operations(&mut self, query: &Query, mut columns: Columns) -> Result<Columns> {
+        let mut operands = vec![columns.clone()];
+        for (_, operand) in &query.set_operations {
+            // An operand cannot see the tables of the previous one.
+            if let Some(scope) = self.scopes.last_mut() {
+                scope.clear();
+            }
+            operands.push(self.set_operand(operand)?);
+        }
+        for (position, column) in columns.iter_mut().enumerate() {
+            let inputs = operands.iter().filter_map(|operand| operand.get(position));
+            column.term = self.classes.add_set_output(inputs.map(|input| input.term).collect());
+        }
+        Ok(columns)
+    }
+
+    /// Walks a SELECT, a VALUES list or a parenthesized query.
+    fn set_operand(&mut self, operand: &QueryTerm) -> Result<Columns> {
+        match operand {
             QueryTerm::Select(select) => self.select(select),
             QueryTerm::Query(query) => self.query(query),
             QueryTerm::Values(rows, _) => {
                 let rows = rows.iter().map(|row| self.terms(row)).collect::<Result<Vec<_>>>()?;
-                let names = (1..).map(|number| alloc::format!("column{number}"));
-                Ok(names.zip(self.alternative_rows(&rows)).collect())
+                let terms = self.alternative_rows(&rows).into_iter().enumerate();
+                let columns = terms.map(|(position, term)| NamedTerm {
+                    name: format!("column{}", position + 1),
+                    term,
+                });
+                Ok(columns.collect())
             }
         }
     }
 
-    /// For each position, a term that equals the value of one of the rows.
+    /// For each position, a term that equals the value of one of the rows. The rows `($1, $2)` and
+    /// `($3, $4)` give one term for `$1` or `$3`, and one for `$2` or `$4`.
     pub(super) fn alternative_rows(&mut self, rows: &[Vec<TermId>]) -> Vec<TermId> {
         let width = rows.iter().map(Vec::len).min().unwrap_or(0);
         let values = |position: usize| rows.iter().map(|row| row[position]).collect::<Vec<_>>();
@@ -114,95 +123,98 @@ impl Walker<'_> {
     }
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
-        select.from.iter().try_for_each(|it| self.joined_tables(it))?;
-        select.filter.iter().try_for_each(|it| self.filter(it))?;
+        self.filtered_tables(&select.from, select.filter.as_ref())?;
         self.terms(select.group_by.iter().chain(&select.having))?;
         self.select_list(&select.items)
     }
 
+    /// Walks a FROM clause and its WHERE condition.
+    pub(super) fn filtered_tables(
+        &mut self,
+        from: &[TableWithJoins],
+        condition: Option<&Expr>,
+    ) -> Result<()> {
+        for tables in from {
+            self.joined_tables(tables)?;
+        }
+        if let Some(condition) = condition {
+            self.filter(condition)?;
+        }
+        Ok(())
+    }
+
+    /// The output columns of a SELECT or of a RETURNING clause.
     pub(super) fn select_list(&mut self, items: &[SelectItem]) -> Result<Columns> {
         let mut columns = Vec::new();
         for item in items {
             match item {
                 SelectItem::Star(table, _) => {
-                    let sources = self.sources().iter().filter(|it| it.matches(table.as_ref()));
-                    columns.extend(sources.flat_map(|it| &it.columns).cloned());
+                    let sources = self.sources().iter();
+                    for source in sources.filter(|source| source.matches(table.as_ref())) {
+                        columns.extend_from_slice(&source.columns);
+                    }
                     self.charge(columns.len())?;
                 }
                 SelectItem::Expr(expr, alias) => {
-                    let name = alias.as_ref().map_or(output_name(expr), |it| &it.text);
-                    columns.push((name.into(), self.term(expr)?));
+                    let name = alias.as_ref().map_or(output_name(expr), |alias| &alias.text);
+                    columns.push(NamedTerm { name: name.into(), term: self.term(expr)? });
                 }
             }
         }
         Ok(columns)
     }
 
-    pub(super) fn joined_tables(&mut self, tables: &TableWithJoins) -> Result<()> {
-        let first = self.sources().len();
+    fn joined_tables(&mut self, tables: &TableWithJoins) -> Result<()> {
+        let left_start = self.sources().len();
         self.table_ref(&tables.first)?;
         tables.joins.iter().try_for_each(|join| match join.kind {
-            JoinKind::Left => self.preserving_rows(|walker| walker.join(first, join)),
-            _ => self.join(first, join),
+            JoinKind::Left => self.preserving_rows(|walker| walker.join(left_start, join)),
+            _ => self.join(left_start, join),
         })
     }
 
     /// Walks the right operand and the condition of a join. The left operand consists of the
-    /// current scope's sources from `first` on.
-    fn join(&mut self, first: usize, join: &Join) -> Result<()> {
-        let middle = self.sources().len();
+    /// current scope's sources from `left_start` on.
+    fn join(&mut self, left_start: usize, join: &Join) -> Result<()> {
+        let right_start = self.sources().len();
         self.table_ref(&join.source)?;
-        let (left, right) = self.sources()[first..].split_at(middle - first);
-        let common = |name: &String| {
-            let find = |side: &[Source]| side.iter().find_map(|it| find_column(&it.columns, name));
-            find(left).zip(find(right))
-        };
-        let pairs: Vec<_> = match &join.on {
+        let left = &self.sources()[left_start..right_start];
+        let right = &self.sources()[right_start..];
+        let equalities: Vec<EqualTerms> = match &join.on {
+            // The condition of a RIGHT or FULL join is taken to filter neither side.
             JoinConstraint::On(on) if matches!(join.kind, JoinKind::Right | JoinKind::Full) => {
                 return self.preserving_rows(|walker| walker.filter(on));
             }
             JoinConstraint::On(on) => return self.filter(on),
             JoinConstraint::Cross => Vec::new(),
             JoinConstraint::Using(names) => {
-                names.iter().filter_map(|it| common(&it.text)).collect()
+                names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
             }
             JoinConstraint::Natural => {
-                right.iter().flat_map(|it| &it.columns).filter_map(|it| common(&it.0)).collect()
+                let columns = right.iter().flat_map(|source| &source.columns);
+                columns.filter_map(|column| common_column(left, right, &column.name)).collect()
             }
         };
-        for (left, right) in pairs {
-            self.classes.equate(left, right);
+        for equality in equalities {
+            self.classes.equate(equality);
         }
         Ok(())
     }
 
+    /// Walks one item of FROM, and declares its columns in the current scope.
     fn table_ref(&mut self, table: &TableRef) -> Result<()> {
-        let alias = table.alias.as_ref().map(|it| it.text.as_str());
+        let alias = table.alias.as_ref().map(|alias| alias.text.as_str());
         let (name, columns) = match &table.kind {
             TableRefKind::Named(name) => (name.text.as_str(), self.named_relation(name)?),
             TableRefKind::Subquery(query) => ("", self.query(query)?),
+            TableRefKind::Functions { calls, .. } => ("", self.table_functions(calls, alias)?),
+            TableRefKind::JsonRecords(records) => {
+                (records.alias.text.as_str(), self.json_records(records)?)
+            }
             TableRefKind::NestedJoin(tables) => {
+                // The inner tables declare themselves, so names under the alias will not resolve.
                 self.has_unknown_columns |= alias.is_some();
                 return self.nested(|walker| walker.joined_tables(tables));
-            }
-            TableRefKind::Functions { calls, .. } => {
-                self.has_unknown_columns = true;
-                let names = calls.iter().map(|it| String::from(alias.unwrap_or(output_name(it))));
-                (
-                    "",
-                    names
-                        .zip(calls)
-                        .map(|(name, it)| Ok((name, self.table_function(it)?)))
-                        .collect::<Result<_>>()?,
-                )
-            }
-            TableRefKind::JsonRecords(records) => {
-                self.term(&records.document)?;
-                let names = records.columns.iter().map(|it| it.0.text.clone());
-                (
-                    records.alias.text.as_str(),
-                    names.map(|it| (it, self.classes.add(Binding::Free))).collect(),
-                )
             }
         };
         self.charge(columns.len())?;
@@ -210,29 +222,58 @@ impl Walker<'_> {
         Ok(())
     }
 
-    /// A function in FROM may return many rows even if its arguments are constant.
-    fn table_function(&mut self, call: &Expr) -> Result<TermId> {
-        let term = self.term(call)?;
-        let is_constant = self.classes.terms[term].binding == Binding::Constant;
-        Ok(if is_constant { self.classes.add(Binding::Free) } else { term })
+    /// One column for each function in FROM. A function may return further columns, whose names
+    /// are unknown.
+    fn table_functions(&mut self, calls: &[Expr], alias: Option<&str>) -> Result<Columns> {
+        self.has_unknown_columns = true;
+        let mut columns = Vec::new();
+        for call in calls {
+            let mut term = self.term(call)?;
+            // The function may return many rows even if its arguments are constant.
+            if self.classes.terms[term].binding == Binding::Constant {
+                term = self.classes.add(Binding::Free);
+            }
+            columns.push(NamedTerm { name: alias.unwrap_or(output_name(call)).into(), term });
+        }
+        Ok(columns)
     }
 
-    /// The columns of the CTE, table or view that a name in FROM denotes.
+    /// The columns of a function such as `json_to_recordset`. Their values are unknown.
+    fn json_records(&mut self, records: &JsonRecords) -> Result<Columns> {
+        self.term(&records.document)?;
+        let columns = records.columns.iter().map(|(name, _)| NamedTerm {
+            name: name.text.clone(),
+            term: self.classes.add(Binding::Free),
+        });
+        Ok(columns.collect())
+    }
+
+    /// The columns of the CTE, table or view that a name in FROM denotes, in that order of
+    /// precedence.
     fn named_relation(&mut self, name: &Ident) -> Result<Columns> {
-        if let Some(cte) = self.ctes.iter().rfind(|it| it.matches(Some(name))) {
+        if let Some(cte) = self.ctes.iter().rfind(|cte| cte.matches(Some(name))) {
             return Ok(cte.columns.clone());
         }
         let catalog = self.catalog;
-        match (catalog.table(&name.text), catalog.view(&name.text)) {
-            (None, Some(view)) => {
-                // A view's definition cannot see the names of the statement that uses it.
-                let outer = (take(&mut self.scopes), take(&mut self.ctes));
-                let columns = self.query(&view.query);
-                (self.scopes, self.ctes) = outer;
-                Ok(renamed(columns?, &view.column_aliases))
+        if catalog.table(&name.text).is_none() {
+            if let Some(view) = catalog.view(&name.text) {
+                return self.expand_view(view);
             }
-            (None, None) if name.text == "dual" => Ok(Vec::new()),
-            _ => self.access(name, Operation::Read),
+            // MySQL's `FROM dual` stands for no table.
+            if name.text == "dual" {
+                return Ok(Vec::new());
+            }
         }
+        self.access(name, Operation::Read)
+    }
+
+    /// Walks the definition of a view, which cannot see the names of the statement that uses it.
+    fn expand_view(&mut self, view: &CreateView) -> Result<Columns> {
+        let outer_scopes = take(&mut self.scopes);
+        let outer_ctes = take(&mut self.ctes);
+        let columns = self.query(&view.query);
+        self.scopes = outer_scopes;
+        self.ctes = outer_ctes;
+        Ok(renamed(columns?, &view.column_aliases))
     }
 }

@@ -5,14 +5,15 @@
 //! `SELECT a FROM t`. The result is only analyzed and never run, so it need not compute the same
 //! values.
 //!
-//! `$n` becomes the string `'$n'`, because normalization also puts parameters where the grammar
-//! requires a literal.
+//! `$n` becomes the string `'$n'`, because a template also has parameters where the grammar
+//! requires a literal, as in `INTERVAL $1`.
 
 use super::catalog::Catalog;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{lexemes, parse, statement::Statement};
 
+/// Keywords, mostly MySQL's hints, that can be dropped wherever they occur.
 const MODIFIERS: [&str; 9] = [
     "high_priority",
     "low_priority",
@@ -24,6 +25,7 @@ const MODIFIERS: [&str; 9] = [
     "sql_small_result",
     "variadic",
 ];
+/// Words that give the following literal a type or a character set, as in `DATE '2024-01-31'`.
 const LITERAL_PREFIXES: [&str; 9] = [
     "_binary",
     "_utf8",
@@ -35,105 +37,147 @@ const LITERAL_PREFIXES: [&str; 9] = [
     "timestamp",
     "timestamptz",
 ];
+/// The units of MySQL's `INTERVAL 3 DAY`.
 const INTERVAL_UNITS: [&str; 9] =
     ["microsecond", "second", "minute", "hour", "day", "week", "month", "quarter", "year"];
 
-/// The position of a parameter such as `$1`.
-pub(super) fn parameter_position(text: &str) -> Option<usize> {
-    usize::from(text.strip_prefix('$')?.parse::<u16>().ok()?).checked_sub(1)
+/// A template's syntax tree, in which each parameter is a string such as `'$1'`.
+pub(super) struct ParsedTemplate {
+    pub statement: Statement,
+    /// The highest `n` of any `$n` in the template.
+    pub parameter_count: usize,
 }
 
-/// Returns the statement and its number of parameters.
-pub(super) fn parse_template(
-    catalog: &Catalog<'_>,
-    sql: &str,
-) -> Result<(Statement, usize), String> {
-    let tokens = lexemes(sql, Dialect::Postgres).map_err(|it| it.message.clone())?;
-    let last_parameter = tokens.iter().filter_map(|it| parameter_position(it)).max();
+/// A change to the tokens at the current position.
+struct Edit {
+    /// The number of tokens that are consumed.
+    length: usize,
+    /// The text that takes their place.
+    text: String,
+}
+
+impl Edit {
+    fn replace(length: usize, text: &str) -> Self {
+        Self { length, text: text.into() }
+    }
+
+    fn remove(length: usize) -> Self {
+        Self { length, text: String::new() }
+    }
+}
+
+/// The position of a parameter among the arguments: 0 for `$1`. `None` for any other text.
+pub(super) fn parameter_position(text: &str) -> Option<usize> {
+    let number: u16 = text.strip_prefix('$')?.parse().ok()?;
+    usize::from(number).checked_sub(1)
+}
+
+/// Rewrites and parses a template. The error is a message for the user.
+pub(super) fn parse_template(catalog: &Catalog<'_>, sql: &str) -> Result<ParsedTemplate, String> {
+    let tokens = lexemes(sql, Dialect::Postgres).map_err(|error| error.message.clone())?;
+    let last_parameter = tokens.iter().filter_map(|token| parameter_position(token)).max();
+    let parameter_count = last_parameter.map_or(0, |position| position + 1);
     let text = rewrite(catalog, &tokens);
-    // SQLite's grammar shares MySQL's JOIN without ON.
+    // The second attempt is for MySQL's JOIN without ON, which SQLite's grammar also has. If both
+    // fail, PostgreSQL's error is the one to report.
     let statements = parse(&text, Dialect::Postgres)
         .or_else(|error| parse(&text, Dialect::Sqlite).map_err(|_| error.message.clone()))?;
-    let [(statement, _)] =
+    let [(statement, _span)] =
         <[_; 1]>::try_from(statements).map_err(|_| "expected exactly one statement")?;
-    Ok((statement, last_parameter.map_or(0, |it| it + 1)))
+    Ok(ParsedTemplate { statement, parameter_count })
 }
 
+/// Applies the first matching edit at each position, and joins the resulting tokens.
 fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
-    let lowercase: Vec<String> = tokens.iter().map(|it| it.to_lowercase()).collect();
+    let lowercase: Vec<String> = tokens.iter().map(|token| token.to_lowercase()).collect();
     let words: Vec<&str> = lowercase.iter().map(String::as_str).collect();
-    let (mut output, mut position) = (Vec::new(), 0);
-    // The keyword that began the current clause, for each open parenthesis.
-    let (mut clause, mut outer_clauses) = ("", Vec::new());
+    let mut output = Vec::new();
+    let mut position = 0;
+    // The keyword that began the current clause, and the same for each enclosing parenthesis.
+    let mut clause = "";
+    let mut outer_clauses = Vec::new();
     while position < tokens.len() {
         let (before, rest) = words.split_at(position);
         let previous = before.last().copied().unwrap_or_default();
-        let edit = unqualify(catalog, clause, previous, rest).or_else(|| simplify(previous, rest));
-        let (length, text) = edit.unwrap_or_else(|| (1, tokens[position].into()));
+        let edit = unqualify(catalog, clause, previous, rest)
+            .or_else(|| simplify(previous, rest))
+            .unwrap_or_else(|| Edit::replace(1, tokens[position]));
         match rest[0] {
             "(" => outer_clauses.push(core::mem::take(&mut clause)),
             ")" => clause = outer_clauses.pop().unwrap_or_default(),
+            // The FROM of `IS DISTINCT FROM` or of `extract(year FROM t)` begins no clause.
             "from" if previous == "distinct" || clause.is_empty() => {}
             "select" | "delete" | "update" | "from" | "set" | "where" | "by" | "returning" => {
                 clause = rest[0];
             }
             _ => {}
         }
-        output.push(text);
-        position += length;
+        output.push(edit.text);
+        position += edit.length;
     }
     output.join(" ")
 }
 
-/// A number of tokens and the text that replaces them.
-type Edit = (usize, String);
-
-/// Drops the schema of a table, column, function or type, and the table of an assigned column.
+/// The edit for a `qualifier.name` at the start of `words`, if it needs one. The schema of a table,
+/// column, function or type is dropped, and so is the table of an assigned column. `previous` is
+/// the token before, and `clause` the keyword that began the current clause.
 fn unqualify(catalog: &Catalog<'_>, clause: &str, previous: &str, words: &[&str]) -> Option<Edit> {
     let [qualifier, ".", name, rest @ ..] = words else { return None };
-    let [qualifier, name] = [qualifier, name].map(|it| it.trim_matches(['"', '`']));
-    let is_table = matches!(
-        (clause, previous),
-        (_, "join" | "into" | "update" | "only" | "view" | "using") | ("from", "from" | ",")
-    );
-    let mut full_names = [".", "_"].into_iter().map(|it| format!("{qualifier}{it}{name}"));
-    if is_table && let Some(name) = full_names.find(|it| catalog.table(it).is_some()) {
-        return Some((3, shardlab_sql::quote_identifier(&name)));
+    let [qualifier, name] = [qualifier, name].map(|word| word.trim_matches(['"', '`']));
+    let is_table = matches!(previous, "join" | "into" | "update" | "only" | "view" | "using")
+        || (clause == "from" && matches!(previous, "from" | ","));
+
+    // The catalog may know a table of another schema as `schema.table` or `schema_table`. The three
+    // tokens then become that one name.
+    let mut full_names =
+        [".", "_"].into_iter().map(|separator| format!("{qualifier}{separator}{name}"));
+    if is_table && let Some(known) = full_names.find(|full| catalog.table(full).is_some()) {
+        return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&known) });
     }
-    let is_assigned = matches!((clause, previous), ("set" | "update", "set" | ","));
-    let is_schema =
-        is_table || previous == "::" || matches!(rest, ["." | "(", ..]) || qualifier == "public";
-    (is_schema || is_assigned).then(|| (2, String::new()))
+
+    let is_assigned_column = matches!(clause, "set" | "update") && matches!(previous, "set" | ",");
+    let is_type = previous == "::";
+    let is_function_or_longer_name = matches!(rest, ["(" | ".", ..]);
+    let has_schema = is_table || is_type || is_function_or_longer_name || qualifier == "public";
+    (has_schema || is_assigned_column).then(|| Edit::remove(2))
 }
 
 /// The edit for the syntax at the start of `words`, if it needs one. `previous` is the token
 /// before.
 fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
     let is_value = |word: &str| word.starts_with(['$', '\'', '?']);
-    let (length, text) = match (previous, words) {
-        (_, ["interval", _, unit, ..]) if INTERVAL_UNITS.contains(unit) => (3, "0"),
+    let edit = match (previous, words) {
+        // MySQL's `INTERVAL $1 DAY` becomes an arbitrary constant.
+        (_, ["interval", _, unit, ..]) if INTERVAL_UNITS.contains(unit) => Edit::replace(3, "0"),
+        // A typed literal loses its type.
         (_, ["timestamp", "with" | "without", "time", "zone", value, ..]) if is_value(value) => {
-            (4, "")
+            Edit::remove(4)
         }
-        (_, [prefix, value, ..]) if is_value(value) && LITERAL_PREFIXES.contains(prefix) => (1, ""),
-        (_, ["separator", value, ..]) if is_value(value) => (2, ""),
-        (_, ["operator", "(", _, ".", symbol, ")", ..]) => (6, *symbol),
-        (_, ["collate", _, ".", _, ..]) => (4, ""),
-        (_, ["collate", _, ..] | [_, "=>" | ":=", ..]) => (2, ""),
+        (_, [prefix, value, ..]) if is_value(value) && LITERAL_PREFIXES.contains(prefix) => {
+            Edit::remove(1)
+        }
+        // MySQL's `GROUP_CONCAT(a SEPARATOR ',')` loses its separator.
+        (_, ["separator", value, ..]) if is_value(value) => Edit::remove(2),
+        // `OPERATOR(pg_catalog.=)` becomes `=`.
+        (_, ["operator", "(", _, ".", symbol, ")", ..]) => Edit::replace(6, symbol),
+        // Collations, the names of arguments and modifiers of a keyword are dropped.
+        (_, ["collate", _, ".", _, ..]) => Edit::remove(4),
+        (_, ["collate", _, ..] | [_, "=>" | ":=", ..]) => Edit::remove(2),
         ("from" | "join" | "update", ["only", ..])
         | ("select", ["straight_join", ..])
         | ("update" | "delete", ["ignore", ..])
-        | ("between", ["symmetric", ..]) => (1, ""),
-        (_, ["straight_join", ..]) => (1, "join"),
-        (_, ["regexp" | "rlike", value, ..]) if is_value(value) => (1, "like"),
-        (_, ["make_interval", "(", ..]) => (1, "concat"),
-        (_, ["current_time", ..]) => (1, "current_timestamp"),
-        ("row" | "rows", ["with", "ties", ..]) => (2, "only"),
-        (_, [word, ..]) if MODIFIERS.contains(word) => (1, ""),
+        | ("between", ["symmetric", ..]) => Edit::remove(1),
+        (_, [word, ..]) if MODIFIERS.contains(word) => Edit::remove(1),
+        // Other syntax is replaced with a supported form that routes in the same way.
+        (_, ["straight_join", ..]) => Edit::replace(1, "join"),
+        (_, ["regexp" | "rlike", value, ..]) if is_value(value) => Edit::replace(1, "like"),
+        (_, ["make_interval", "(", ..]) => Edit::replace(1, "concat"),
+        (_, ["current_time", ..]) => Edit::replace(1, "current_timestamp"),
+        ("row" | "rows", ["with", "ties", ..]) => Edit::replace(2, "only"),
         (_, [word, ..]) if parameter_position(word).is_some() => {
-            return Some((1, format!("'{word}'")));
+            Edit { length: 1, text: format!("'{word}'") }
         }
         _ => return None,
     };
-    Some((length, text.into()))
+    Some(edit)
 }

@@ -10,82 +10,97 @@ use crate::model::{Coverage, Input, QueryAdvice, Table};
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
 pub(super) fn coverage(advisor: &Advisor) -> Coverage {
-    let templates = &advisor.input.workload.templates;
-    let calls = total_calls(templates);
-    let failures =
-        templates.iter().zip(&advisor.analysis.shapes).filter_map(|(template, shape)| {
-            Some(QueryAdvice {
-                problem: format!("Left out of the ranking: {}.", shape.as_ref().err()?),
-                sql: template.sql.clone(),
-                share: template.calls as f64 / calls.max(1) as f64,
-                change: "Check by hand that it gives the shard key of each table that it uses."
-                    .into(),
-            })
-        });
-    let mut not_understood: Vec<_> = failures.collect();
-    not_understood.sort_by(|a, b| b.share.total_cmp(&a.share));
+    let calls = total_calls(&advisor.input.workload.templates);
+    let mut blind_spots = blind_spots(&advisor.input);
+    blind_spots.extend(unused_tables(advisor));
     Coverage {
         sources: advisor.input.sources.clone(),
         calls,
         understood_calls: understood_calls(advisor),
-        not_understood,
-        blind_spots: blind_spots(&advisor.input).chain(unused_tables(advisor)).collect(),
+        not_understood: not_understood(advisor, calls),
+        blind_spots,
     }
 }
 
-fn blind_spots(Input { schema, workload, .. }: &Input) -> impl Iterator<Item = String> {
-    let has_queries = !workload.templates.is_empty();
-    let most = |test: fn(&Table) -> bool| {
-        schema.tables.iter().filter(|it| test(it)).count() * 2 >= schema.tables.len()
-    };
-    let spots = [
-        (
-            !has_queries,
-            "Without queries, routing and updates of the keys are unknown. Add pg_stat_statements \
-             or a query log.",
-        ),
-        (
-            has_queries && !workload.is_traced,
-            "Statement counts show neither hot keys nor cross-shard transactions. Add a csvlog or \
-             a MySQL general log.",
-        ),
-        (
-            workload.templates.len() > 1 && workload.templates.iter().all(|it| it.calls == 1),
-            "Every statement occurs once, so rare and frequent ones weigh the same. Add \
-             pg_stat_statements.",
-        ),
-        (
-            most(|it| it.rows.is_none() && it.bytes.is_none()),
-            "Without sizes, it is a guess which tables are small enough to copy or to leave \
-             unsharded. Add table sizes.",
-        ),
-        (
-            most(|table| {
-                table.rows != Some(0) && table.columns.iter().all(|it| it.stats.is_none())
-            }),
-            "Without column statistics, large tenants and keys with few values can go unnoticed. \
-             Add pg_stats or CSV rows.",
-        ),
-        (
-            has_queries,
-            "Statements inside triggers and functions count only if they were logged. Set \
-             pg_stat_statements.track to all to include them.",
-        ),
-    ];
-    spots.into_iter().filter(|it| it.0).map(|it| it.1.into())
+/// The statements that could not be analyzed, most frequent first.
+fn not_understood(advisor: &Advisor, all_calls: u64) -> Vec<QueryAdvice> {
+    let mut statements: Vec<QueryAdvice> = Vec::new();
+    for (template, shape) in advisor.input.workload.templates.iter().zip(&advisor.analysis.shapes) {
+        let Err(reason) = shape else { continue };
+        statements.push(QueryAdvice {
+            sql: template.sql.clone(),
+            share: template.calls as f64 / all_calls.max(1) as f64,
+            problem: format!("Left out of the ranking: {reason}."),
+            change: "Check by hand that it gives the shard key of each table that it uses.".into(),
+        });
+    }
+    statements.sort_by(|left, right| right.share.total_cmp(&left.share));
+    statements
 }
 
+fn blind_spots(Input { schema, workload, .. }: &Input) -> Vec<String> {
+    let has_queries = !workload.templates.is_empty();
+    let lacks_counts = workload.templates.len() > 1
+        && workload.templates.iter().all(|template| template.calls == 1);
+    let lacks_sizes =
+        holds_for_half(&schema.tables, |table| table.rows.is_none() && table.bytes.is_none());
+    // An empty table cannot have statistics, so it does not lack them.
+    let lacks_statistics = holds_for_half(&schema.tables, |table| {
+        table.rows != Some(0) && table.columns.iter().all(|column| column.stats.is_none())
+    });
+
+    let mut spots: Vec<&str> = Vec::new();
+    if !has_queries {
+        spots.push(
+            "Without queries, routing and updates of the keys are unknown. Add pg_stat_statements \
+             or a query log.",
+        );
+    } else if !workload.is_traced {
+        spots.push(
+            "Statement counts show neither hot keys nor cross-shard transactions. Add a csvlog or \
+             a MySQL general log.",
+        );
+    }
+    if lacks_counts {
+        spots.push(
+            "Every statement occurs once, so rare and frequent ones weigh the same. Add \
+             pg_stat_statements.",
+        );
+    }
+    if lacks_sizes {
+        spots.push(
+            "Without sizes, it is a guess which tables are small enough to copy or to leave \
+             unsharded. Add table sizes.",
+        );
+    }
+    if lacks_statistics {
+        spots.push(
+            "Without column statistics, large tenants and keys with few values can go unnoticed. \
+             Add pg_stats or CSV rows.",
+        );
+    }
+    if has_queries {
+        spots.push(
+            "Statements inside triggers and functions count only if they were logged. Set \
+             pg_stat_statements.track to all to include them.",
+        );
+    }
+    spots.into_iter().map(String::from).collect()
+}
+
+/// Whether at least half of the tables pass the test.
+fn holds_for_half(tables: &[Table], test: fn(&Table) -> bool) -> bool {
+    tables.iter().filter(|table| test(table)).count() * 2 >= tables.len()
+}
+
+/// The blind spot of the tables that no statement uses. If no table is used at all, the missing
+/// queries are reported instead.
 fn unused_tables(advisor: &Advisor) -> Option<String> {
-    let used: BTreeSet<usize> = advisor
-        .analysis
-        .shapes
-        .iter()
-        .flatten()
-        .flat_map(|it| &it.accesses)
-        .map(|it| it.table)
-        .collect();
-    let tables = advisor.input.schema.tables.iter().zip(0..);
-    let unused = list(tables.filter(|it| !used.contains(&it.1)).map(|it| &it.0.name));
+    let accesses = advisor.analysis.shapes.iter().flatten().flat_map(|shape| &shape.accesses);
+    let used: BTreeSet<usize> = accesses.map(|access| access.table).collect();
+    let tables = &advisor.input.schema.tables;
+    let unused_positions = (0..tables.len()).filter(|table| !used.contains(table));
+    let unused = list(unused_positions.map(|table| &tables[table].name));
     (!used.is_empty() && !unused.is_empty()).then(|| {
         format!("No understood statement uses {unused}. A longer log could change their placement.")
     })

@@ -3,12 +3,16 @@
 //! The search produces designs and costs, and this module turns them into the sentences of a
 //! `Report`. `verdict` decides whether to shard at all, `summary` describes the best design, and
 //! `reversal` says what would put the runner-up first. `queries` and `warnings` list the statements
-//! and keys that need attention, and `coverage` states the limits of the input.
+//! and keys that need attention, the latter with the messages of `flaws`. `coverage` states the
+//! limits of the input. The crate's documentation defines the terms that these modules share.
 
 mod coverage;
+mod flaws;
 mod queries;
 mod reversal;
 mod summary;
+#[cfg(test)]
+mod tests;
 mod verdict;
 mod warnings;
 
@@ -18,17 +22,18 @@ use crate::model::{Report, Template};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::Number;
 
+/// A longer list of names ends with a count, as in "a, b, c, d and 3 more".
 const MAX_LISTED_NAMES: usize = 5;
 
 /// The report on the advisor's current ranking; empty if the ranking has no candidates.
 #[must_use]
 pub fn report(advisor: &Advisor) -> Report {
-    let Advisor { input, options, analysis, ranking, .. } = advisor;
+    let Advisor { input, options, analysis, ranking } = advisor;
     let (Some(best), Some(evaluation)) = (ranking.candidates.first(), ranking.evaluations.first())
     else {
         return Report::default();
     };
-    let keys = warnings::Keys::new(advisor, &best.design);
+    let keys = warnings::KeyReview::new(advisor, &best.design);
     Report {
         options: options.clone(),
         verdict: verdict::verdict(advisor),
@@ -44,22 +49,26 @@ pub fn report(advisor: &Advisor) -> Report {
     }
 }
 
+/// The sum saturates, because the counts come from an untrusted input.
 fn total_calls<'a>(templates: impl IntoIterator<Item = &'a Template>) -> u64 {
-    templates.into_iter().fold(0, |sum, it| sum.saturating_add(it.calls))
+    templates.into_iter().fold(0, |sum, template| sum.saturating_add(template.calls))
 }
 
+/// The calls of the templates that the analysis understood.
 fn understood_calls(advisor: &Advisor) -> u64 {
     let templates = advisor.input.workload.templates.iter().zip(&advisor.analysis.shapes);
-    total_calls(templates.filter(|it| it.1.is_ok()).map(|it| it.0))
+    total_calls(templates.filter(|(_, shape)| shape.is_ok()).map(|(template, _)| template))
 }
 
+/// Formats a number for a sentence, as the simulator's metrics are formatted.
 fn decimal(value: f64) -> String {
-    Number::ratio((value * 1e6) as i64).format()
+    let millionths = (value * 1e6) as i64;
+    Number::ratio(millionths).format()
 }
 
-/// `a, b and c`, shortened if there are many.
+/// Joins names as in "a, b and c". The result is empty if there are none.
 fn list<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
-    let mut names: Vec<String> = names.into_iter().map(|it| it.as_ref().into()).collect();
+    let mut names: Vec<String> = names.into_iter().map(|name| name.as_ref().into()).collect();
     if names.len() > MAX_LISTED_NAMES {
         let omitted = names.drain(MAX_LISTED_NAMES - 1..).count();
         names.push(format!("{omitted} more"));

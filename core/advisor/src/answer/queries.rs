@@ -6,6 +6,8 @@
 //!
 //! For example, if `orders` is sharded by `customer_id`, a lookup by its primary key `id` goes to
 //! every shard. The advice is to pass `customer_id` along with `id` and to filter by both.
+//!
+//! The crate's documentation defines shapes, accesses, classes and backfills.
 
 use super::{list, total_calls};
 use crate::Advisor;
@@ -16,8 +18,11 @@ use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
 const MAX_FINDINGS_PER_STATEMENT: usize = 3;
 
-/// A problem and the change that solves it.
-type Finding = (String, String);
+/// One problem of a statement and the change that solves it, both as sentences.
+struct Finding {
+    problem: String,
+    change: String,
+}
 
 /// One template's shape, with its plan under the recommended design.
 struct Statement<'a> {
@@ -34,143 +39,181 @@ pub(super) fn queries(
     evaluation: &Evaluation,
 ) -> Vec<QueryAdvice> {
     let templates = &advisor.input.workload.templates;
-    let calls = total_calls(templates).max(1) as f64;
-    let mut advice = Vec::new();
+    let all_calls = total_calls(templates).max(1) as f64;
+    let mut advice: Vec<QueryAdvice> = Vec::new();
     for ((template, shape), plan) in
         templates.iter().zip(&advisor.analysis.shapes).zip(&evaluation.plans)
     {
         let (Ok(shape), Some(plan)) = (shape, plan) else { continue };
-        let (problems, mut changes): (Vec<_>, Vec<_>) =
-            Statement { advisor, design, shape, plan }.findings().into_iter().unzip();
-        changes.dedup();
-        if !problems.is_empty() {
-            advice.push(QueryAdvice {
-                sql: template.sql.clone(),
-                share: template.calls as f64 / calls,
-                problem: problems.join(" "),
-                change: changes.join(" "),
-            });
+        let findings = Statement { advisor, design, shape, plan }.findings();
+        if findings.is_empty() {
+            continue;
         }
+        let problems: Vec<&str> = findings.iter().map(|finding| finding.problem.as_str()).collect();
+        let mut changes: Vec<&str> =
+            findings.iter().map(|finding| finding.change.as_str()).collect();
+        changes.dedup();
+        advice.push(QueryAdvice {
+            sql: template.sql.clone(),
+            share: template.calls as f64 / all_calls,
+            problem: problems.join(" "),
+            change: changes.join(" "),
+        });
     }
-    advice.sort_by(|a, b| b.share.total_cmp(&a.share));
+    advice.sort_by(|left, right| right.share.total_cmp(&left.share));
     advice
 }
 
-fn key_filter(design: &TableDesign) -> String {
-    design
-        .key
-        .iter()
-        .map(|it| format!("{}.{it} = ?", design.table))
-        .collect::<Vec<_>>()
-        .join(" AND ")
+/// The condition that would give a table's shard key, such as `orders.customer_id = ?`.
+fn key_filter(placed: &TableDesign) -> String {
+    let conditions = placed.key.iter().map(|column| format!("{}.{column} = ?", placed.table));
+    conditions.collect::<Vec<_>>().join(" AND ")
+}
+
+/// The condition that would join two tables of one group on their shard keys.
+fn key_join(left: &TableDesign, right: &TableDesign) -> String {
+    let conditions = left.key.iter().zip(&right.key).map(|(left_column, right_column)| {
+        format!("{}.{left_column} = {}.{right_column}", left.table, right.table)
+    });
+    conditions.collect::<Vec<_>>().join(" AND ")
 }
 
 impl Statement<'_> {
+    /// The statement's distinct problems, with the most serious kinds first.
     fn findings(&self) -> Vec<Finding> {
-        let accesses = || self.shape.accesses.iter();
-        let writes = accesses().filter_map(|it| self.write(it));
-        // Tables that are joined on their keys need only one filter.
-        let mut keys = BTreeSet::new();
-        let unrouted = accesses().filter(|it| {
-            self.is_unrouted(it) && self.key_classes(it).is_none_or(|it| keys.insert(it))
-        });
-        let mut problems = BTreeSet::new();
-        let findings =
-            writes.chain(self.distributed_join()).chain(unrouted.map(|it| self.missing_key(it)));
+        let accesses = &self.shape.accesses;
+        let mut findings: Vec<Finding> =
+            accesses.iter().filter_map(|access| self.affected_write(access)).collect();
+        findings.extend(self.distributed_join());
+        // Tables that are joined on their keys need only one filter, so one of them is reported.
+        let mut reported_keys = BTreeSet::new();
+        for access in accesses.iter().filter(|access| self.is_unrouted(access)) {
+            if self.key_classes(access).is_none_or(|classes| reported_keys.insert(classes)) {
+                findings.push(self.missing_key(access));
+            }
+        }
+        findings.extend(accesses.iter().find_map(|access| self.key_list(access)));
+
+        let mut seen = BTreeSet::new();
+        findings.retain(|finding| seen.insert(finding.problem.clone()));
+        findings.truncate(MAX_FINDINGS_PER_STATEMENT);
         findings
-            .chain(accesses().find_map(|it| self.key_list(it)))
-            .filter(|it| problems.insert(it.0.clone()))
-            .take(MAX_FINDINGS_PER_STATEMENT)
-            .collect()
     }
 
-    fn table(&self, access: &Access) -> (&Table, &TableDesign) {
-        (&self.advisor.input.schema.tables[access.table], &self.design.tables[access.table])
+    fn table(&self, access: &Access) -> &Table {
+        &self.advisor.input.schema.tables[access.table]
+    }
+
+    /// The design of the accessed table.
+    fn placed(&self, access: &Access) -> &TableDesign {
+        &self.design.tables[access.table]
+    }
+
+    /// Whether the statement gives a column one or more values.
+    fn gives(&self, access: &Access, column: usize) -> bool {
+        *self.shape.binding(access, column) != Binding::Free
     }
 
     /// The class of each shard key column of an access, or `None` if one of them is equated with
     /// nothing. Two sharded accesses with the same classes are joined on their keys.
     fn key_classes(&self, access: &Access) -> Option<Vec<usize>> {
-        let (table, design) = self.table(access);
-        design.key.iter().map(|it| access.class_of(table.position(it)?)).collect()
+        let table = self.table(access);
+        self.placed(access).key.iter().map(|name| access.class_of(table.position(name)?)).collect()
     }
 
-    /// Whether an access lacks its shard key, and so scatters or needs a global index.
-    fn is_unrouted(&self, access: &Access) -> bool {
-        let is_given = |class: &usize| self.shape.classes[*class] != Binding::Free;
-        (self.plan.unrouted_tables.contains(&access.table) || self.global_index(access).is_some())
-            && !self.key_classes(access).is_some_and(|it| it.iter().all(is_given))
-    }
-
+    /// Whether one of `columns` is part of the accessed table's shard key.
     fn includes_key(&self, access: &Access, columns: &[usize]) -> bool {
-        let (table, design) = self.table(access);
-        columns.iter().any(|it| design.key.contains(&table.columns[*it].name))
+        let (table, key) = (self.table(access), &self.placed(access).key);
+        columns.iter().any(|&column| key.contains(&table.columns[column].name))
     }
 
     /// The problem of a write that lacks a backfilled key, assigns the shard key, or changes a
     /// reference table.
-    fn write(&self, access: &Access) -> Option<Finding> {
-        let TableDesign { table, key, placement, backfill, .. } = self.table(access).1;
+    fn affected_write(&self, access: &Access) -> Option<Finding> {
+        if access.operation == Operation::Read {
+            return None;
+        }
+        let TableDesign { table, key, placement, backfill, .. } = self.placed(access);
         let key = list(key);
-        match (access.operation, backfill) {
-            (Operation::Read, _) => None,
-            (Operation::Insert, Some(relation)) => Some((
-                format!("The insert lacks the new column {table}.{key}."),
-                format!(
-                    "Supply {key}, from the {} row that {} refers to.",
-                    relation.parent,
-                    list(&relation.columns)
-                ),
-            )),
-            _ if self.includes_key(access, &access.updated) => Some((
-                format!("Assigning {table}.{key} can move the row to another shard."),
-                format!(
+        if access.operation == Operation::Insert
+            && let Some(relation) = backfill
+        {
+            let (parent, reference) = (&relation.parent, list(&relation.columns));
+            Some(Finding {
+                problem: format!("The insert lacks the new column {table}.{key}."),
+                change: format!("Supply {key}, from the {parent} row that {reference} refers to."),
+            })
+        } else if self.includes_key(access, &access.updated) {
+            Some(Finding {
+                problem: format!("Assigning {table}.{key} can move the row to another shard."),
+                change: format!(
                     "Remove {key} from SET. If it must change, delete the row and insert it again."
                 ),
-            )),
-            _ if *placement == Placement::Reference => Some((
-                format!("The write goes to every copy of {table}."),
-                format!(
+            })
+        } else if *placement == Placement::Reference {
+            Some(Finding {
+                problem: format!("The write goes to every copy of {table}."),
+                change: format!(
                     "Batch such writes outside busy transactions, or pin {table} as unsharded."
                 ),
-            )),
-            _ => None,
+            })
+        } else {
+            None
         }
     }
 
     /// The problem of the first join whose two sides may be on different shards.
     fn distributed_join(&self) -> Option<Finding> {
-        let joins = self.shape.joins.iter().filter(|_| self.plan.has_distributed_join);
-        let mut pairs = joins.map(|join| join.map(|it| &self.shape.accesses[it.0]));
-        let pair = pairs.find(|pair| {
-            let [left, right] = pair.map(|it| self.key_classes(it));
-            pair.iter().all(|it| self.table(it).1.placement != Placement::Reference)
-                && (left.is_none() || left != right)
-        })?;
-        let [left, right] = pair.map(|it| self.table(it).1);
-        let (a, b) = (&left.table, &right.table);
-        // A key that is joined with some other column names a second owner, such as a followee.
-        let has_two_owners = [pair, [pair[1], pair[0]]].iter().any(|[one, other]| {
-            self.key_classes(one).is_some_and(|key| {
-                key.iter().all(|class| other.equalities.iter().any(|it| it.1 == *class))
+        if !self.plan.has_distributed_join {
+            return None;
+        }
+        self.shape.joins.iter().find_map(|join| {
+            let left = &self.shape.accesses[join.left.access];
+            let right = &self.shape.accesses[join.right.access];
+            (!self.is_local_join(left, right)).then(|| Finding {
+                problem: format!(
+                    "Rows of {} are matched with rows of {} across shards.",
+                    self.placed(left).table,
+                    self.placed(right).table
+                ),
+                change: self.join_remedy(left, right),
             })
-        });
-        let change = if pair.iter().any(|it| it.operation == Operation::Insert) {
+        })
+    }
+
+    /// Whether one side is a reference table, or both sides are joined on their keys. Unsharded
+    /// tables have empty keys, and so are local to each other.
+    fn is_local_join(&self, left: &Access, right: &Access) -> bool {
+        let is_reference = |access: &Access| self.placed(access).placement == Placement::Reference;
+        let left_key = self.key_classes(left);
+        is_reference(left)
+            || is_reference(right)
+            || (left_key.is_some() && left_key == self.key_classes(right))
+    }
+
+    fn join_remedy(&self, left: &Access, right: &Access) -> String {
+        // A key that is already joined with some other column names a second owner, such as a
+        // followee. Equating the two keys as well would change the result.
+        let joins_key_of = |keyed: &Access, other: &Access| {
+            self.key_classes(keyed).is_some_and(|classes| {
+                classes.iter().all(|&class| other.column_in(class).is_some())
+            })
+        };
+        let has_two_owners = joins_key_of(left, right) || joins_key_of(right, left);
+        let has_insert = [left.operation, right.operation].contains(&Operation::Insert);
+        let (left, right) = (self.placed(left), self.placed(right));
+        if has_insert {
             "Read the rows first, then insert them with explicit keys.".into()
-        } else if a == b {
+        } else if left.table == right.table {
             format!("Also equate {} on both sides, if the matching rows share it.", list(&left.key))
         } else if left.group == right.group && !has_two_owners {
-            let terms: Vec<_> = left
-                .key
-                .iter()
-                .zip(&right.key)
-                .map(|(x, y)| format!("{a}.{x} = {b}.{y}"))
-                .collect();
-            format!("Add {} to the join, if the matching rows share it.", terms.join(" AND "))
+            format!("Add {} to the join, if the matching rows share it.", key_join(left, right))
         } else {
-            format!("Query {a} and {b} separately, or store the needed columns in one of them.")
-        };
-        Some((format!("Rows of {a} are matched with rows of {b} across shards."), change))
+            format!(
+                "Query {} and {} separately, or store the needed columns in one of them.",
+                left.table, right.table
+            )
+        }
     }
 
     /// The problem of a statement that gives several values for the shard key, as with IN.
@@ -178,71 +221,94 @@ impl Statement<'_> {
         if self.plan.route != Route::MultiShard || access.operation == Operation::Insert {
             return None;
         }
-        let is_list = |class: &usize| {
-            matches!(self.shape.classes[*class], Binding::List(_) | Binding::Array(_))
+        let is_list = |&class: &usize| {
+            matches!(self.shape.classes[class], Binding::List(_) | Binding::Array(_))
         };
-        let design = self.table(access).1;
-        let (table, key) = (&design.table, list(&design.key));
+        if !self.key_classes(access)?.iter().any(is_list) {
+            return None;
+        }
+        let placed = self.placed(access);
+        let (table, key) = (&placed.table, list(&placed.key));
         let change = if access.operation == Operation::Read {
             "Keep the list short or cache the rows; a long list reaches every shard."
         } else {
             "Run it once for each value, so that it commits on one shard."
         };
-        let problem = format!("The listed values of {table}.{key} can be on different shards.");
-        self.key_classes(access)?.iter().any(is_list).then(|| (problem, change.into()))
+        Some(Finding {
+            problem: format!("The listed values of {table}.{key} can be on different shards."),
+            change: change.into(),
+        })
+    }
+
+    /// Whether an access lacks its shard key, and so scatters or needs a global index. The plan
+    /// names only tables, and another access to the same table may well give the key.
+    fn is_unrouted(&self, access: &Access) -> bool {
+        let has_value = |&class: &usize| self.shape.classes[class] != Binding::Free;
+        let gives_key =
+            self.key_classes(access).is_some_and(|classes| classes.iter().all(has_value));
+        let is_scattered = self.plan.unrouted_tables.contains(&access.table);
+        !gives_key && (is_scattered || self.global_index(access).is_some())
     }
 
     /// The column of a global index through which the access can find its rows.
     fn global_index(&self, access: &Access) -> Option<&String> {
-        let (table, design) = self.table(access);
-        let may_use =
-            self.plan.route >= Route::GlobalIndex && access.operation != Operation::Insert;
-        let is_given = |column| may_use && *self.shape.binding(access, column) != Binding::Free;
-        design.global_indexes.iter().find(|name| table.position(name).is_some_and(is_given))
-    }
-
-    fn missing_key(&self, access: &Access) -> Finding {
-        let (table, design) = self.table(access);
-        let (name, key) = (&table.name, list(&design.key));
-        if let Some(index) = self.global_index(access) {
-            let change = match self.advisor.options.target {
-                Target::Vitess | Target::CockroachDb => {
-                    format!("Add {} where it is known.", key_filter(design))
-                }
-                _ => format!("Look up {key} in the index first, then add {}.", key_filter(design)),
-            };
-            return (
-                format!("Finding {name} by {index} takes a read of the global index."),
-                change,
-            );
+        // A plan reports only its worst route, so any later variant may hide the use of an index.
+        if self.plan.route < Route::GlobalIndex || access.operation == Operation::Insert {
+            return None;
         }
-        (
-            format!("Without a value for {name}.{key}, it goes to every shard."),
-            self.scatter_remedy(access),
-        )
+        let table = self.table(access);
+        let mut indexes = self.placed(access).global_indexes.iter();
+        indexes.find(|name| table.position(name).is_some_and(|column| self.gives(access, column)))
     }
 
+    /// The problem of an access that lacks its shard key.
+    fn missing_key(&self, access: &Access) -> Finding {
+        let placed = self.placed(access);
+        let (table, key) = (&self.table(access).name, list(&placed.key));
+        let Some(index) = self.global_index(access) else {
+            return Finding {
+                problem: format!("Without a value for {table}.{key}, it goes to every shard."),
+                change: self.scatter_remedy(access),
+            };
+        };
+        let filter = key_filter(placed);
+        let change = match self.advisor.options.target {
+            // These targets consult a global index by themselves.
+            Target::Vitess | Target::CockroachDb => format!("Add {filter} where it is known."),
+            _ => format!("Look up {key} in the index first, then add {filter}."),
+        };
+        let problem = format!("Finding {table} by {index} takes a read of the global index.");
+        Finding { problem, change }
+    }
+
+    /// The most specific change that would keep an access from going to every shard.
     fn scatter_remedy(&self, access: &Access) -> String {
-        let (table, design) = self.table(access);
-        let (key, filter) = (list(&design.key), key_filter(design));
-        let is_given = |column: &usize| *self.shape.binding(access, *column) != Binding::Free;
-        let filtered =
-            list((0..table.columns.len()).filter(is_given).map(|it| &table.columns[it].name));
-        let unique_key = unique_keys(table).into_iter().find(|key| key.iter().all(is_given));
+        let (table, placed) = (self.table(access), self.placed(access));
+        let (key, filter) = (list(&placed.key), key_filter(placed));
+        let names =
+            |columns: &[usize]| list(columns.iter().map(|&column| &table.columns[column].name));
+        let given: Vec<usize> =
+            (0..table.columns.len()).filter(|&column| self.gives(access, column)).collect();
+        let given_unique_key = unique_keys(table)
+            .into_iter()
+            .find(|columns| columns.iter().all(|column| given.contains(column)));
+        let is_write = self.shape.accesses.iter().any(|other| other.operation != Operation::Read);
+        let gives_any_value = self.shape.classes.iter().any(|binding| *binding != Binding::Free);
+
         if access.operation == Operation::Insert {
             format!("Insert the rows of one {key} at a time.")
         } else if self.includes_key(access, &access.optional) {
             format!("Only some branches of the OR give {key}; run those as a separate statement.")
         } else if self.includes_key(access, &access.ranges) {
             format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
-        } else if let Some(columns) = unique_key {
-            let columns = list(columns.iter().map(|it| &table.columns[*it].name));
-            format!("Pass {key} along with {columns}, and add {filter}.")
-        } else if self.shape.accesses.iter().any(|it| it.operation != Operation::Read) {
+        } else if let Some(columns) = given_unique_key {
+            format!("Pass {key} along with {}, and add {filter}.", names(&columns))
+        } else if is_write {
             format!("Add {filter} and run it once for each value, so that it commits on one shard.")
-        } else if !filtered.is_empty() {
+        } else if !given.is_empty() {
+            let filtered = names(&given);
             format!("Add {filter} if it is known; otherwise keep a lookup table by {filtered}.")
-        } else if self.shape.classes.iter().any(|it| *it != Binding::Free) {
+        } else if gives_any_value {
             format!("Add {filter} if the caller needs only one value; otherwise cache the result.")
         } else {
             format!("Add {filter}, or run it on an analytics copy if it must cover all rows.")

@@ -11,141 +11,196 @@
 use super::{decimal, list, percent, understood_calls};
 use crate::Advisor;
 use crate::model::{Candidate, TableDesign};
-use crate::search::Evaluation;
+use crate::search::{CostPart, Evaluation};
 use alloc::{format, string::String, vec::Vec};
 
+/// Smaller differences in cost are rounding errors.
 const EPSILON: f64 = 1e-9;
 /// A smaller relative difference in cost is within the model's error.
 const TIE_MARGIN: f64 = 0.01;
-const MAX_EXCERPT_CHARS: usize = 120;
+/// A long statement is shown by this many of its first and last characters. The end gets more,
+/// because the filter is there.
+const EXCERPT_HEAD_CHARS: usize = 30;
+const EXCERPT_TAIL_CHARS: usize = 90;
+
+/// One of the two compared designs.
+struct Finalist<'a> {
+    candidate: &'a Candidate,
+    evaluation: &'a Evaluation,
+}
+
+/// The recommended design and its closest rival.
+struct Contest<'a> {
+    advisor: &'a Advisor,
+    winner: Finalist<'a>,
+    runner_up: Finalist<'a>,
+}
+
+/// A table that the two designs place differently.
+struct Difference<'a> {
+    winner: &'a TableDesign,
+    runner_up: &'a TableDesign,
+}
+
+/// A statement that costs less under the runner-up.
+struct Gain<'a> {
+    sql: &'a str,
+    /// The saving per call, multiplied by the statement's share of the calls.
+    amount: f64,
+}
 
 /// A paragraph on how the runner-up differs from the best design, and when it would win.
 pub(super) fn reversal(advisor: &Advisor) -> String {
-    let ranking = &advisor.ranking;
-    let ([best, second, ..], [ours, theirs, ..]) =
-        (&ranking.candidates[..], &ranking.evaluations[..])
-    else {
+    let finalist = |position: usize| {
+        let candidate = advisor.ranking.candidates.get(position)?;
+        let evaluation = advisor.ranking.evaluations.get(position)?;
+        Some(Finalist { candidate, evaluation })
+    };
+    let (Some(winner), Some(runner_up)) = (finalist(0), finalist(1)) else {
         return "The search found no other design to compare.".into();
     };
-    let gap = second.cost - best.cost;
-    let condition = if !theirs.obeys_pins && gap < -EPSILON {
-        "It costs less, and is second only because it does not follow your pins.".into()
-    } else if gap < -EPSILON {
-        "The cost model prefers it, but it did worse in the simulation.".into()
-    } else if gap <= EPSILON {
-        "The cost model cannot tell the two apart on this input.".into()
-    } else {
-        let tie = if gap < TIE_MARGIN * best.cost { "The two are nearly tied. " } else { "" };
-        let change =
-            by_query_mix(advisor, ours, theirs, gap).or_else(|| by_weight(ours, theirs, gap));
-        format!("{tie}{}", change.unwrap_or_else(|| by_new_queries(best, second)))
-    };
+    let contest = Contest { advisor, winner, runner_up };
+    let tables = list(contest.differences().iter().map(|difference| &difference.runner_up.table));
+    let drawback = largest_excess(contest.winner.evaluation, contest.runner_up.evaluation)
+        .map(|part| format!(" Its main drawback is the cost of {}.", part.name))
+        .unwrap_or_default();
     format!(
-        "The runner-up is “{}”, which differs in {}.{} {condition}",
-        second.name,
-        list(differences(best, second).map(|it| &it.1.table)),
-        weakness(ours, theirs)
+        "The runner-up is “{}”, which differs in {tables}.{drawback} {}",
+        contest.runner_up.candidate.name,
+        contest.condition()
     )
 }
 
-fn differences<'a>(
-    best: &'a Candidate,
-    second: &'a Candidate,
-) -> impl Iterator<Item = (&'a TableDesign, &'a TableDesign)> {
-    let choices = |it: &'a TableDesign| (it.placement, &it.key, &it.global_indexes);
-    best.design
-        .tables
-        .iter()
-        .zip(&second.design.tables)
-        .filter(move |(a, b)| choices(a) != choices(b))
+/// The part of the cost in which `other` exceeds `base` the most, with the excess as its cost.
+/// Returns `None` if `other` costs no more in any part.
+pub(super) fn largest_excess(base: &Evaluation, other: &Evaluation) -> Option<CostPart> {
+    let parts = base.costs.iter().zip(&other.costs);
+    parts
+        .map(|(base, other)| CostPart { name: base.name, cost: other.cost - base.cost })
+        .filter(|excess| excess.cost > EPSILON)
+        .max_by(|left, right| left.cost.total_cmp(&right.cost))
 }
 
-/// The part of the cost in which `worse` exceeds `better` the most, and by how much.
-pub(super) fn largest_excess(
-    better: &Evaluation,
-    worse: &Evaluation,
-) -> Option<(&'static str, f64)> {
-    let excesses = better.costs.iter().zip(&worse.costs).map(|(a, b)| (a.0, b.1 - a.1));
-    excesses.filter(|it| it.1 > EPSILON).max_by(|a, b| a.1.total_cmp(&b.1))
-}
+impl<'a> Contest<'a> {
+    /// The runner-up's extra cost. It is negative if a pin or the simulation overruled the model.
+    fn gap(&self) -> f64 {
+        self.runner_up.candidate.cost - self.winner.candidate.cost
+    }
 
-fn weakness(ours: &Evaluation, theirs: &Evaluation) -> String {
-    largest_excess(ours, theirs)
-        .map(|(part, _)| format!(" Its main drawback is the cost of {part}."))
-        .unwrap_or_default()
-}
-
-/// Describes the share of the calls at which the statements that favor the runner-up close `gap`.
-///
-/// The gap is linear in that share, if the mix among those statements, the mix among the others and
-/// all remaining costs stay the same. `ours` evaluates the best design, and `theirs` the runner-up.
-fn by_query_mix(
-    advisor: &Advisor,
-    ours: &Evaluation,
-    theirs: &Evaluation,
-    gap: f64,
-) -> Option<String> {
-    let calls = understood_calls(advisor).max(1) as f64;
-    let (mut share, mut loss, mut gains) = (0.0, 0.0, Vec::new());
-    for (template, plans) in
-        advisor.input.workload.templates.iter().zip(ours.plans.iter().zip(&theirs.plans))
-    {
-        let (Some(ours), Some(theirs)) = plans else { continue };
-        let weight = template.calls as f64 / calls;
-        let gain = weight * (ours.cost - theirs.cost);
-        if gain > 0.0 {
-            share += weight;
-            gains.push((gain, &template.sql));
-        } else {
-            loss -= gain;
+    fn differences(&self) -> Vec<Difference<'a>> {
+        let (first, second) = (self.winner.candidate, self.runner_up.candidate);
+        let mut differences = Vec::new();
+        for (winner, runner_up) in first.design.tables.iter().zip(&second.design.tables) {
+            if winner.placement != runner_up.placement
+                || winner.key != runner_up.key
+                || winner.global_indexes != runner_up.global_indexes
+            {
+                differences.push(Difference { winner, runner_up });
+            }
         }
+        differences
     }
-    let (_, example) = gains.iter().max_by(|a, b| a.0.total_cmp(&b.0))?;
-    // Moving a call from the other statements to the favorable ones adds the mean gain of the
-    // latter and removes the mean loss of the former.
-    let slope =
-        gains.iter().map(|it| it.0).sum::<f64>() / share + loss / (1.0 - share).max(EPSILON);
-    let break_even = share + gap / slope;
-    (break_even < 1.0).then(|| {
+
+    /// Says why the runner-up is second, or what would make it win.
+    fn condition(&self) -> String {
+        let gap = self.gap();
+        if gap < -EPSILON && !self.runner_up.evaluation.obeys_pins {
+            return "It costs less, and is second only because it does not follow your pins."
+                .into();
+        }
+        if gap < -EPSILON {
+            return "The cost model prefers it, but it did worse in the simulation.".into();
+        }
+        if gap <= EPSILON {
+            return "The cost model cannot tell the two apart on this input.".into();
+        }
+        let is_nearly_tied = gap < TIE_MARGIN * self.winner.candidate.cost;
+        let tie = if is_nearly_tied { "The two are nearly tied. " } else { "" };
+        let change = self
+            .by_query_mix()
+            .or_else(|| self.by_weight())
+            .unwrap_or_else(|| self.by_new_queries());
+        format!("{tie}{change}")
+    }
+
+    /// Describes the share of the calls at which the statements that favor the runner-up close the
+    /// gap. Returns `None` if no share would.
+    ///
+    /// The gap is linear in that share, if the mix among those statements, the mix among the others
+    /// and all remaining costs stay the same.
+    fn by_query_mix(&self) -> Option<String> {
+        let all_calls = understood_calls(self.advisor).max(1) as f64;
+        let templates = &self.advisor.input.workload.templates;
+        let plans = self.winner.evaluation.plans.iter().zip(&self.runner_up.evaluation.plans);
+        let mut gains: Vec<Gain<'_>> = Vec::new();
+        let mut favorable_share: f64 = 0.0;
+        let mut total_loss: f64 = 0.0;
+        for (template, plans) in templates.iter().zip(plans) {
+            let (Some(winner), Some(runner_up)) = plans else { continue };
+            let share = template.calls as f64 / all_calls;
+            let amount = share * (winner.cost - runner_up.cost);
+            if amount > 0.0 {
+                favorable_share += share;
+                gains.push(Gain { sql: &template.sql, amount });
+            } else {
+                total_loss -= amount;
+            }
+        }
+        let main_gain = gains.iter().max_by(|left, right| left.amount.total_cmp(&right.amount))?;
+
+        // Moving a call from the other statements to the favorable ones adds the mean gain of the
+        // latter and removes the mean loss of the former.
+        let mean_gain = gains.iter().map(|gain| gain.amount).sum::<f64>() / favorable_share;
+        let mean_loss = total_loss / (1.0 - favorable_share).max(EPSILON);
+        let break_even = favorable_share + self.gap() / (mean_gain + mean_loss);
+        (break_even < 1.0).then(|| {
+            format!(
+                "Other costs being equal, it would win if the statements that it serves better \
+                 grew from {} to {} of the calls. The main one is: {}",
+                percent(favorable_share),
+                percent(break_even),
+                excerpt(main_gain.sql)
+            )
+        })
+    }
+
+    /// Describes the weight at which the runner-up's largest advantage would close the gap. Returns
+    /// `None` if it has no advantage.
+    fn by_weight(&self) -> Option<String> {
+        let advantage = largest_excess(self.runner_up.evaluation, self.winner.evaluation)?;
+        Some(format!(
+            "It would win if the cost of {} counted {} times as much.",
+            advantage.name,
+            decimal(1.0 + self.gap() / advantage.cost)
+        ))
+    }
+
+    /// The explanation for a runner-up that is better in no part of the cost.
+    fn by_new_queries(&self) -> String {
+        let rekeyed = self.differences().into_iter().find(|Difference { winner, runner_up }| {
+            winner.key != runner_up.key
+                && winner.placement.has_key()
+                && runner_up.placement.has_key()
+        });
+        let example = rekeyed.map(|Difference { runner_up, .. }| {
+            let (table, key) = (&runner_up.table, list(&runner_up.key));
+            format!(", such as frequent lookups of {table} by {key} alone")
+        });
         format!(
-            "Other costs being equal, it would win if the statements that it serves better grew \
-             from {} to {} of the calls. The main one is: {}",
-            percent(share),
-            percent(break_even),
-            excerpt(example)
+            "It is better in no part of the cost, so it would take a different workload{}.",
+            example.unwrap_or_default()
         )
-    })
-}
-
-/// Shortens the middle, because the filter at the end matters most.
-fn excerpt(sql: &str) -> String {
-    let mut characters: Vec<char> =
-        sql.split_whitespace().collect::<Vec<_>>().join(" ").chars().collect();
-    if characters.len() > MAX_EXCERPT_CHARS {
-        characters
-            .splice(MAX_EXCERPT_CHARS / 4..characters.len() - MAX_EXCERPT_CHARS * 3 / 4, ['…']);
     }
-    characters.into_iter().collect()
 }
 
-/// Describes the weight at which the runner-up's largest advantage would close `gap`.
-fn by_weight(ours: &Evaluation, theirs: &Evaluation, gap: f64) -> Option<String> {
-    let (part, advantage) = largest_excess(theirs, ours)?;
-    Some(format!(
-        "It would win if the cost of {part} counted {} times as much.",
-        decimal(1.0 + gap / advantage)
-    ))
-}
-
-/// The explanation for a runner-up that is better in no part of the cost.
-fn by_new_queries(best: &Candidate, second: &Candidate) -> String {
-    let rekeyed = differences(best, second)
-        .find(|(a, b)| a.key != b.key && a.placement.has_key() && b.placement.has_key());
-    let example = rekeyed.map(|(_, it)| {
-        format!(", such as frequent lookups of {} by {} alone", it.table, list(&it.key))
-    });
-    format!(
-        "It is better in no part of the cost, so it would take a different workload{}.",
-        example.unwrap_or_default()
-    )
+/// Puts a statement on one line, and leaves out its middle if it is long.
+fn excerpt(sql: &str) -> String {
+    let line = sql.split_whitespace().collect::<Vec<_>>().join(" ");
+    let length = line.chars().count();
+    if length <= EXCERPT_HEAD_CHARS + EXCERPT_TAIL_CHARS {
+        return line;
+    }
+    let head: String = line.chars().take(EXCERPT_HEAD_CHARS).collect();
+    let tail: String = line.chars().skip(length - EXCERPT_TAIL_CHARS).collect();
+    format!("{head}…{tail}")
 }

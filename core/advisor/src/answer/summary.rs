@@ -13,92 +13,117 @@ use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::cmp::Reverse;
 use shardlab_base::number::pluralize;
 
+/// The tables of further groups are only counted.
 const MAX_DESCRIBED_GROUPS: usize = 3;
 
 pub(super) fn summary(advisor: &Advisor, best: &Candidate) -> String {
-    let tables = &best.design.tables;
-    let placed =
-        |placement| list(tables.iter().filter(|it| it.placement == placement).map(|it| &it.table));
-    let indexes = tables
-        .iter()
-        .flat_map(|table| table.global_indexes.iter().map(|it| format!("{}.{it}", table.table)));
-    let steps = [
-        ("First add the key to", placed(Placement::Backfill), ", and fill it from the parent rows"),
-        ("Copy", placed(Placement::Reference), " to every shard"),
-        ("Leave", placed(Placement::Unsharded), " unsharded"),
-        ("Keep a global index on", list(indexes), ""),
-    ];
-    let mut sentences = groups(&best.design);
-    sentences.extend(
-        steps
-            .iter()
-            .filter(|it| !it.1.is_empty())
-            .map(|(verb, names, rest)| format!("{verb} {names}{rest}.")),
-    );
-    sentences.push(outcome(advisor, best));
+    let design = &best.design;
+    let mut sentences = describe_groups(design);
+    if let Some(tables) = tables_with(design, Placement::Backfill) {
+        sentences.push(format!("First add the key to {tables}, and fill it from the parent rows."));
+    }
+    if let Some(tables) = tables_with(design, Placement::Reference) {
+        sentences.push(format!("Copy {tables} to every shard."));
+    }
+    if let Some(tables) = tables_with(design, Placement::Unsharded) {
+        sentences.push(format!("Leave {tables} unsharded."));
+    }
+    if let Some(columns) = global_indexes(design) {
+        sentences.push(format!("Keep a global index on {columns}."));
+    }
+    sentences.push(outcome(&advisor.ranking, best));
     sentences.join(" ")
 }
 
-fn groups(design: &Design) -> Vec<String> {
-    let mut groups: BTreeMap<&str, Vec<&TableDesign>> = BTreeMap::new();
-    for table in design.tables.iter().filter(|it| it.placement.has_key()) {
-        groups.entry(&table.group).or_default().push(table);
+/// Lists the tables that have a placement; `None` if there are none.
+fn tables_with(design: &Design, placement: Placement) -> Option<String> {
+    let tables = design.tables.iter().filter(|placed| placed.placement == placement);
+    let names = list(tables.map(|placed| &placed.table));
+    (!names.is_empty()).then_some(names)
+}
+
+/// Lists the columns that have a global index; `None` if there are none.
+fn global_indexes(design: &Design) -> Option<String> {
+    let mut columns: Vec<String> = Vec::new();
+    for TableDesign { table, global_indexes, .. } in &design.tables {
+        columns.extend(global_indexes.iter().map(|column| format!("{table}.{column}")));
     }
-    let mut groups: Vec<_> = groups.into_values().collect();
-    groups.sort_by_key(|it| Reverse(it.len()));
-    let others = groups.split_off(groups.len().min(MAX_DESCRIBED_GROUPS)).concat().len();
-    let others =
-        (others > 0).then(|| format!("Other keys shard {}.", pluralize(others, "more table")));
-    groups.iter().map(|it| group(it)).chain(others).collect()
+    (!columns.is_empty()).then(|| list(&columns))
+}
+
+/// A sentence for each of the groups with the most tables, and one for the rest.
+fn describe_groups(design: &Design) -> Vec<String> {
+    let mut by_name: BTreeMap<&str, Vec<&TableDesign>> = BTreeMap::new();
+    for placed in design.tables.iter().filter(|placed| placed.placement.has_key()) {
+        by_name.entry(&placed.group).or_default().push(placed);
+    }
+    let mut groups: Vec<Vec<&TableDesign>> = by_name.into_values().collect();
+    groups.sort_by_key(|tables| Reverse(tables.len()));
+    let (largest, others) = groups.split_at(groups.len().min(MAX_DESCRIBED_GROUPS));
+    let mut sentences: Vec<String> = largest.iter().map(|tables| describe_group(tables)).collect();
+    let other_tables: usize = others.iter().map(Vec::len).sum();
+    if other_tables > 0 {
+        sentences.push(format!("Other keys shard {}.", pluralize(other_tables, "more table")));
+    }
+    sentences
 }
 
 /// The sentence for one co-location group. If its tables name the key differently, the most common
-/// name is shown.
-fn group(tables: &[&TableDesign]) -> String {
+/// name is shown, and in a tie that of the table after which the group is named.
+fn describe_group(tables: &[&TableDesign]) -> String {
     let mut spellings: BTreeMap<&[String], usize> = BTreeMap::new();
-    tables.iter().for_each(|it| *spellings.entry(&it.key).or_default() += 1);
-    let first = tables
+    for placed in tables {
+        *spellings.entry(&placed.key[..]).or_default() += 1;
+    }
+    let typical = tables
         .iter()
         .copied()
-        .max_by_key(|it| (spellings[&it.key[..]], it.table == it.group))
+        .max_by_key(|placed| (spellings[&placed.key[..]], placed.table == placed.group))
         .unwrap_or(tables[0]);
-    let names = list(tables.iter().map(|it| &it.table));
-    let key = match tables.iter().all(|it| it.key == first.key) {
-        true => list(&first.key),
-        false => format!("{} (in {}; its name varies)", list(&first.key), first.table),
-    };
+    let mut key = list(&typical.key);
+    if spellings.len() > 1 {
+        key += &format!(" (in {}; its name varies)", typical.table);
+    }
+    let names = list(tables.iter().map(|placed| &placed.table));
     let together = if tables.len() > 1 { " together" } else { "" };
     format!("Shard {names}{together} by {key}.")
 }
 
-fn outcome(advisor: &Advisor, best: &Candidate) -> String {
+/// The closing sentences, on the share of single-shard calls.
+fn outcome(ranking: &Ranking, best: &Candidate) -> String {
     let Some(share) = best.estimated.single_shard_share else {
         return "Without queries, this is a first answer from keys and relations alone.".into();
     };
-    let comparison = against_baseline(&advisor.ranking, share).unwrap_or_default();
+    let comparison = against_baseline(ranking, share).unwrap_or_default();
     format!(
         "By the cost model, {} of the understood calls need one shard as written.{comparison}",
         percent(share)
     )
 }
 
-fn against_baseline(ranking: &Ranking, share: f64) -> Option<String> {
-    let position = ranking.candidates.iter().position(|it| it.is_baseline).filter(|it| *it > 0)?;
-    let theirs = ranking.candidates[position].estimated.single_shard_share?;
+/// Compares the baseline with `best_share`, the recommendation's share of single-shard calls.
+/// Returns `None` if the baseline is the recommendation.
+fn against_baseline(ranking: &Ranking, best_share: f64) -> Option<String> {
+    let position = ranking.candidates.iter().position(|candidate| candidate.is_baseline)?;
+    if position == 0 {
+        return None;
+    }
+    let baseline = &ranking.candidates[position];
+    let share = baseline.estimated.single_shard_share?;
+    let mut text = format!(" The first column of each primary key gives {}", percent(share));
+    // A baseline that routes at least as well needs a reason why it lost.
     let excess = largest_excess(&ranking.evaluations[0], ranking.evaluations.get(position)?);
-    let drawback =
-        excess.filter(|_| theirs >= share).map(|it| format!(", but costs more in {}", it.0));
-    let tables = &ranking.candidates[position].design.tables;
-    let caveat = match tables.iter().filter(|it| !it.placement.has_key()).count() {
-        0 => String::new(),
-        count => format!(
-            " That design leaves {} without a primary key on one shard.",
-            pluralize(count, "table")
-        ),
-    };
-    Some(format!(
-        " The first column of each primary key gives {}{}.{caveat}",
-        percent(theirs),
-        drawback.unwrap_or_default()
-    ))
+    if share >= best_share
+        && let Some(part) = excess
+    {
+        text += &format!(", but costs more in {}", part.name);
+    }
+    text.push('.');
+    let unsharded =
+        baseline.design.tables.iter().filter(|placed| !placed.placement.has_key()).count();
+    if unsharded > 0 {
+        let tables = pluralize(unsharded, "table");
+        text += &format!(" That design leaves {tables} without a primary key on one shard.");
+    }
+    Some(text)
 }

@@ -11,31 +11,49 @@
 use super::{decimal, list, percent};
 use crate::Advisor;
 use crate::access::Operation;
-use crate::model::{Table, Verdict};
+use crate::model::{Column, Table, Verdict};
 use alloc::{format, string::String, string::ToString, vec::Vec};
 use shardlab_capacity::{FIELDS, Inputs, Plan, Remedy, SECONDS_PER_MONTH, format_bytes};
 
 /// A log that spans more than this is taken to show the average load, not the peak.
 const MAX_PEAK_SECONDS: f64 = 3600.0;
+/// The assumed ratio of the peak load to such an average.
 const PEAK_TO_AVERAGE: f64 = 3.0;
 /// The number of statements that the assumed server executes at once.
 const CORES: f64 = 16.0;
-/// Stands in for columns without statistics, including their share of headers and indexes.
+/// The least width of a column, including its share of headers and indexes. It is also assumed for
+/// columns without statistics.
 const COLUMN_BYTES: u32 = 24;
 /// Rows that amount to more than this are taken for real data, not for a schema's seed rows.
 const MAX_SEED_BYTES: f64 = 1e9;
+
+/// The search for the growth at which sharding becomes necessary tries this geometric series.
+const MIN_GROWTH: f64 = 1e-3;
+const GROWTH_STEP: f64 = 1.1;
 const MAX_GROWTH: f64 = 1e6;
+
+/// The keys of the planner's inputs for the reads and the writes that a server handles per second.
+const SERVER_READS: &str = "machine-reads";
+const SERVER_WRITES: &str = "machine-writes";
+/// The planner takes reads as a multiple of the writes, and this multiple is within its range.
+const MAX_READS_PER_WRITE: f64 = 5e4;
+/// Avoids a division by zero if the log reports time but no calls.
+const MIN_CAPACITY: f64 = 1e-9;
+const BYTES_PER_GB: f64 = 1e9;
+const MILLISECONDS_PER_SECOND: f64 = 1e3;
 
 /// The reads or the writes of the workload.
 #[derive(Default)]
 struct Calls {
     count: f64,
+    /// The total execution time; zero if the input does not report it.
     milliseconds: f64,
 }
 
 /// The size of the data and the traffic that the input shows.
 #[derive(Default)]
 struct Load {
+    /// The size of the database, if known.
     bytes: Option<f64>,
     /// The time that the calls span, without which their rate is unknown.
     seconds: Option<f64>,
@@ -45,53 +63,60 @@ struct Load {
 
 /// The capacity planner's default value for the input named `key`.
 fn default_input(key: &str) -> f64 {
-    let field = FIELDS.iter().find(|it| it.key == key);
-    field.and_then(|it| it.parse(it.default).ok()).unwrap_or_default()
+    let field = FIELDS.iter().find(|field| field.key == key);
+    field.and_then(|field| field.parse(field.default).ok()).unwrap_or_default()
 }
 
+/// A table's size, as given or as estimated from its number of rows.
 fn table_bytes(table: &Table) -> Option<f64> {
-    let widths = table
-        .columns
-        .iter()
-        .map(|it| it.stats.as_ref().map_or(COLUMN_BYTES, |it| it.average_bytes.max(COLUMN_BYTES)));
-    table
-        .bytes
-        .map(|it| it as f64)
-        .or_else(|| Some(table.rows? as f64 * widths.map(f64::from).sum::<f64>()))
+    if let Some(bytes) = table.bytes {
+        return Some(bytes as f64);
+    }
+    let width = |column: &Column| {
+        let measured = column.stats.as_ref().map_or(0, |stats| stats.average_bytes);
+        f64::from(measured.max(COLUMN_BYTES))
+    };
+    let row_bytes: f64 = table.columns.iter().map(width).sum();
+    table.rows.map(|rows| rows as f64 * row_bytes)
 }
 
 /// The size of the database, if most tables have a size or the known ones are large. The seed rows
 /// of a few tables say nothing about the whole.
 fn total_bytes(tables: &[Table]) -> Option<f64> {
     let sizes: Vec<f64> = tables.iter().filter_map(table_bytes).collect();
-    Some(sizes.iter().sum()).filter(|it| sizes.len() * 2 > tables.len() || *it > MAX_SEED_BYTES)
+    let total: f64 = sizes.iter().sum();
+    let covers_most_tables = sizes.len() * 2 > tables.len();
+    (covers_most_tables || total > MAX_SEED_BYTES).then_some(total)
 }
 
 impl Calls {
-    /// Calls per second and server: the planner's default, or less if the logged calls are slow.
+    /// The calls that one server handles per second. This is the default of the planner's input
+    /// `key`, or less if the logged calls are slow.
     fn capacity(&self, key: &str) -> f64 {
-        let timed = if self.milliseconds > 0.0 {
-            CORES * 1e3 * self.count / self.milliseconds
+        let default = default_input(key);
+        if self.milliseconds > 0.0 {
+            (CORES * MILLISECONDS_PER_SECOND * self.count / self.milliseconds).min(default)
         } else {
-            f64::MAX
-        };
-        timed.min(default_input(key))
+            default
+        }
     }
 }
 
 impl Load {
     fn of(advisor: &Advisor) -> Self {
         let (tables, workload) = (&advisor.input.schema.tables, &advisor.input.workload);
+        let has_calls = !workload.templates.is_empty();
         let mut load = Self {
             bytes: total_bytes(tables),
-            seconds: workload.seconds.filter(|it| *it >= 1.0 && !workload.templates.is_empty()),
+            // A rate cannot be told from less than a second.
+            seconds: workload.seconds.filter(|&seconds| has_calls && seconds >= 1.0),
             ..Self::default()
         };
         for (template, shape) in workload.templates.iter().zip(&advisor.analysis.shapes) {
             // A statement that was not understood counts as the more expensive kind.
-            let is_read = shape
-                .as_ref()
-                .is_ok_and(|it| it.accesses.iter().all(|it| it.operation == Operation::Read));
+            let is_read = shape.as_ref().is_ok_and(|shape| {
+                shape.accesses.iter().all(|access| access.operation == Operation::Read)
+            });
             let calls = if is_read { &mut load.reads } else { &mut load.writes };
             calls.count += template.calls as f64;
             calls.milliseconds += template.total_ms.unwrap_or(0.0);
@@ -99,68 +124,78 @@ impl Load {
         load
     }
 
+    /// Calls per second; zero if the time span is unknown.
     fn rate(&self, calls: &Calls) -> f64 {
-        self.seconds.map_or(0.0, |it| calls.count / it)
+        self.seconds.map_or(0.0, |seconds| calls.count / seconds)
     }
 
+    /// Whether the log is so long that it shows the average load and not the peak.
     fn is_average(&self) -> bool {
-        self.seconds.is_some_and(|it| it > MAX_PEAK_SECONDS)
+        self.seconds.is_some_and(|seconds| seconds > MAX_PEAK_SECONDS)
     }
 
-    /// Plans one month without further growth. `None` if the load exceeds the planner's ranges.
+    /// Plans for `growth` times this load. Returns `None` if that exceeds the planner's ranges.
     fn plan(&self, growth: f64) -> Option<Plan> {
-        // A slow call counts as several of the planner's requests.
-        let monthly = |calls: &Calls, key| {
-            self.rate(calls) * growth * SECONDS_PER_MONTH * default_input(key)
-                / calls.capacity(key).max(1e-9)
+        // The planner keeps its default server, so a slow call counts as several of its requests.
+        let monthly_requests = |calls: &Calls, key: &str| {
+            let monthly_calls = self.rate(calls) * growth * SECONDS_PER_MONTH;
+            monthly_calls * default_input(key) / calls.capacity(key).max(MIN_CAPACITY)
         };
-        let reads = monthly(&self.reads, "machine-reads");
+        let reads = monthly_requests(&self.reads, SERVER_READS);
         // The planner expresses reads per write, so a read-only load needs a few writes.
-        let writes = monthly(&self.writes, "machine-writes").max(reads / 5e4).max(1.0);
+        let min_writes = (reads / MAX_READS_PER_WRITE).max(1.0);
+        let writes = monthly_requests(&self.writes, SERVER_WRITES).max(min_writes);
         let inputs = [
             ("writes", writes),
             ("reads", reads / writes),
             ("peak", if self.is_average() { PEAK_TO_AVERAGE } else { 1.0 }),
-            ("existing", self.bytes.unwrap_or(0.0) * growth / 1e9),
-            ("row-size", 0.001),
-            ("overhead", 0.0),
+            ("existing", self.bytes.unwrap_or(0.0) * growth / BYTES_PER_GB),
+            // `growth` already covers the future, so the planner looks only one month ahead, in
+            // which the writes add the smallest possible rows.
             ("months", 1.0),
+            ("row-size", 0.001),
+            // The size already includes the overhead, and the logged calls have passed any cache.
+            ("overhead", 0.0),
             ("cache-hits", 0.0),
-        ]
-        .map(|(key, value)| (key, value.to_string()));
-        Inputs::parse(inputs.iter().map(|(key, value)| (*key, value.as_str()))).ok().map(Plan::new)
+        ];
+        let texts = inputs.map(|(key, value)| (key, value.to_string()));
+        let parsed = Inputs::parse(texts.iter().map(|(key, text)| (*key, text.as_str())));
+        parsed.ok().map(Plan::new)
     }
 
-    /// The growth at which sharding becomes necessary, to within 10 %.
+    /// The growth at which sharding becomes necessary, to within one `GROWTH_STEP`. Returns `None`
+    /// if it is beyond `MAX_GROWTH`.
     fn growth_limit(&self) -> Option<f64> {
-        let steps = core::iter::successors(Some(1e-3), |it| Some(it * 1.1));
-        let limit = steps
-            .take_while(|it| *it < MAX_GROWTH)
-            .find(|it| self.plan(*it).is_none_or(|it| it.remedy == Remedy::Shards))?;
+        let needs_shards =
+            |&growth: &f64| self.plan(growth).is_none_or(|plan| plan.remedy == Remedy::Shards);
+        let series = core::iter::successors(Some(MIN_GROWTH), |growth| Some(growth * GROWTH_STEP));
+        let limit = series.take_while(|&growth| growth < MAX_GROWTH).find(needs_shards)?;
+        // Printing and parsing rounds to two significant digits, which is all that the step allows.
         format!("{limit:.1e}").parse().ok()
     }
 
+    /// A sentence on the size and the rates that the input shows.
     fn observations(&self, tables: &[Table]) -> String {
-        let sized = tables.iter().filter_map(table_bytes).count();
-        let is_estimate = tables.iter().any(|it| it.bytes.is_none() && it.rows.is_some());
-        let size = self.bytes.map(|bytes| {
-            let basis = if is_estimate { " (estimated from row counts)" } else { "" };
-            let scope = if sized < tables.len() {
-                format!(" in {sized} of {} tables", tables.len())
-            } else {
-                String::new()
-            };
-            format!("{}{basis}{scope}", format_bytes(bytes))
-        });
-        let rates = self.seconds.map(|_| {
-            [
-                format!("{} reads/s", decimal(self.rate(&self.reads))),
-                format!("{} writes/s", decimal(self.rate(&self.writes))),
-            ]
-        });
-        format!("The input shows {}.", list(size.into_iter().chain(rates.into_iter().flatten())))
+        let mut figures: Vec<String> = Vec::new();
+        if let Some(bytes) = self.bytes {
+            let mut size = format_bytes(bytes);
+            if tables.iter().any(|table| table.bytes.is_none() && table.rows.is_some()) {
+                size += " (estimated from row counts)";
+            }
+            let sized = tables.iter().filter_map(table_bytes).count();
+            if sized < tables.len() {
+                size += &format!(" in {sized} of {} tables", tables.len());
+            }
+            figures.push(size);
+        }
+        if self.seconds.is_some() {
+            figures.push(format!("{} reads/s", decimal(self.rate(&self.reads))));
+            figures.push(format!("{} writes/s", decimal(self.rate(&self.writes))));
+        }
+        format!("The input shows {}.", list(figures))
     }
 
+    /// Sentences on the assumed server and the assumed peak.
     fn assumptions(&self) -> String {
         let peak = match self.seconds {
             None => String::new(),
@@ -170,16 +205,17 @@ impl Load {
             Some(_) => " The log is taken to hold all traffic of a peak period.".into(),
         };
         format!(
-            "This assumes servers with {} of disk that handle {} reads/s or {} writes/s, are at most \
-             {} % full, and can be made {} times larger.{peak}",
-            format_bytes(default_input("disk") * 1e9),
-            decimal(self.reads.capacity("machine-reads")),
-            decimal(self.writes.capacity("machine-writes")),
+            "This assumes servers with {} of disk that handle {} reads/s or {} writes/s, are at \
+             most {} % full, and can be made {} times larger.{peak}",
+            format_bytes(default_input("disk") * BYTES_PER_GB),
+            decimal(self.reads.capacity(SERVER_READS)),
+            decimal(self.writes.capacity(SERVER_WRITES)),
             default_input("target"),
             default_input("max-size")
         )
     }
 
+    /// A sentence that asks for the size or the traffic, unless both are known.
     fn missing_input(&self) -> Option<&'static str> {
         match (self.bytes, self.seconds) {
             (Some(_), Some(_)) => None,
@@ -194,26 +230,29 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
     let (load, growth) = (Load::of(advisor), advisor.options.growth);
     let plan = load.plan(growth);
     let is_known = load.bytes.is_some() || load.seconds.is_some();
-    let (should_shard, headline) = match &plan {
+    // A load that exceeds the planner's ranges has no plan, and certainly needs shards.
+    let unsharded_plan = plan.as_ref().filter(|plan| plan.remedy != Remedy::Shards);
+    let (should_shard, headline): (Option<bool>, String) = match unsharded_plan {
         _ if !is_known => (None, "The input cannot tell whether to shard".into()),
-        Some(plan) if plan.remedy != Remedy::Shards => match (load.bytes, load.seconds) {
-            (_, None) => {
-                (None, "The data size is no reason to shard; the traffic is unknown".into())
-            }
-            (None, _) => {
-                (None, "The traffic is no reason to shard; the data size is unknown".into())
-            }
-            _ => (Some(false), plan.headline()),
-        },
-        _ => (Some(true), "Shard: one server is not enough".into()),
+        None => (Some(true), "Shard: one server is not enough".into()),
+        Some(_) if load.seconds.is_none() => {
+            (None, "The data size is no reason to shard; the traffic is unknown".into())
+        }
+        Some(_) if load.bytes.is_none() => {
+            (None, "The traffic is no reason to shard; the data size is unknown".into())
+        }
+        Some(plan) => (Some(false), plan.headline()),
     };
-    let mut sentences = Vec::new();
+
+    let mut sentences: Vec<String> = Vec::new();
     if is_known {
         sentences.push(load.observations(&advisor.input.schema.tables));
-        sentences.extend(
-            (growth != 1.0).then(|| format!("The plan is for {} times that.", decimal(growth))),
-        );
-        sentences.extend(plan.map(|it| outlook(&load, &it, advisor.options.shards)));
+        if growth != 1.0 {
+            sentences.push(format!("The plan is for {} times that.", decimal(growth)));
+        }
+        if let Some(plan) = &plan {
+            sentences.push(outlook(&load, plan, advisor.options.shards));
+        }
         sentences.push(load.assumptions());
     } else {
         sentences.push("Shard only if the data or the writes outgrow the largest server.".into());
@@ -224,25 +263,29 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
 
 /// Sentences on how full a single server would be, and on what follows from that.
 fn outlook(load: &Load, plan: &Plan, compared_shards: usize) -> String {
-    let (_, single) = plan.alternatives[0];
-    let consequence = match (plan.remedy, load.growth_limit()) {
-        (Remedy::Shards, _) => format!(
+    // The planner's first alternative is always one server of the default size.
+    let (_, one_server) = plan.alternatives[0];
+    let consequence = if plan.remedy == Remedy::Shards {
+        format!(
             " It takes {} shards if every call needs only one; the designs are compared on \
              {compared_shards}.",
             plan.sizing.design.shards
-        ),
-        (_, Some(limit)) if load.missing_input().is_none() => format!(
+        )
+    } else if load.missing_input().is_none()
+        && let Some(limit) = load.growth_limit()
+    {
+        format!(
             " Larger servers and read replicas last until about {} times the present load.",
             decimal(limit)
-        ),
-        _ if single.utilization() * 100.0 > default_input("target") => {
-            " A larger server or read replicas would be enough.".into()
-        }
-        _ => String::new(),
+        )
+    } else if one_server.utilization() * 100.0 > default_input("target") {
+        " A larger server or read replicas would be enough.".into()
+    } else {
+        String::new()
     };
     format!(
         "One server would be at {} of its capacity, limited by {}.{consequence}",
-        percent(single.utilization()),
-        single.bottleneck().name()
+        percent(one_server.utilization()),
+        one_server.bottleneck().name()
     )
 }

@@ -4,20 +4,29 @@
 //! The unit of observation is the transaction, because its statements tend to repeat one value. A
 //! transaction that names tenant 7 in twenty statements counts once, and so does not make that
 //! tenant look hot.
+//!
+//! A value is hot if it occurs more often than chance explains. A column is rising if nearly every
+//! inserted value exceeds the one a few inserts earlier. For example, 1, 2, 3, ... rises, and
+//! 1, 1, ..., 2, 2, ... rises in runs. The crate's documentation defines shapes and accesses.
 
-use crate::access::{Access, Analysis, Binding, Operation, Shape};
+use crate::access::{Access, Analysis, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Input};
 use alloc::{collections::BTreeMap, collections::BTreeSet, vec, vec::Vec};
 
+/// Nothing is concluded from fewer transactions.
 const MIN_OBSERVATIONS: usize = 30;
-/// Value changes needed to call a column monotonic; shorter random runs are often sorted too.
+/// The inverse of the probability, 1 %, with which a value may seem hot by chance.
+const FALSE_ALARM_ODDS: f64 = 100.0;
+/// A monotonic column must change this often, because shorter random runs are often sorted too.
 const MIN_CHANGES: usize = 3;
 /// Inserts are compared at this distance, because concurrent sessions log slightly out of order.
 const TREND_LAG: usize = 8;
+/// A column rises if more than this share of its changes go upwards.
 const MIN_RISING_SHARE: f64 = 0.95;
+/// A column rises in runs if it has at least this many inserts for each value.
 const MIN_RUN_LENGTH: usize = 8;
 
-/// How a column's values develop from one insert to the next.
+/// The way in which a column's values develop from one insert to the next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trend {
     Unordered,
@@ -29,49 +38,67 @@ pub(super) enum Trend {
 /// The uses of one column in the workload.
 #[derive(Clone, Default)]
 pub(super) struct ColumnTrace<'a> {
+    /// Whether a statement changes the column.
     pub is_updated: bool,
     /// The number of sampled transactions that use the column's table.
     table_transactions: usize,
-    /// The first value that each transaction names, with the transaction's position.
-    named: Vec<(usize, &'a str)>,
+    /// The first value that each transaction gives to the column, in log order.
+    named: Vec<Observation<'a>>,
     /// Like `named`, but only for the values of INSERTs.
-    inserted: Vec<(usize, &'a str)>,
+    inserted: Vec<Observation<'a>>,
+}
+
+/// A value that a transaction gave to a column.
+#[derive(Clone, Copy)]
+struct Observation<'a> {
+    /// The transaction's position in the sample.
+    transaction: usize,
+    /// The literal, without its quotes.
+    value: &'a str,
 }
 
 /// Returns the trace of every column, indexed by table and column.
 pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<ColumnTrace<'a>>> {
-    let tables = &input.schema.tables;
-    let mut traces: Vec<_> =
-        tables.iter().map(|it| vec![ColumnTrace::default(); it.columns.len()]).collect();
-    let mut calls = vec![Vec::new(); analysis.shapes.len()];
+    let tables = input.schema.tables.iter();
+    let mut traces: Vec<Vec<ColumnTrace<'a>>> =
+        tables.map(|table| vec![ColumnTrace::default(); table.columns.len()]).collect();
+
+    // Record the values of each transaction. Without a log, the sample has only one example of
+    // each template, which says nothing about frequencies.
     let sample = if input.workload.is_traced { &input.workload.sample[..] } else { &[] };
-    for (position, transaction) in sample.iter().enumerate() {
-        let mut touched = BTreeSet::new();
-        for call in transaction {
+    let mut calls_by_template: Vec<Vec<&Call>> = vec![Vec::new(); analysis.shapes.len()];
+    for (transaction, calls) in sample.iter().enumerate() {
+        let mut touched_tables = BTreeSet::new();
+        for call in calls {
             let Some(Ok(shape)) = analysis.shapes.get(call.template) else { continue };
-            calls[call.template].push(call);
+            calls_by_template[call.template].push(call);
             for access in &shape.accesses {
-                let columns = &mut traces[access.table];
-                if touched.insert(access.table) {
-                    columns.iter_mut().for_each(|it| it.table_transactions += 1);
-                }
-                record(columns, position, shape, access, call);
+                touched_tables.insert(access.table);
+                record(&mut traces[access.table], transaction, shape, access, call);
+            }
+        }
+        for table in touched_tables {
+            for trace in &mut traces[table] {
+                trace.table_transactions += 1;
             }
         }
     }
-    for (shape, calls) in analysis.shapes.iter().zip(&calls) {
+
+    // Mark the updated columns, which the statements show even without a log.
+    for (shape, calls) in analysis.shapes.iter().zip(&calls_by_template) {
         let Ok(shape) = shape else { continue };
         for access in &shape.accesses {
-            for column in
-                access.updated.iter().filter(|it| !keeps_value(shape, access, **it, calls))
-            {
-                traces[access.table][*column].is_updated = true;
+            for &column in &access.updated {
+                if !keeps_value(shape, access, column, calls) {
+                    traces[access.table][column].is_updated = true;
+                }
             }
         }
     }
     traces
 }
 
+/// Adds the values that one access of a call gives to the traces of its table's `columns`.
 fn record<'a>(
     columns: &mut [ColumnTrace<'a>],
     transaction: usize,
@@ -79,38 +106,49 @@ fn record<'a>(
     access: &Access,
     call: &'a Call,
 ) {
-    for (column, class) in &access.equalities {
-        let parameter = match &shape.classes[*class] {
+    for equality in &access.equalities {
+        let parameter = match &shape.classes[equality.class] {
             Binding::Parameter(position) => Some(position),
-            // Lists are often sorted, so the first element would be a biased choice.
+            // Lists are often sorted, so always taking the first element would be biased.
             Binding::List(positions) => positions.get(transaction % positions.len().max(1)),
             _ => None,
         };
-        let value = parameter.and_then(|it| call.arguments.get(*it));
-        let Some(value) = value.filter(|it| !it.eq_ignore_ascii_case("null")) else { continue };
-        let ColumnTrace { named, inserted, .. } = &mut columns[*column];
-        let inserted = (access.operation == Operation::Insert).then_some(inserted);
-        for values in inserted.into_iter().chain([named]) {
-            if values.last().is_none_or(|it| it.0 != transaction) {
-                values.push((transaction, value.trim_matches('\'')));
-            }
+        let Some(literal) = parameter.and_then(|&position| call.arguments.get(position)) else {
+            continue;
+        };
+        if literal.eq_ignore_ascii_case("null") {
+            continue;
+        }
+        let observation = Observation { transaction, value: literal.trim_matches('\'') };
+        let trace = &mut columns[equality.column];
+        push_once_per_transaction(&mut trace.named, observation);
+        if access.operation == Operation::Insert {
+            push_once_per_transaction(&mut trace.inserted, observation);
         }
     }
 }
 
-/// Whether an UPDATE assigns the column its old value in all sampled calls. ORMs write back whole
-/// rows, and `SET a = $1 WHERE a = $2` with equal arguments changes nothing.
-fn keeps_value(shape: &Shape, access: &Access, column: usize, calls: &[&Call]) -> bool {
-    let (Operation::Update, Binding::Parameter(old)) =
-        (access.operation, shape.binding(access, column))
-    else {
-        return false;
-    };
-    let is_new = |it: &usize| it != old && shape.parameters[*it] == Some((access.table, column));
-    let new = (0..shape.parameters.len()).find(is_new).filter(|_| !calls.is_empty());
-    new.is_some_and(|new| calls.iter().all(|it| it.arguments.get(new) == it.arguments.get(*old)))
+fn push_once_per_transaction<'a>(observations: &mut Vec<Observation<'a>>, new: Observation<'a>) {
+    if observations.last().is_none_or(|last| last.transaction != new.transaction) {
+        observations.push(new);
+    }
 }
 
+/// Whether an UPDATE has sampled `calls`, and assigns the column its old value in all of them. ORMs
+/// write back whole rows, and `SET a = $1 WHERE a = $2` with equal arguments changes nothing.
+fn keeps_value(shape: &Shape, access: &Access, column: usize, calls: &[&Call]) -> bool {
+    if access.operation != Operation::Update || calls.is_empty() {
+        return false;
+    }
+    let &Binding::Parameter(old) = shape.binding(access, column) else { return false };
+    // The assigned parameter is taken to be the first other one that belongs to the column.
+    let id = ColumnId { table: access.table, column };
+    let is_assigned = |&position: &usize| position != old && shape.parameters[position] == Some(id);
+    let Some(new) = (0..shape.parameters.len()).find(is_assigned) else { return false };
+    calls.iter().all(|call| call.arguments.get(new) == call.arguments.get(old))
+}
+
+/// Compares integers by value, and everything else as text, which also orders ISO dates.
 fn is_less(left: &str, right: &str) -> bool {
     match (left.parse::<i128>(), right.parse::<i128>()) {
         (Ok(left), Ok(right)) => left < right,
@@ -123,13 +161,18 @@ impl ColumnTrace<'_> {
     /// by chance, so a lead that uniform draws would also produce is reduced to the mean. Returns
     /// `None` if the sample is too small to resolve the share.
     pub(super) fn largest_share(&self) -> Option<f64> {
+        if self.named.len() < MIN_OBSERVATIONS {
+            return None;
+        }
         let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-        self.named.iter().for_each(|it| *counts.entry(it.1).or_default() += 1);
-        let largest =
-            f64::from(*counts.values().max().filter(|_| self.named.len() >= MIN_OBSERVATIONS)?);
+        for observation in &self.named {
+            *counts.entry(observation.value).or_default() += 1;
+        }
+        let largest = f64::from(*counts.values().max()?);
         let mean = self.named.len() as f64 / counts.len() as f64;
-        // Bernstein's inequality, with a union bound over the values, at a level of 1 %.
-        let exponent = libm::log(100.0 * counts.len() as f64);
+        // Under uniform draws, it is unlikely that any count exceeds the mean by more than `noise`.
+        // This is Bernstein's inequality, with a union bound over the values.
+        let exponent = libm::log(FALSE_ALARM_ODDS * counts.len() as f64);
         let noise = libm::sqrt(2.0 * mean * exponent) + exponent * 2.0 / 3.0;
         let count = if largest > mean + noise { largest } else { mean };
         (count > noise).then(|| count / self.table_transactions as f64)
@@ -137,19 +180,23 @@ impl ColumnTrace<'_> {
 
     /// The trend of the inserted values; `None` if the log has too few inserts to tell.
     pub(super) fn trend(&self) -> Option<Trend> {
-        let values = &self.inserted;
-        let distinct = values.iter().map(|it| it.1).collect::<BTreeSet<_>>().len();
-        // Inserts that end early in the log are a bulk load.
-        let is_load = values.last()?.0 < self.named.last()?.0 / 2;
-        if values.len() < MIN_OBSERVATIONS || distinct <= MIN_CHANGES || is_load {
+        let inserted = &self.inserted;
+        let distinct = inserted.iter().map(|insert| insert.value).collect::<BTreeSet<_>>().len();
+        // Inserts that end in the first half of the log are a bulk load, and not the workload.
+        let is_bulk_load = inserted.last()?.transaction < self.named.last()?.transaction / 2;
+        if inserted.len() < MIN_OBSERVATIONS || distinct <= MIN_CHANGES || is_bulk_load {
             return None;
         }
-        let changes =
-            || values.iter().zip(&values[TREND_LAG..]).filter(|(old, new)| old.1 != new.1);
-        let rises = changes().filter(|(old, new)| is_less(old.1, new.1)).count();
-        Some(if rises as f64 <= MIN_RISING_SHARE * changes().count() as f64 {
+        let (mut changes, mut rises) = (0_u32, 0_u32);
+        for (earlier, later) in inserted.iter().zip(&inserted[TREND_LAG..]) {
+            if earlier.value != later.value {
+                changes += 1;
+                rises += u32::from(is_less(earlier.value, later.value));
+            }
+        }
+        Some(if f64::from(rises) <= MIN_RISING_SHARE * f64::from(changes) {
             Trend::Unordered
-        } else if values.len() >= MIN_RUN_LENGTH * distinct {
+        } else if inserted.len() >= MIN_RUN_LENGTH * distinct {
             Trend::RisingInRuns
         } else {
             Trend::Rising

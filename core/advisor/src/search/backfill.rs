@@ -7,59 +7,96 @@
 //! Keys spread from parents to children, one relation per round, so a backfilled key can be passed
 //! on to grandchildren. A table accepts only a few keys, and only those that plausibly identify the
 //! owner of its rows. The keys that pins ask for are added afterwards.
+//!
+//! The parent module defines groups, their owners and their reach, and lookups.
 
 use super::space::{Backfill, Key, Space};
 use super::{names, pins, roles};
-use alloc::{collections::BTreeSet, vec::Vec};
+use crate::access::ColumnId;
+use alloc::{collections::BTreeSet, string::String, vec::Vec};
+use core::cmp::Reverse;
 
+/// The number of rounds, and so the longest chain of relations through which a key is copied.
 const MAX_DEPTH: usize = 8;
+/// A table that has this many backfilled keys accepts only those of wider groups.
 const MAX_BACKFILLS: usize = 4;
 
 impl Space<'_> {
-    /// Adds backfilled candidate keys to all tables. The search is breadth first, so that each key
-    /// comes through the shortest chain of relations.
+    /// Adds backfilled candidate keys to all tables.
     pub(super) fn add_backfills(&mut self) {
         self.propagate(Self::is_useful);
-        // Pins may need other keys or paths. They come second so that they do not change any price.
-        let reaches: Vec<f64> = self.groups.iter().map(|it| it.reach).collect();
-        let pins = self.pins.iter().zip(self.profile.tables);
-        let wanted: BTreeSet<_> = pins
-            .filter_map(|(pin, table)| pin.key.clone().filter(|it| table.column(&it[0]).is_none()))
-            .collect();
+
+        // Pins may need other keys, or other chains of relations. The reach of each group is
+        // restored afterwards, so that a pin restricts the choices but changes no price.
+        let reaches: Vec<f64> = self.groups.iter().map(|group| group.reach).collect();
+        let pinned = self.pinned_backfills();
         self.propagate(|space, table, offer| {
-            let names = &space.source(offer).names;
-            wanted.contains(names)
-                && space.obeys_pins(offer)
-                && !space.keys[table].iter().any(|it| {
-                    it.names == *names && it.backfill.is_none_or(|it| space.obeys_pins(it))
-                })
+            pinned.contains(&space.source(offer).names) && space.is_first_allowed(table, offer)
         });
-        self.groups.iter_mut().zip(reaches).for_each(|(group, reach)| group.reach = reach);
+        for (group, reach) in self.groups.iter_mut().zip(reaches) {
+            group.reach = reach;
+        }
     }
 
+    /// The column names of the pinned keys that their tables do not have.
+    fn pinned_backfills(&self) -> BTreeSet<Vec<String>> {
+        let mut pinned = BTreeSet::new();
+        for (pin, table) in self.pins.iter().zip(self.profile.tables) {
+            if let Some(key) = &pin.key
+                && table.column(&key[0]).is_none()
+            {
+                pinned.insert(key.clone());
+            }
+        }
+        pinned
+    }
+
+    /// Passes keys from parents to children wherever `accepts` allows the table to take the offer.
     fn propagate(&mut self, accepts: impl Fn(&Self, usize, Backfill) -> bool) {
         for _ in 0..MAX_DEPTH {
-            let offers =
-                (0..self.keys.len()).map(|table| self.offers(table, |it| accepts(self, table, it)));
-            for (table, offers) in offers.collect::<Vec<_>>().into_iter().enumerate() {
+            // All offers of a round are collected before any is taken. The search is thus breadth
+            // first, and each key comes through the shortest chain of relations.
+            let offers_by_table: Vec<Vec<Backfill>> = (0..self.keys.len())
+                .map(|table| self.offers(table, |offer| accepts(self, table, offer)))
+                .collect();
+            for (table, offers) in offers_by_table.into_iter().enumerate() {
                 for offer in offers {
+                    // Taking a better offer may have made this one redundant.
                     if accepts(self, table, offer) {
                         let source = self.source(offer).clone();
-                        self.add_key(
-                            table,
-                            Key { columns: Vec::new(), backfill: Some(offer), ..source },
-                        );
+                        let key = Key { columns: Vec::new(), backfill: Some(offer), ..source };
+                        self.add_key(table, key);
                     }
                 }
             }
         }
     }
 
-    /// Whether the pins let every table along the chain have the key.
-    pub(super) fn obeys_pins(&self, backfill: Backfill) -> bool {
-        let key = self.source(backfill);
-        pins::admits(&self.pins[backfill.parent], key.placement(), &key.names)
-            && key.backfill.is_none_or(|it| self.obeys_pins(it))
+    /// The accepted offers of the single-column keys that the table's parents have and the table
+    /// lacks. Keys of larger groups come first, and then those that come through a NOT NULL
+    /// reference and through a more certain relation.
+    fn offers(&self, table: usize, accepts: impl Fn(Backfill) -> bool) -> Vec<Backfill> {
+        let (definition, links) = (&self.profile.tables[table], &self.profile.links[table]);
+        let mut offers: Vec<Backfill> = Vec::new();
+        for (link, parent) in links.iter().map(|link| link.parent).enumerate() {
+            for (parent_key, key) in self.keys[parent].iter().enumerate() {
+                let offer = Backfill { link, parent, parent_key };
+                if let [name] = &key.names[..]
+                    && definition.column(name).is_none()
+                    && accepts(offer)
+                {
+                    offers.push(offer);
+                }
+            }
+        }
+        offers.sort_by_key(|&offer| {
+            let link = &links[offer.link];
+            let group_size = self.groups[self.source(offer).group].tables.len();
+            let is_nullable =
+                link.columns.iter().any(|pair| !definition.columns[pair.child].not_null);
+            (Reverse(group_size), is_nullable, link.relation.evidence)
+        });
+        offers
     }
 
     /// The parent's key that a backfill copies.
@@ -67,66 +104,82 @@ impl Space<'_> {
         &self.keys[backfill.parent][backfill.parent_key]
     }
 
-    /// The parents' keys that the table lacks, best first.
-    fn offers(&self, table: usize, accepts: impl Fn(Backfill) -> bool) -> Vec<Backfill> {
-        let links = &self.profile.links[table];
-        let mut offers = Vec::new();
-        for (link, parent) in links.iter().map(|it| it.parent).enumerate() {
-            for (parent_key, key) in self.keys[parent].iter().enumerate() {
-                let offer = Backfill { link, parent, parent_key };
-                if matches!(&key.names[..], [it] if self.profile.tables[table].column(it).is_none())
-                    && accepts(offer)
-                {
-                    offers.push(offer);
-                }
-            }
-        }
-        offers.sort_by_key(|&it| {
-            let link = &links[it.link];
-            let is_nullable =
-                link.columns.iter().any(|it| !self.profile.column((table, it.0)).not_null);
-            let size = self.groups[self.source(it).group].tables.len();
-            (core::cmp::Reverse(size), is_nullable, link.relation.evidence)
-        });
-        offers
+    /// Whether the pins let every ancestor along the key's chain be sharded by it. This is true for
+    /// a key that needs no backfill.
+    pub(super) fn ancestors_obey_pins(&self, key: &Key) -> bool {
+        key.backfill.is_none_or(|backfill| self.pins_allow(backfill))
     }
 
-    /// Whether an offered key is worth pricing. It must add a new group to the table, identify an
-    /// entity or tenant, and come through a required relation. A table that is a part of a parent
-    /// takes keys only from such a parent.
+    fn pins_allow(&self, backfill: Backfill) -> bool {
+        let source = self.source(backfill);
+        pins::admits(&self.pins[backfill.parent], source.placement(), &source.names)
+            && self.ancestors_obey_pins(source)
+    }
+
+    /// Whether the pins allow the offer, but no key of the same name that the table already has.
+    fn is_first_allowed(&self, table: usize, offer: Backfill) -> bool {
+        let offered = &self.source(offer).names;
+        let mut namesakes = self.keys[table].iter().filter(|key| key.names == *offered);
+        self.pins_allow(offer) && !namesakes.any(|key| self.ancestors_obey_pins(key))
+    }
+
+    /// Whether an offered key is worth pricing.
     fn is_useful(&self, table: usize, offer: Backfill) -> bool {
         let key = self.source(offer);
-        let group = &self.groups[key.group];
-        let link = &self.profile.links[table][offer.link];
-        self.key_in(table, key.group).is_none()
-            && !group.is_lookup
-            && !key.is_optional
-            && group.owner != Some(offer.parent)
-            && (group.owner.is_some() || self.resembles_tenant(key))
-            && (link.is_composition
-                || !self.profile.links[table].iter().any(|it| it.is_composition))
-            && roles::is_required(&self.profile, &self.domains, table, link)
+        let is_new_group = self.key_in(table, key.group).is_none();
+        is_new_group
+            && self.identifies_owner(offer)
+            && self.is_owning_link(table, offer.link)
             && self.has_room(table, key)
     }
 
-    /// Whether a key that refers to no table still looks like a tenant ID: it is widespread, or it
-    /// is an identifier that is often filtered on, or both indexed and shared.
+    /// Whether the offered key identifies an entity or a tenant to which every parent row belongs.
+    /// The parent's own ID does not count, because the child's reference already holds it.
+    fn identifies_owner(&self, offer: Backfill) -> bool {
+        let key = self.source(offer);
+        let group = &self.groups[key.group];
+        if group.is_lookup || key.is_optional {
+            return false;
+        }
+        match group.owner {
+            Some(owner) => owner != offer.parent,
+            None => self.resembles_tenant(key),
+        }
+    }
+
+    /// Whether every row of the table belongs to the parent of this link. A table that is a part of
+    /// a parent, as `invoice_line` is of `invoice`, belongs only to such parents.
+    fn is_owning_link(&self, table: usize, link: usize) -> bool {
+        let links = &self.profile.links[table];
+        let is_part = links.iter().any(|other| other.is_composition);
+        (links[link].is_composition || !is_part)
+            && roles::is_required(&self.profile, &self.domains, table, &links[link])
+    }
+
+    /// Whether a key that refers to no table still looks like a tenant ID. That is so if it occurs
+    /// in half of the tables, or if it is an identifier that most calls on its table filter by, or
+    /// one that is both indexed and shared.
     fn resembles_tenant(&self, key: &Key) -> bool {
-        let (profile, (table, column)) = (&self.profile, key.origin);
-        let (usage, members) = (&profile.usage[table], self.domains.of(key.origin).members.len());
-        let is_filtered = usage.columns[column].filters > usage.calls / 2.0;
+        let profile = &self.profile;
+        let ColumnId { table, column } = key.origin;
+        let members = self.domains.of(key.origin).members.len();
+        let is_shared = members > 1;
+        if is_shared && members * 2 >= profile.tables.len() {
+            return true;
+        }
+        let usage = &profile.usage[table];
+        let is_mostly_filtered = usage.columns[column].filters > usage.calls / 2.0;
         let is_indexed =
-            profile.tables[table].indexes.iter().any(|it| it.columns.starts_with(&key.names));
-        let is_widespread = members > 1 && members * 2 >= profile.tables.len();
-        is_widespread
-            || names::is_identifier(&key.names[0]) && (is_filtered || is_indexed && members > 1)
+            profile.tables[table].indexes.iter().any(|index| index.columns.starts_with(&key.names));
+        names::is_identifier(&key.names[0]) && (is_mostly_filtered || (is_indexed && is_shared))
     }
 
     /// Whether the table has no key of this name, and few backfills of at least the same reach.
     fn has_room(&self, table: usize, source: &Key) -> bool {
         let keys = &self.keys[table];
         let reach = |key: &Key| self.groups[key.group].reach;
-        let wider = keys.iter().filter(|it| it.backfill.is_some() && reach(it) >= reach(source));
-        wider.count() < MAX_BACKFILLS && keys.iter().all(|it| it.names != source.names)
+        let rivals =
+            keys.iter().filter(|key| key.backfill.is_some() && reach(key) >= reach(source));
+        rivals.count() < MAX_BACKFILLS && keys.iter().all(|key| key.names != source.names)
     }
 }

@@ -4,6 +4,9 @@
 //! is also offered with the global indexes that would pay for themselves. For example, if `users`
 //! is sharded by `id` and often read by its unique `email`, an index on `email` replaces a scatter
 //! with a lookup, at the price of an extra write on each insert.
+//!
+//! Choices that violate a pin are listed too, but marked. The search avoids them, whereas the
+//! baseline ignores pins and may need them. The crate's documentation defines these terms.
 
 use super::profile::{is_unique, positions};
 use super::space::Space;
@@ -11,7 +14,7 @@ use super::statements::{Statement, gives_column, writes_index};
 use super::table_cost::{Pricer, TableCost};
 use super::weights::{INDEX_LOOKUP, INDEX_UPKEEP, INDEX_WRITE};
 use super::{names, pins};
-use crate::model::{Kind, Placement, Table};
+use crate::model::{Kind, Pin, Placement, Table};
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};
 
@@ -31,106 +34,153 @@ pub(super) struct Choice {
     pub obeys_pins: bool,
 }
 
-/// Lists the choices of a table, including those that violate its pin. `statements` are those that
-/// use the table.
+/// A possible global index.
+struct IndexCandidate {
+    column: usize,
+    /// The cost that the index would save, less the cost of maintaining it.
+    net_saving: f64,
+}
+
+/// Lists the choices of a table. `statements` are those that use the table.
 pub(super) fn list(
     pricer: &Pricer<'_>,
     table: usize,
     statements: &[&Statement<'_>],
 ) -> Vec<Choice> {
     let space = pricer.space;
-    let (pin, keys) = (&space.pins[table], &space.keys[table]);
-    let pinned =
-        pin.global_indexes.as_ref().and_then(|it| positions(&space.profile.tables[table], it));
-    let new = |placement, key: Option<usize>, indexes: Vec<usize>| Choice {
-        cost: pricer.price(table, placement, key.map(|it| &keys[it]), indexes.len()),
-        obeys_pins: pins::admits(pin, placement, key.map_or(&[], |it| &keys[it].names))
-            && key.and_then(|it| keys[it].backfill).is_none_or(|it| space.obeys_pins(it))
-            && pinned.as_ref().is_none_or(|it| *it == indexes),
+    let (definition, pin) = (&space.profile.tables[table], &space.pins[table]);
+    let pinned_indexes = pin.global_indexes.as_ref().and_then(|names| positions(definition, names));
+
+    let without_key = |placement: Placement, cost: TableCost| Choice {
         placement,
-        key,
-        indexes,
+        key: None,
+        indexes: Vec::new(),
+        cost,
+        obeys_pins: pins::admits(pin, placement, &[]),
     };
-    let mut choices =
-        vec![new(Placement::Unsharded, None, vec![]), new(Placement::Reference, None, vec![])];
-    for (at, key) in keys.iter().enumerate() {
-        choices.push(new(key.placement(), Some(at), vec![]));
-        let indexes =
-            pinned.clone().unwrap_or_else(|| useful_indexes(space, table, at, statements));
-        let fewest = if pinned.is_some() { indexes.len().max(1) } else { 1 };
-        let prefixes = (fewest..=indexes.len()).map(|count| indexes[..count].to_vec());
-        choices.extend(prefixes.map(|it| new(key.placement(), Some(at), it)));
+    let mut choices = vec![
+        without_key(Placement::Unsharded, pricer.unsharded(table)),
+        without_key(Placement::Reference, pricer.reference(table)),
+    ];
+
+    for (position, key) in space.keys[table].iter().enumerate() {
+        // A key is offered without indexes, and then with the pinned ones or with the best few.
+        let mut index_sets: Vec<Vec<usize>> = vec![Vec::new()];
+        match &pinned_indexes {
+            Some(pinned) if pinned.is_empty() => {}
+            Some(pinned) => index_sets.push(pinned.clone()),
+            None => {
+                let useful = useful_indexes(space, table, position, statements);
+                index_sets.extend((1..=useful.len()).map(|count| useful[..count].to_vec()));
+            }
+        }
+        let is_key_allowed =
+            pins::admits(pin, key.placement(), &key.names) && space.ancestors_obey_pins(key);
+        for indexes in index_sets {
+            let are_indexes_allowed =
+                pinned_indexes.as_ref().is_none_or(|pinned| *pinned == indexes);
+            choices.push(Choice {
+                placement: key.placement(),
+                key: Some(position),
+                cost: pricer.sharded(table, key, indexes.len()),
+                indexes,
+                obeys_pins: is_key_allowed && are_indexes_allowed,
+            });
+        }
     }
     choices
 }
 
-/// The columns whose global index would save more than it costs, best first.
+/// The columns whose global index would save more than it costs if the table were sharded by the
+/// candidate key at position `key`. The best comes first.
 fn useful_indexes(
     space: &Space<'_>,
-    at: usize,
+    table: usize,
     key: usize,
     statements: &[&Statement<'_>],
 ) -> Vec<usize> {
     let profile = &space.profile;
-    let saving = |column: usize| {
+    let net_saving = |column: usize| {
         let mut saving = -INDEX_UPKEEP;
         for Statement { shape, routings, share, .. } in statements {
-            for (access, routings) in
-                shape.accesses.iter().zip(routings).filter(|it| it.0.table == at)
-            {
-                if routings[key].fanout.is_none() && gives_column(shape, access, column) {
+            for (access, routing_by_key) in shape.accesses.iter().zip(routings) {
+                if access.table != table {
+                    continue;
+                }
+                if !routing_by_key[key].gives_key() && gives_column(shape, access, column) {
                     saving += share * (profile.scatter_cost() - INDEX_LOOKUP);
                 }
-                saving -= share * INDEX_WRITE * f64::from(writes_index(access, column));
+                if writes_index(access, column) {
+                    saving -= share * INDEX_WRITE;
+                }
             }
         }
         saving
     };
-    let (table, usage) = (&profile.tables[at], &profile.usage[at].columns);
-    let columns = (0..usage.len()).filter(|&it| usage[it].filters > 0.0 && is_selective(table, it));
-    let mut savings: Vec<_> = columns.map(|it| (it, saving(it))).filter(|it| it.1 > 0.0).collect();
-    savings.sort_by(|a, b| b.1.total_cmp(&a.1));
-    savings.into_iter().map(|it| it.0).take(MAX_GLOBAL_INDEXES).collect()
+    let mut candidates: Vec<IndexCandidate> = Vec::new();
+    for (column, usage) in profile.usage[table].columns.iter().enumerate() {
+        if usage.filters > 0.0 && is_selective(&profile.tables[table], column) {
+            candidates.push(IndexCandidate { column, net_saving: net_saving(column) });
+        }
+    }
+    candidates.retain(|index| index.net_saving > 0.0);
+    candidates.sort_by(|left, right| right.net_saving.total_cmp(&left.net_saving));
+    candidates.iter().take(MAX_GLOBAL_INDEXES).map(|index| index.column).collect()
 }
 
 /// Whether one value of the column finds so few rows that a global index can avoid a scatter.
-fn is_selective(table: &Table, at: usize) -> bool {
-    let column = &table.columns[at];
-    match column.stats.as_ref().zip(table.rows) {
-        _ if is_unique(table, at) => true,
-        Some((stats, rows)) => stats.distinct * MAX_ROWS_PER_INDEX_VALUE >= rows as f64,
-        // Indexed text that is neither a reference nor a category is taken for a name.
-        None => {
-            column.kind == Kind::Text
-                && table.indexes.iter().any(|it| it.columns.last() == Some(&column.name))
-                && !names::is_lookup(&column.name)
-                && !names::is_identifier(&column.name)
-        }
+fn is_selective(table: &Table, position: usize) -> bool {
+    if is_unique(table, position) {
+        return true;
     }
+    let column = &table.columns[position];
+    if let (Some(stats), Some(rows)) = (&column.stats, table.rows) {
+        return stats.distinct * MAX_ROWS_PER_INDEX_VALUE >= rows as f64;
+    }
+    // Without statistics, indexed text that is neither a reference nor a category is taken for a
+    // name, which is nearly unique.
+    column.kind == Kind::Text
+        && table.indexes.iter().any(|index| index.columns.last() == Some(&column.name))
+        && !names::is_lookup(&column.name)
+        && !names::is_identifier(&column.name)
 }
 
-/// Fails if a pin cannot be met. A pinned backfill also fixes the keys of the tables that it copies
-/// from.
+/// Fails if a pin cannot be met. `choices` has the choices of each table, and those that conflict
+/// with a pinned backfill are marked here.
 pub(super) fn enforce_pins(space: &Space<'_>, choices: &mut [Vec<Choice>]) -> Result<(), String> {
     for (table, pin) in space.pins.iter().enumerate() {
-        let allowed = choices[table].iter().filter(|it| it.obeys_pins);
-        let Some(best) = allowed.clone().min_by(|a, b| a.cost.total().total_cmp(&b.cost.total()))
-        else {
+        let allowed = || choices[table].iter().filter(|choice| choice.obeys_pins);
+        let cheapest =
+            allowed().min_by(|left, right| left.cost.total().total_cmp(&right.cost.total()));
+        let Some(cheapest) = cheapest else {
             return Err(pins::unsatisfiable(pin, &space.profile.tables[table]));
         };
-        let needs_backfill = allowed.clone().all(|it| it.placement == Placement::Backfill);
-        let mut next = best.key.filter(|_| needs_backfill).map(|key| (table, key));
-        while let Some((table, key)) = next {
-            choices[table].iter_mut().for_each(|it| it.obeys_pins &= it.key == Some(key));
-            if !choices[table].iter().any(|it| it.obeys_pins) {
-                let name = &space.profile.tables[table].name;
-                return Err(pins::error(
-                    pin,
-                    &format!("another pin needs a different key for `{name}`"),
-                ));
-            }
-            next = space.keys[table][key].backfill.map(|it| (it.parent, it.parent_key));
+        let needs_backfill = allowed().all(|choice| choice.placement == Placement::Backfill);
+        if needs_backfill && let Some(key) = cheapest.key {
+            require_key(space, choices, pin, table, key)?;
         }
     }
     Ok(())
+}
+
+/// Allows a table only the candidate key at position `key`, for the sake of `pin`. A backfill needs
+/// a parent that is sharded by the copied key, so the restriction continues up the chain.
+fn require_key(
+    space: &Space<'_>,
+    choices: &mut [Vec<Choice>],
+    pin: &Pin,
+    table: usize,
+    key: usize,
+) -> Result<(), String> {
+    for choice in &mut choices[table] {
+        choice.obeys_pins &= choice.key == Some(key);
+    }
+    if !choices[table].iter().any(|choice| choice.obeys_pins) {
+        let name = &space.profile.tables[table].name;
+        return Err(pins::error(pin, &format!("another pin needs a different key for `{name}`")));
+    }
+    match space.keys[table][key].backfill {
+        Some(backfill) => require_key(space, choices, pin, backfill.parent, backfill.parent_key),
+        None => Ok(()),
+    }
 }

@@ -6,8 +6,11 @@
 //!
 //! This form makes local search cheap. If `orders` gets another key, only the terms that use
 //! `orders` can change, so `local_cost` compares its choices without pricing the whole design.
+//!
+//! The parent module defines choices, states, groups, links, actors and assumed calls.
 
 use super::choices::{self, Choice};
+use super::ranking::CostPart;
 use super::roles;
 use super::space::{Key, Space};
 use super::statements::{self, Statement};
@@ -18,19 +21,26 @@ use crate::model::Placement;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
 
-/// A design: for each table, an index into its choices.
+// The share of the assumed calls that join a child with its parent depends on the kind of link.
+const JOIN_RATE_OF_PART: f64 = 1.0;
+const JOIN_RATE_OF_REQUIRED_LINK: f64 = 0.5;
+const JOIN_RATE_OF_OPTIONAL_LINK: f64 = 0.1;
+
+/// A design, given as the position of each table's choice in `CostModel::choices`.
 pub(super) type State = Vec<usize>;
 
 /// The choices of each table and the terms that price any combination of them.
 pub(super) struct CostModel<'a> {
     pub space: &'a Space<'a>,
     pub statements: Vec<Statement<'a>>,
+    /// The sampled transactions, grouped by the keys that they touch.
     pub patterns: Vec<Pattern>,
     /// By group, the part of a scatter's extra cost that is waived if the key could be added.
     pub repair_discounts: Vec<f64>,
     /// By table, the ways to place it.
     pub choices: Vec<Vec<Choice>>,
     terms: Vec<Term>,
+    /// By table, the positions of the terms that depend on its choice.
     terms_by_table: Vec<Vec<usize>>,
 }
 
@@ -42,37 +52,37 @@ struct Term {
     tables: Vec<usize>,
 }
 
+/// The source of a term's rate.
 #[derive(Clone, Copy)]
 enum TermKind {
+    /// The cost of one call of the statement at this position.
     Statement(usize),
+    /// The probability that a transaction of the pattern at this position spans shards.
     Transaction(usize),
-    /// An assumed join along a relation.
-    Join {
-        child: usize,
-        link: usize,
-    },
+    /// One if an assumed join along a link of `child` crosses shards, and otherwise zero.
+    Join { child: usize, link: usize },
 }
 
 impl<'a> CostModel<'a> {
+    /// Fails if a pin cannot be met.
     pub(super) fn new(space: &'a Space<'a>) -> Result<Self, String> {
+        let table_count = space.profile.tables.len();
         let statements = statements::compile(space);
         let mut model = Self {
             space,
-            repair_discounts: statements::repair_discounts(space, &statements),
             statements: Vec::new(),
             patterns: Vec::new(),
+            repair_discounts: statements::repair_discounts(space, &statements),
             choices: Vec::new(),
             terms: Vec::new(),
-            terms_by_table: vec![Vec::new(); space.keys.len()],
+            terms_by_table: vec![Vec::new(); table_count],
         };
-        for (at, statement) in statements.iter().enumerate() {
-            let tables = statement.shape.accesses.iter().map(|it| it.table).collect();
-            model.add_term(TermKind::Statement(at), statement.share, tables);
-        }
-        model.statements = statements;
+        // The order matters: the useful global indexes of a choice follow from the statements, and
+        // the patterns of transactions follow from the choices.
+        model.add_statements(statements);
         let pricer = Pricer::new(space);
         let list = |table| choices::list(&pricer, table, &model.statements_on(table));
-        model.choices = (0..space.keys.len()).map(list).collect();
+        model.choices = (0..table_count).map(list).collect();
         choices::enforce_pins(space, &mut model.choices)?;
         model.add_transactions();
         model.add_assumed_joins();
@@ -82,69 +92,89 @@ impl<'a> CostModel<'a> {
     fn add_term(&mut self, kind: TermKind, weight: f64, mut tables: Vec<usize>) {
         tables.sort_unstable();
         tables.dedup();
-        tables.iter().for_each(|&it| self.terms_by_table[it].push(self.terms.len()));
+        for &table in &tables {
+            self.terms_by_table[table].push(self.terms.len());
+        }
         self.terms.push(Term { kind, weight, tables });
+    }
+
+    fn add_statements(&mut self, statements: Vec<Statement<'a>>) {
+        for (position, statement) in statements.iter().enumerate() {
+            let tables = statement.shape.accesses.iter().map(|access| access.table).collect();
+            self.add_term(TermKind::Statement(position), statement.share, tables);
+        }
+        self.statements = statements;
     }
 
     fn add_transactions(&mut self) {
         let patterns = transactions::compile(self.space, &self.choices);
-        for (at, pattern) in patterns.iter().enumerate().filter(|it| it.1.penalty > 0.0) {
-            let tables = pattern.tables.iter().map(|it| it.0).collect();
-            self.add_term(TermKind::Transaction(at), pattern.penalty, tables);
+        for (position, pattern) in patterns.iter().enumerate() {
+            if pattern.penalty > 0.0 {
+                let tables = pattern.tables.iter().map(|footprints| footprints.table).collect();
+                self.add_term(TermKind::Transaction(position), pattern.penalty, tables);
+            }
         }
         self.patterns = patterns;
     }
 
-    /// Assumes some joins along every relation, so that related tables stay together even if the
-    /// workload shows no such join. Parts and required references are assumed to be joined more
-    /// often.
+    /// Assumes some joins along every link, so that related tables stay together even if the
+    /// workload shows no such join. A table's joins are divided among its links.
     fn add_assumed_joins(&mut self) {
         let Space { profile, domains, .. } = self.space;
         for (child, links) in profile.links.iter().enumerate() {
-            for (at, link) in links.iter().enumerate() {
-                let calls = profile.assumed_weight(child).min(profile.assumed_weight(link.parent));
-                let rate = match roles::is_required(profile, domains, child, link) {
-                    true if link.is_composition => 1.0,
-                    true => 0.5,
-                    false => 0.1,
+            for (position, link) in links.iter().enumerate() {
+                let rate = if !roles::is_required(profile, domains, child, link) {
+                    JOIN_RATE_OF_OPTIONAL_LINK
+                } else if link.is_composition {
+                    JOIN_RATE_OF_PART
+                } else {
+                    JOIN_RATE_OF_REQUIRED_LINK
                 };
+                let calls = profile.assumed_weight(child).min(profile.assumed_weight(link.parent));
                 let weight = rate * calls * profile.scatter_cost() / links.len() as f64;
-                self.add_term(TermKind::Join { child, link: at }, weight, vec![child, link.parent]);
+                let kind = TermKind::Join { child, link: position };
+                self.add_term(kind, weight, vec![child, link.parent]);
             }
         }
     }
 
+    /// The choice that a design makes for a table.
     pub(super) fn choice(&self, state: &[usize], table: usize) -> &Choice {
         &self.choices[table][state[table]]
     }
 
+    /// The shard key that a design gives a table; `None` if the table is not sharded.
     pub(super) fn key(&self, state: &[usize], table: usize) -> Option<&'a Key> {
-        self.choice(state, table).key.map(|it| &self.space.keys[table][it])
+        self.choice(state, table).key.map(|key| &self.space.keys[table][key])
     }
 
     fn terms_on(&self, table: usize) -> impl Iterator<Item = &Term> {
-        self.terms_by_table[table].iter().map(|&it| &self.terms[it])
+        self.terms_by_table[table].iter().map(|&term| &self.terms[term])
     }
 
+    /// The statements that use a table.
     pub(super) fn statements_on(&self, table: usize) -> Vec<&Statement<'a>> {
         let statements = self.terms_on(table).filter_map(|term| match term.kind {
-            TermKind::Statement(at) => Some(&self.statements[at]),
+            TermKind::Statement(position) => Some(&self.statements[position]),
             _ => None,
         });
         statements.collect()
     }
 
-    /// The tables whose best choice may depend on this table's, with repetitions.
+    /// The tables whose best choice may depend on this table's, with repetitions. They include the
+    /// table itself if it has any term.
     pub(super) fn neighbors(&self, table: usize) -> impl Iterator<Item = usize> {
-        self.terms_on(table).flat_map(|it| it.tables.iter().copied())
+        self.terms_on(table).flat_map(|term| term.tables.iter().copied())
     }
 
     fn term_cost(&self, term: &Term, state: &[usize]) -> f64 {
         let rate = match term.kind {
-            TermKind::Statement(at) => self.call_cost(&self.statements[at], state),
-            TermKind::Transaction(at) => {
-                self.patterns[at].cross_shard_probability(state, self.space.profile.shards())
+            TermKind::Statement(position) => self.call_cost(&self.statements[position], state),
+            TermKind::Transaction(position) => {
+                self.patterns[position].cross_shard_probability(state, self.space.profile.shards())
             }
+            // The join's term involves both tables, so it also keeps a parent from giving up a key
+            // that its child copies.
             TermKind::Join { child, link } if self.broken_link(state, child) == Some(link) => {
                 return INFEASIBLE;
             }
@@ -153,31 +183,38 @@ impl<'a> CostModel<'a> {
         term.weight * rate
     }
 
-    /// The link of a backfill whose parent is not sharded by the copied key.
+    /// The link through which a table backfills its key, if the parent is not sharded by that key.
     pub(super) fn broken_link(&self, state: &[usize], table: usize) -> Option<usize> {
         let backfill = self.key(state, table)?.backfill?;
-        (self.choice(state, backfill.parent).key != Some(backfill.parent_key))
-            .then_some(backfill.link)
+        let parent_key = self.choice(state, backfill.parent).key;
+        (parent_key != Some(backfill.parent_key)).then_some(backfill.link)
     }
 
-    /// Whether a row of `child` is on a shard that also has its parent through link `at`.
-    fn is_local_join(&self, state: &[usize], child: usize, at: usize) -> bool {
-        let link = &self.space.profile.links[child][at];
-        let (Some(own), Some(other)) = (self.key(state, child), self.key(state, link.parent))
+    /// Whether each row of `child` is on a shard that also has its parent row through one link.
+    fn is_local_join(&self, state: &[usize], child: usize, link_position: usize) -> bool {
+        let link = &self.space.profile.links[child][link_position];
+        let (Some(child_key), Some(parent_key)) =
+            (self.key(state, child), self.key(state, link.parent))
         else {
-            let placement = self.choice(state, link.parent).placement;
-            return placement == Placement::Reference
-                || placement == self.choice(state, child).placement;
+            // One of the tables is not sharded. The parent must be everywhere, or both tables on
+            // the first shard.
+            let parent_placement = self.choice(state, link.parent).placement;
+            return parent_placement == Placement::Reference
+                || parent_placement == self.choice(state, child).placement;
         };
-        let referring = link.columns.iter().find(|it| other.columns.first() == Some(&it.1));
-        own.group == other.group
-            && match referring {
-                Some((column, _)) => own.columns.first() == Some(column),
-                None if self.space.groups[own.group].is_actor => {
-                    own.backfill.is_some_and(|it| it.link == at)
-                }
-                None => true,
-            }
+        if child_key.group != parent_key.group {
+            return false;
+        }
+        // If the link refers to the parent's key, the child must be sharded by this reference and
+        // not by another one. A transfer can be with its payer or its payee, but not with both.
+        let parent_column = parent_key.columns.first();
+        if let Some(pair) = link.columns.iter().find(|pair| parent_column == Some(&pair.parent)) {
+            return child_key.columns.first() == Some(&pair.child);
+        }
+        // Otherwise both tables refer to a third one. Related rows are assumed to have the same
+        // tenant, but the same actor only if the child copies it through this link.
+        !self.space.groups[child_key.group].is_actor
+            || child_key.backfill.is_some_and(|backfill| backfill.link == link_position)
     }
 
     /// The part of the objective that depends on one table. Stops adding once it reaches `limit`.
@@ -193,33 +230,35 @@ impl<'a> CostModel<'a> {
     }
 
     /// The cost of a design in the named parts that the report shows.
-    pub(super) fn breakdown(&self, state: &[usize]) -> [(&'static str, f64); 7] {
-        let (mut statements, mut transactions, mut joins) = (0.0, 0.0, 0.0);
+    pub(super) fn breakdown(&self, state: &[usize]) -> [CostPart; 7] {
+        let (mut statements, mut transactions, mut joins) = (0.0_f64, 0.0_f64, 0.0_f64);
         for term in &self.terms {
-            let sum = match term.kind {
-                TermKind::Statement(_) => &mut statements,
-                TermKind::Transaction(_) => &mut transactions,
-                TermKind::Join { .. } => &mut joins,
-            };
-            *sum += self.term_cost(term, state);
+            let cost = self.term_cost(term, state);
+            match term.kind {
+                TermKind::Statement(_) => statements += cost,
+                TermKind::Transaction(_) => transactions += cost,
+                TermKind::Join { .. } => joins += cost,
+            }
         }
-        let tables = |part: fn(&TableCost) -> f64| -> f64 {
-            (0..state.len()).map(|it| part(&self.choice(state, it).cost)).fold(0.0, |a, b| a + b)
-        };
+        let mut tables = TableCost::default();
+        for table in 0..state.len() {
+            tables += self.choice(state, table).cost;
+        }
         // Without statements, the assumed calls carry the base cost of 1.
-        let base = f64::from(self.space.profile.calls == 0.0);
+        let base: f64 = if self.space.profile.calls == 0.0 { 1.0 } else { 0.0 };
         [
-            ("cross-shard queries", statements),
-            ("cross-shard transactions", transactions),
-            ("assumed lookups and joins", base + joins + tables(|it| it.assumed)),
-            ("skew", tables(|it| it.skew)),
-            ("replicated storage", tables(|it| it.storage)),
-            ("migration effort", tables(|it| it.migration)),
-            ("key risks", tables(|it| it.risk)),
+            CostPart { name: "cross-shard queries", cost: statements },
+            CostPart { name: "cross-shard transactions", cost: transactions },
+            CostPart { name: "assumed lookups and joins", cost: base + joins + tables.assumed },
+            CostPart { name: "skew", cost: tables.skew },
+            CostPart { name: "replicated storage", cost: tables.storage },
+            CostPart { name: "migration effort", cost: tables.migration },
+            CostPart { name: "key risks", cost: tables.risk },
         ]
     }
 
+    /// The value of the objective for a design.
     pub(super) fn total(&self, state: &[usize]) -> f64 {
-        self.breakdown(state).iter().map(|it| it.1).sum()
+        self.breakdown(state).iter().map(|part| part.cost).sum()
     }
 }

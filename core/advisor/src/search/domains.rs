@@ -9,19 +9,16 @@
 //! transactions. A merge is refused if it would unite the identifiers of two entities. Thus a
 //! polymorphic `owner_id` that is joined to both `users.id` and `teams.id` does not unite those
 //! two.
+//!
+//! The evidence from transactions is gathered in `cooccurrence`.
 
+use super::cooccurrence::{ColumnPair, agreeing_columns};
 use super::names;
-use super::profile::{ColumnId, Profile};
-use crate::access::{Binding, Operation};
-use crate::model::Kind;
+use super::profile::Profile;
+use crate::access::{Binding, ColumnId, Operation, Shape};
+use crate::model::{Evidence, Kind};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::{vec, vec::Vec};
-
-/// Fewer shared values may be a coincidence.
-const MIN_SHARED_VALUES: usize = 3;
-const MIN_AGREEMENT: f64 = 0.7;
-/// Bounds the pairs that one value of one transaction yields.
-const MAX_COLUMNS_PER_VALUE: usize = 12;
+use alloc::{string::String, vec, vec::Vec};
 
 /// A partition of all columns of the schema.
 pub(super) struct Domains {
@@ -34,7 +31,8 @@ pub(super) struct Domains {
 #[derive(Default)]
 pub(super) struct Domain {
     pub members: Vec<ColumnId>,
-    /// The unique column that the other members refer to.
+    /// The unique column that the other members refer to. A domain such as `tenant_id` has no owner
+    /// if the schema has no table of tenants.
     pub owner: Option<ColumnId>,
 }
 
@@ -42,147 +40,145 @@ impl Domains {
     /// Applies the evidence from strongest to weakest.
     pub(super) fn new(profile: &Profile<'_>) -> Self {
         let mut domains = Self::singletons(profile);
-        for is_declared in [true, false] {
-            for (table, links) in profile.links.iter().enumerate() {
-                for link in links.iter().filter(|it| it.is_declared() == is_declared) {
-                    for &(own, referenced) in &link.columns {
-                        domains.merge(profile, (link.parent, referenced), (table, own));
-                    }
-                }
-            }
+        domains.merge_relations(profile, |evidence| evidence == Evidence::Declared);
+        domains.merge_relations(profile, |evidence| evidence != Evidence::Declared);
+        domains.merge_namesakes(profile);
+        for template in profile.templates() {
+            domains.merge_joins(profile, template.shape);
         }
-        domains.merge_names(profile);
-        domains.merge_joins(profile);
-        if profile.input.workload.is_traced {
-            domains.merge_cooccurring(profile);
+        if profile.is_traced() {
+            let pairs = agreeing_columns(profile, &domains);
+            for ColumnPair { left, right } in pairs {
+                domains.merge(profile, left, right);
+            }
         }
         domains
     }
 
+    /// Puts each column into a domain of its own. The column owns that domain if it identifies the
+    /// rows of its table and does not itself refer to a parent.
     fn singletons(profile: &Profile<'_>) -> Self {
+        let mut referenced = BTreeSet::new();
+        for link in profile.links.iter().flatten() {
+            if let [pair] = link.columns[..] {
+                referenced.insert(ColumnId { table: link.parent, column: pair.parent });
+            }
+        }
         let mut domains = Self { by_column: Vec::new(), all: Vec::new() };
-        let links = profile.links.iter().flatten().filter(|it| it.columns.len() == 1);
-        let referenced: BTreeSet<_> = links.map(|it| (it.parent, it.columns[0].1)).collect();
-        for (at, table) in profile.tables.iter().enumerate() {
-            domains.by_column.push((domains.all.len()..).take(table.columns.len()).collect());
-            for (position, column) in table.columns.iter().enumerate() {
-                let mut referring = profile.links[at].iter().flat_map(|it| &it.columns);
-                let is_identity = table.primary_key() == [column.name.as_str()]
-                    || column.name.eq_ignore_ascii_case("id")
-                    || referenced.contains(&(at, position));
-                let is_owner = is_identity && referring.all(|it| it.0 != position);
-                let id = (at, position);
-                domains.all.push(Domain { members: vec![id], owner: is_owner.then_some(id) });
+        for (table, definition) in profile.tables.iter().enumerate() {
+            let first_domain = domains.all.len();
+            domains.by_column.push((first_domain..).take(definition.columns.len()).collect());
+            for id in profile.column_ids(table) {
+                let name = profile.column(id).name.as_str();
+                let identifies_rows = definition.primary_key() == [name]
+                    || name.eq_ignore_ascii_case("id")
+                    || referenced.contains(&id);
+                let refers_to_parent = profile.links[table].iter().any(|link| link.uses(id.column));
+                let owner = (identifies_rows && !refers_to_parent).then_some(id);
+                domains.all.push(Domain { members: vec![id], owner });
             }
         }
         domains
     }
 
-    pub(super) fn id(&self, (table, column): ColumnId) -> usize {
-        self.by_column[table][column]
+    /// A number that is equal for exactly the columns of one domain.
+    pub(super) fn id(&self, column: ColumnId) -> usize {
+        self.by_column[column.table][column.column]
     }
 
-    pub(super) fn get(&self, id: usize) -> &Domain {
-        &self.all[id]
-    }
-
+    /// The domain that contains a column.
     pub(super) fn of(&self, column: ColumnId) -> &Domain {
-        self.get(self.id(column))
+        &self.all[self.id(column)]
     }
 
-    /// Unites the domains of two columns of the same kind. Two domains that both have an owner stay
-    /// apart, unless the owners have the same specific name, such as `tenant_id`.
+    /// Unites the domains of two columns whose types are of the same kind. Two domains that both
+    /// have an owner stay apart, unless the owners have the same specific name, such as
+    /// `tenant_id`.
     fn merge(&mut self, profile: &Profile<'_>, left: ColumnId, right: ColumnId) {
         let (mut kept, mut emptied) = (self.id(left), self.id(right));
         if kept == emptied || profile.column(left).kind != profile.column(right).kind {
             return;
         }
-        let owners = (self.all[kept].owner, self.all[emptied].owner);
-        let name = |it| names::normalize(&profile.column(it).name);
-        if matches!(owners, (Some(a), Some(b)) if name(a).is_none() || name(a) != name(b)) {
+        let (left_owner, right_owner) = (self.of(left).owner, self.of(right).owner);
+        if let (Some(left_owner), Some(right_owner)) = (left_owner, right_owner)
+            && !have_same_specific_name(profile, left_owner, right_owner)
+        {
             return;
         }
+        // Moving the smaller domain keeps the total work low.
         if self.all[kept].members.len() < self.all[emptied].members.len() {
-            (kept, emptied) = (emptied, kept);
+            core::mem::swap(&mut kept, &mut emptied);
         }
-        for (table, column) in core::mem::take(&mut self.all[emptied]).members {
-            self.by_column[table][column] = kept;
-            self.all[kept].members.push((table, column));
+        for member in core::mem::take(&mut self.all[emptied]).members {
+            self.by_column[member.table][member.column] = kept;
+            self.all[kept].members.push(member);
         }
-        self.all[kept].owner = owners.0.or(owners.1);
+        self.all[kept].owner = left_owner.or(right_owner);
     }
 
-    /// Merges the namesakes of identifiers and of columns that lead a primary key.
-    fn merge_names(&mut self, profile: &Profile<'_>) {
-        let mut namesakes: BTreeMap<_, Vec<ColumnId>> = BTreeMap::new();
-        for (at, table) in profile.tables.iter().enumerate() {
-            for (position, column) in table.columns.iter().enumerate() {
-                if let Some(name) = names::normalize(&column.name) {
-                    namesakes.entry((name, column.kind)).or_default().push((at, position));
-                }
-            }
-        }
-        for columns in namesakes.values().filter(|it| can_identify(profile, it[0])) {
-            let name = |it| &profile.column(it).name;
-            let leads =
-                |&it: &ColumnId| profile.tables[it.0].primary_key().first() == Some(name(it));
-            if names::is_identifier(name(columns[0])) || columns.iter().any(leads) {
-                columns.iter().for_each(|&it| self.merge(profile, columns[0], it));
-            }
-        }
-    }
-
-    fn merge_joins(&mut self, profile: &Profile<'_>) {
-        for (_, shape, _) in profile.shapes() {
-            let mut first_in_class = BTreeMap::new();
-            for access in shape.accesses.iter().filter(|it| it.operation != Operation::Insert) {
-                for &(column, class) in &access.equalities {
-                    let id = (access.table, column);
-                    let first = *first_in_class.entry(class).or_insert(id);
-                    let is_join = first.0 != id.0 && shape.classes[class] != Binding::Constant;
-                    if is_join && can_identify(profile, id) {
-                        self.merge(profile, first, id);
-                    }
+    /// Merges the referring and the referenced columns of the relations with accepted evidence.
+    fn merge_relations(&mut self, profile: &Profile<'_>, accepts: fn(Evidence) -> bool) {
+        for (table, links) in profile.links.iter().enumerate() {
+            for link in links.iter().filter(|link| accepts(link.relation.evidence)) {
+                for pair in &link.columns {
+                    let parent = ColumnId { table: link.parent, column: pair.parent };
+                    let child = ColumnId { table, column: pair.child };
+                    self.merge(profile, parent, child);
                 }
             }
         }
     }
 
-    /// Merges columns that mostly have the same values when one transaction uses both.
-    fn merge_cooccurring(&mut self, profile: &Profile<'_>) {
-        // By column and transaction, the number of distinct values that the column was given.
-        let mut counts: BTreeMap<ColumnId, BTreeMap<usize, usize>> = BTreeMap::new();
-        // By pair of columns, a value for each time that a transaction gave it to both.
-        let mut matches: BTreeMap<(ColumnId, ColumnId), Vec<u64>> = BTreeMap::new();
-        for (transaction, calls) in profile.sample.iter().enumerate() {
-            let bound = calls.iter().flat_map(|it| profile.bound_values(it));
-            let bound = bound.filter(|it| can_identify(profile, it.0));
-            let uses = Vec::from_iter(bound.map(|it| (it.1, it.0)).collect::<BTreeSet<_>>());
-            for (at, &(value, left)) in uses.iter().enumerate() {
-                *counts.entry(left).or_default().entry(transaction).or_default() += 1;
-                let equal = uses[at + 1..].iter().take_while(|it| it.0 == value);
-                for &(_, right) in equal.take(MAX_COLUMNS_PER_VALUE) {
-                    if left.0 != right.0 && self.id(left) != self.id(right) {
-                        matches.entry((left, right)).or_default().push(value);
-                    }
-                }
-            }
-        }
-        for ((left, right), values) in matches {
-            let others = &counts[&right];
-            // Each transaction that uses both columns counts with the larger of their numbers of
-            // values, so that a long list does not agree with a single value by containing it.
-            let chances = counts[&left].iter().filter_map(|(at, it)| Some(it.max(others.get(at)?)));
-            if BTreeSet::from_iter(&values).len() >= MIN_SHARED_VALUES
-                && values.len() as f64 >= MIN_AGREEMENT * chances.sum::<usize>() as f64
+    /// Merges columns with the same name and kind of type, if that name looks like an identifier or
+    /// leads some table's primary key.
+    fn merge_namesakes(&mut self, profile: &Profile<'_>) {
+        let mut namesakes: BTreeMap<(String, Kind), Vec<ColumnId>> = BTreeMap::new();
+        for id in (0..profile.tables.len()).flat_map(|table| profile.column_ids(table)) {
+            let column = profile.column(id);
+            if can_identify(profile, id)
+                && let Some(name) = names::specific_name(&column.name)
             {
-                self.merge(profile, left, right);
+                namesakes.entry((name, column.kind)).or_default().push(id);
+            }
+        }
+        let leads_primary_key = |&id: &ColumnId| {
+            profile.tables[id.table].primary_key().first() == Some(&profile.column(id).name)
+        };
+        for columns in namesakes.values() {
+            let first = columns[0];
+            let is_identifier = names::is_identifier(&profile.column(first).name);
+            if is_identifier || columns.iter().any(leads_primary_key) {
+                for &column in columns {
+                    self.merge(profile, first, column);
+                }
+            }
+        }
+    }
+
+    /// Merges the columns of different tables that one statement equates. Inserted values do not
+    /// count, nor does a constant that several columns happen to equal.
+    fn merge_joins(&mut self, profile: &Profile<'_>, shape: &Shape) {
+        let mut first_in_class: BTreeMap<usize, ColumnId> = BTreeMap::new();
+        for access in shape.accesses.iter().filter(|access| access.operation != Operation::Insert) {
+            for equality in &access.equalities {
+                let id = ColumnId { table: access.table, column: equality.column };
+                let first = *first_in_class.entry(equality.class).or_insert(id);
+                let is_constant = shape.classes[equality.class] == Binding::Constant;
+                if first.table != id.table && !is_constant && can_identify(profile, id) {
+                    self.merge(profile, first, id);
+                }
             }
         }
     }
 }
 
-fn can_identify(profile: &Profile<'_>, column: ColumnId) -> bool {
+fn have_same_specific_name(profile: &Profile<'_>, left: ColumnId, right: ColumnId) -> bool {
+    let name = names::specific_name(&profile.column(left).name);
+    name.is_some() && name == names::specific_name(&profile.column(right).name)
+}
+
+/// Whether the column has a type that identifiers commonly have.
+pub(super) fn can_identify(profile: &Profile<'_>, column: ColumnId) -> bool {
     use Kind::{Bytes, Integer, Numeric, Text, Uuid};
     matches!(profile.column(column).kind, Integer | Numeric | Text | Uuid | Bytes)
 }

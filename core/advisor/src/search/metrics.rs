@@ -5,73 +5,113 @@
 //! is estimated by summing the rows or calls of each key value, and then taking the larger of two
 //! effects: the random imbalance of hashing, and the heaviest load that cannot be split.
 //!
-//! The calls that the cost model merely assumes have no part in these metrics.
+//! The calls that the cost model merely assumes have no part in these metrics. The parent module
+//! defines groups and states, and says how reference tables and global indexes count.
 
 use super::cost::CostModel;
 use super::distribution::hash_imbalance;
 use super::profile::hash_literal;
-use super::ranking::{Plan, Route};
-use super::space::Key;
-use super::statements::Fanout;
-use super::transactions::touches;
-use crate::model::{Metrics, Placement};
+use super::ranking::Route;
+use super::routing::PlannedStatement;
+use super::space::{GroupValue, Key};
+use super::transactions::sampled_accesses;
+use crate::model::{Call, Metrics, Placement};
 use alloc::collections::{BTreeMap, BTreeSet};
 
 /// The least share of the rows whose keys need statistics before skew is estimated.
 const MIN_KNOWN_SHARE: f64 = 0.9;
 
-/// Rows or calls, by where they go.
+/// Accumulates a weighted mean.
+#[derive(Default)]
+pub(super) struct Mean {
+    weight: f64,
+    weighted_sum: f64,
+}
+
+impl Mean {
+    pub(super) fn add(&mut self, weight: f64, value: f64) {
+        self.weight += weight;
+        self.weighted_sum += weight * value;
+    }
+
+    /// Returns `None` if nothing of any weight was added.
+    pub(super) fn get(&self) -> Option<f64> {
+        (self.weight > 0.0).then(|| self.weighted_sum / self.weight)
+    }
+}
+
+/// Rows or calls, by where they go. A key value is *listed* if the statistics or the log name it.
 #[derive(Default)]
 struct Load {
-    /// Includes the load that spreads evenly.
+    /// The sum over all shards, including the load that spreads evenly.
     total: f64,
     /// The load of the unsharded tables.
     first_shard: f64,
-    /// The load of each known value, by group and hash of the value.
-    values: BTreeMap<(usize, u64), f64>,
-    /// By group, the root of the sum of the squared loads of the values that are not listed.
-    tails: BTreeMap<usize, f64>,
+    /// The load of each listed value.
+    listed: BTreeMap<GroupValue, f64>,
+    /// By group, the square root of the sum of the squared loads of the unlisted values. That is
+    /// the load of a single value which would cause the same imbalance as all of them.
+    unlisted: BTreeMap<usize, f64>,
     /// The mean load of an unlisted value, in the table where that mean is largest.
     largest_unlisted: f64,
-    /// The denominator of a tenant's share.
+    /// The rows of the sharded tables, or the calls. A tenant's share is relative to this.
     population: f64,
 }
 
 impl Load {
-    fn largest(&self) -> f64 {
-        self.values.values().copied().fold(self.largest_unlisted, f64::max)
+    /// The load of the heaviest key value.
+    fn largest_value(&self) -> f64 {
+        self.listed.values().copied().fold(self.largest_unlisted, f64::max)
+    }
+
+    /// The heaviest value's share of the population; `None` if no value has any load.
+    fn largest_tenant_share(&self) -> Option<f64> {
+        let largest = self.largest_value();
+        (largest > 0.0).then(|| largest / self.population)
     }
 
     /// The expected ratio of the fullest shard's load to the mean.
     fn skew(&self, shards: f64) -> f64 {
-        let shares = self.values.values().chain(self.tails.values()).map(|it| it / self.total);
-        let random = hash_imbalance(shares.map(|it| it * it).sum(), shards);
-        1.0 + random.max((shards - 1.0) * self.largest().max(self.first_shard) / self.total)
+        let loads = self.listed.values().chain(self.unlisted.values());
+        let squared_shares: f64 =
+            loads.map(|load| load / self.total).map(|share| share * share).sum();
+        let by_chance = hash_imbalance(squared_shares, shards);
+        // The shard with the heaviest indivisible load also gets its even share of the rest.
+        let indivisible = self.largest_value().max(self.first_shard);
+        let by_indivisible = (shards - 1.0) * indivisible / self.total;
+        1.0 + by_chance.max(by_indivisible)
     }
 }
 
 impl CostModel<'_> {
-    /// `plans` has one entry for each statement.
-    pub(super) fn metrics(&self, state: &[usize], plans: &[(Plan, Fanout)]) -> Metrics {
-        let profile = &self.space.profile;
-        let shards = profile.shards();
-        let per_call = |figure: &dyn Fn(&(Plan, Fanout)) -> f64| {
-            mean(self.statements.iter().zip(plans).map(|(it, plan)| (it.share, figure(plan))))
-        };
-        let shards_per_call = per_call(&|it| it.1.expected_shards(shards));
-        let (rows, calls) =
-            (self.row_load(state), shards_per_call.and_then(|it| self.call_load(state, it)));
-        let tenants = rows.iter().chain(&calls).filter(|it| it.largest() > 0.0);
-        let transactions =
-            self.patterns.iter().map(|it| (it.count, it.cross_shard_probability(state, shards)));
+    /// The estimates for a design. `plans` has one entry for each of the model's statements.
+    pub(super) fn metrics(&self, state: &[usize], plans: &[PlannedStatement]) -> Metrics {
+        let shards = self.space.profile.shards();
+        let mut single_shard = Mean::default();
+        let mut scatter = Mean::default();
+        let mut shards_per_call = Mean::default();
+        for (statement, PlannedStatement { plan, fanout }) in self.statements.iter().zip(plans) {
+            single_shard.add(statement.share, fanout.single_shard_probability(shards));
+            scatter.add(statement.share, f64::from(plan.route == Route::Scatter));
+            shards_per_call.add(statement.share, fanout.expected_shards(shards));
+        }
+        let mut cross_shard = Mean::default();
+        for pattern in &self.patterns {
+            cross_shard.add(pattern.count, pattern.cross_shard_probability(state, shards));
+        }
+
+        let rows = self.row_load(state);
+        let calls = shards_per_call.get().and_then(|mean| self.call_load(state, mean));
+        let loads = rows.iter().chain(&calls);
+        let largest_tenant_share = loads.filter_map(Load::largest_tenant_share).reduce(f64::max);
         Metrics {
-            single_shard_share: per_call(&|it| it.1.single_shard_probability(shards)),
-            scatter_share: per_call(&|it| f64::from(it.0.route == Route::Scatter)),
-            shards_per_call,
-            cross_shard_share: mean(transactions),
-            largest_tenant_share: tenants.map(|it| it.largest() / it.population).reduce(f64::max),
-            data_skew: rows.map(|it| it.skew(shards)),
-            load_skew: calls.map(|it| it.skew(shards)),
+            single_shard_share: single_shard.get(),
+            scatter_share: scatter.get(),
+            shards_per_call: shards_per_call.get(),
+            cross_shard_share: cross_shard.get(),
+            data_skew: rows.map(|load| load.skew(shards)),
+            load_skew: calls.map(|load| load.skew(shards)),
+            largest_tenant_share,
         }
     }
 
@@ -80,67 +120,80 @@ impl CostModel<'_> {
     /// imbalance of the other tables.
     fn row_load(&self, state: &[usize]) -> Option<Load> {
         let mut load = Load::default();
-        let mut known = 0.0;
-        for (at, table) in self.space.profile.tables.iter().enumerate() {
-            let rows = table.rows.unwrap_or(0) as f64;
-            if let Some(key) = self.key(state, at) {
+        let mut rows_with_statistics: f64 = 0.0;
+        for (table, definition) in self.space.profile.tables.iter().enumerate() {
+            let rows = definition.rows.unwrap_or(0) as f64;
+            if let Some(key) = self.key(state, table) {
                 load.population += rows;
                 if let Some(distinct) = key.distribution.distinct {
-                    known += rows;
+                    rows_with_statistics += rows;
                     self.add_rows(&mut load, key, rows, distinct);
                 }
-            } else if self.choice(state, at).placement == Placement::Unsharded {
+            } else if self.choice(state, table).placement == Placement::Unsharded {
                 load.first_shard += rows;
             }
         }
         load.total = load.population + load.first_shard;
-        (load.population > 0.0 && known >= MIN_KNOWN_SHARE * load.population).then_some(load)
+        let is_known = rows_with_statistics >= MIN_KNOWN_SHARE * load.population;
+        (load.population > 0.0 && is_known).then_some(load)
     }
 
+    /// Adds the rows of one table, whose key has `distinct` values. The most common values and NULL
+    /// get their known shares, and the remaining rows are divided evenly among the other values.
     fn add_rows(&self, load: &mut Load, key: &Key, rows: f64, distinct: f64) {
-        let (mut rest, mut unlisted) = (rows, distinct);
-        if let (Some(stats), [_]) = (&self.space.profile.column(key.origin).stats, &key.names[..]) {
-            let common = stats.common_values.iter().map(|it| (it.0.as_str(), it.1));
-            for (value, share) in common.chain([("NULL", stats.null_share)]) {
-                *load.values.entry((key.group, hash_literal(value))).or_default() += rows * share;
-                rest -= rows * share;
+        let (mut unlisted_rows, mut unlisted_values) = (rows, distinct);
+        // The common values of one column say nothing about those of a composite key.
+        if key.names.len() == 1
+            && let Some(stats) = &self.space.profile.column(key.origin).stats
+        {
+            let common = stats.common_values.iter().map(|(text, share)| (text.as_str(), *share));
+            for (text, share) in common.chain([("NULL", stats.null_share)]) {
+                let value = GroupValue { group: key.group, hash: hash_literal(text) };
+                *load.listed.entry(value).or_default() += rows * share;
+                unlisted_rows -= rows * share;
             }
-            unlisted -= stats.common_values.len() as f64;
+            unlisted_values -= stats.common_values.len() as f64;
         }
-        let (rest, unlisted) = (rest.max(0.0), unlisted.max(1.0));
-        *load.tails.entry(key.group).or_default() += rest / libm::sqrt(unlisted);
-        load.largest_unlisted = load.largest_unlisted.max(rest / unlisted);
+        let (unlisted_rows, unlisted_values) = (unlisted_rows.max(0.0), unlisted_values.max(1.0));
+        // For n equal values with r rows in all, the root of the sum of squares is r / sqrt(n). The
+        // tables of a group have the same values, so their roots add up.
+        *load.unlisted.entry(key.group).or_default() += unlisted_rows / libm::sqrt(unlisted_values);
+        load.largest_unlisted = load.largest_unlisted.max(unlisted_rows / unlisted_values);
     }
 
     /// The distribution of the sampled calls; `None` without a log.
     fn call_load(&self, state: &[usize], shards_per_call: f64) -> Option<Load> {
         let profile = &self.space.profile;
+        if !profile.is_traced() {
+            return None;
+        }
         let mut load = Load::default();
-        let calls = profile.sample.iter().copied().flatten();
-        for call in
-            calls.filter(|it| profile.input.workload.is_traced && profile.shape(it).is_some())
-        {
-            let (mut values, mut uses_first_shard) = (BTreeSet::new(), false);
-            for touch in touches(self.space, call) {
-                let table = touch.access.table;
-                uses_first_shard |= self.choice(state, table).placement == Placement::Unsharded;
-                if let Some(key) = self.key(state, table) {
-                    values.extend(
-                        touch.key_values(key).into_iter().flatten().map(|it| (key.group, it)),
-                    );
-                }
+        for call in profile.sample.iter().copied().flatten() {
+            if profile.shape(call).is_some() {
+                self.add_call(&mut load, state, call);
             }
-            values.into_iter().for_each(|it| *load.values.entry(it).or_default() += 1.0);
-            load.first_shard += f64::from(uses_first_shard);
-            load.population += 1.0;
         }
         load.total = load.population * shards_per_call;
         (load.total > 0.0).then_some(load)
     }
-}
 
-/// The weighted mean of pairs of weight and value; `None` if the total weight is zero.
-pub(super) fn mean(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
-    let (weight, sum) = pairs.fold((0.0, 0.0), |all, it| (all.0 + it.0, all.1 + it.0 * it.1));
-    (weight > 0.0).then(|| sum / weight)
+    /// Counts a call once for each key value that it gives, however many tables get that value.
+    fn add_call(&self, load: &mut Load, state: &[usize], call: &Call) {
+        let mut values = BTreeSet::new();
+        let mut uses_first_shard = false;
+        for sampled in sampled_accesses(self.space, call) {
+            let table = sampled.access.table;
+            uses_first_shard |= self.choice(state, table).placement == Placement::Unsharded;
+            if let Some(key) = self.key(state, table) {
+                for hash in sampled.key_values(key).unwrap_or_default() {
+                    values.insert(GroupValue { group: key.group, hash });
+                }
+            }
+        }
+        for value in values {
+            *load.listed.entry(value).or_default() += 1.0;
+        }
+        load.first_shard += f64::from(uses_first_shard);
+        load.population += 1.0;
+    }
 }

@@ -4,18 +4,25 @@
 //! too many combinations to try. The search narrows the options and then improves designs locally:
 //!
 //! - `profile` summarizes the workload, and `pins` validates the user's constraints.
-//! - `domains` finds the columns that hold the same identifier, and `roles` classifies the tables.
-//!   Both use the naming hints of `names`.
-//! - `space` and `backfill` list each table's candidate keys, and `choices` its ways to be placed.
-//! - `cost` defines the objective. `statements` and `routing` price the statements, `transactions`
-//!   the transactions, and `table_cost` each table, with `distribution`, `hazards` and `weights`.
+//! - `domains` and `cooccurrence` find the columns that hold the same identifier, and `roles`
+//!   classifies the tables. They use the naming hints of `names`.
+//! - `space` gathers each table's keys from `candidate_keys` and `backfill`, and `choices` lists
+//!   its ways to be placed.
+//! - `cost` defines the objective. `statements`, `routing` and `fanout` price the statements,
+//!   `transactions` the transactions, and `table_cost` each table, with `distribution`, `hazards`
+//!   and `weights`.
 //! - `optimize` searches, and `describe` and `metrics` turn its results into a `ranking`.
 //!
-//! Tables, columns, keys and groups are identified by their positions. Further terms are:
+//! Tables, columns, keys and groups are identified by their positions. In addition to the terms in
+//! the crate's documentation, the search uses these:
 //!
 //! - A *domain* is a set of columns that hold the same identifier. Its *owner* is the column that
 //!   the others refer to, such as `customers.id`.
-//! - The *reach* of a co-location group is the number of tables that it could hold.
+//! - A *group* is a co-location group, which consists of the candidate keys over the same domains.
+//!   Its *reach* is the number of tables that it could hold.
+//! - A *link* is a relation from a child table to its parent.
+//! - A *lookup* table or domain only classifies rows, as countries do. An *actor* is a person who
+//!   acts on rows, such as a user or an author.
 //! - A *choice* is one way to place a table, and a *state* selects one choice for every table.
 //! - *Assumed calls* are lookups and joins that the model adds to the workload, so that a table
 //!   which the workload hardly uses is still placed sensibly.
@@ -27,11 +34,14 @@
 //! largest share of all rows of sharded tables, or of all calls.
 
 mod backfill;
+mod candidate_keys;
 mod choices;
+mod cooccurrence;
 mod cost;
 mod describe;
 mod distribution;
 mod domains;
+mod fanout;
 mod hazards;
 mod metrics;
 mod names;
@@ -44,72 +54,94 @@ mod routing;
 mod space;
 mod statements;
 mod table_cost;
+#[cfg(test)]
+mod tests;
 mod transactions;
 mod weights;
 
 use crate::access::Analysis;
-use crate::model::{Candidate, Input, Metrics, Options};
+use crate::model::{Candidate, Input, Options};
 use alloc::string::String;
-pub use ranking::{Evaluation, Plan, Ranking, Route};
+use cost::CostModel;
+use describe::{Description, Namer};
+use profile::Profile;
+pub use ranking::{CostPart, Evaluation, Plan, Ranking, Route};
+use space::Space;
 
-/// The simulation replays a sample, so it overrules the model only by this factor or more.
+/// The simulation replays a sample, so it overrules the model only by more than this factor.
 const RERANK_MARGIN: f64 = 1.1;
+/// A simulation is ignored if one call in this many failed, or more.
+const CALLS_PER_TOLERATED_FAILURE: u64 = 10;
 
 /// Returns up to three finalists and the baseline. Fails if the options do not fit the schema.
 pub fn rank(input: &Input, analysis: &Analysis, options: &Options) -> Result<Ranking, String> {
     let pins = pins::validate(&input.schema.tables, options)?;
-    let space = space::Space::new(profile::Profile::new(input, analysis, options), pins);
-    let model = cost::CostModel::new(&space)?;
-    let (mut states, baseline) = (model.finalists(), model.baseline());
+    let space = Space::new(Profile::new(input, analysis, options), pins);
+    let model = CostModel::new(&space)?;
+    let baseline = model.baseline();
+    let mut states = model.finalists();
     if !states.contains(&baseline) {
         states.push(baseline.clone());
     }
-    let (mut ranking, mut namer) = (Ranking::default(), describe::Namer::default());
+
+    let mut ranking = Ranking::default();
+    let mut namer = Namer::default();
     for state in &states {
-        let (mut candidate, evaluation) = model.describe(state);
+        let Description { mut candidate, evaluation } = model.describe(state);
         candidate.is_baseline = *state == baseline;
-        if candidate.is_baseline && !ranking.candidates.is_empty() {
-            candidate.name = describe::baseline_name(&candidate.design);
-        } else if let Some(namesake) =
-            ranking.candidates.iter().find(|it| it.name == candidate.name)
-        {
-            candidate.name += &model.main_difference(&candidate.design, &namesake.design);
-        }
-        candidate.name = namer.unique(&candidate.name);
-        // Only the baseline can be out of order, and it never displaces the recommendation.
-        let is_worse = |it: &Candidate| evaluation.obeys_pins && it.cost > candidate.cost;
-        let worse = ranking.candidates.iter().skip(1).position(is_worse);
-        let at = worse.map_or(ranking.candidates.len(), |it| it + 1);
-        ranking.candidates.insert(at, candidate);
-        ranking.evaluations.insert(at, evaluation);
+        candidate.name = namer.unique(&model.distinctive_name(&candidate, &ranking.candidates));
+        let position = if evaluation.obeys_pins {
+            position_by_cost(&ranking.candidates, candidate.cost)
+        } else {
+            ranking.candidates.len()
+        };
+        ranking.candidates.insert(position, candidate);
+        ranking.evaluations.insert(position, evaluation);
     }
-    ranking.keys = (0..baseline.len()).flat_map(|it| model.key_candidates(it)).collect();
+    let tables = 0..input.schema.tables.len();
+    ranking.keys = tables.flat_map(|table| model.key_candidates(table)).collect();
     Ok(ranking)
 }
 
-/// Lets the measurements correct the order, once all finalists have one.
+/// The position at which a design of this cost belongs. The finalists arrive in order, so only the
+/// baseline can move up, and it never displaces the recommendation.
+fn position_by_cost(ranked: &[Candidate], cost: f64) -> usize {
+    (1..ranked.len()).find(|&position| ranked[position].cost > cost).unwrap_or(ranked.len())
+}
+
+/// Lets the measurements correct the order, once all finalists have one. A design takes the lead if
+/// it obeys the pins and its corrected cost is clearly lower than the leader's.
 pub fn rerank(ranking: &mut Ranking) {
     let Ranking { candidates, evaluations, .. } = ranking;
-    if candidates.iter().any(|it| it.measured.is_none()) {
+    if candidates.iter().any(|candidate| candidate.measured.is_none()) {
         return;
     }
-    for at in 1..candidates.len() {
-        let costs = corrected_cost(&candidates[at]).zip(corrected_cost(&candidates[0]));
-        if evaluations[at].obeys_pins
-            && costs.is_some_and(|(own, first)| own * RERANK_MARGIN < first)
+    for position in 1..candidates.len() {
+        if evaluations[position].obeys_pins
+            && let Some(challenger) = corrected_cost(&candidates[position])
+            && let Some(leader) = corrected_cost(&candidates[0])
+            && challenger * RERANK_MARGIN < leader
         {
-            candidates[..=at].rotate_right(1);
-            evaluations[..=at].rotate_right(1);
+            candidates[..=position].rotate_right(1);
+            evaluations[..=position].rotate_right(1);
         }
     }
 }
 
-/// The cost plus the fan-out that the model missed; `None` if over a tenth of the calls failed.
+/// The model's cost plus that of the shards and cross-shard commits which only the simulation
+/// found. Returns `None` if the simulation is missing or unreliable.
 fn corrected_cost(candidate: &Candidate) -> Option<f64> {
-    let measured = candidate.measured.as_ref().filter(|it| it.failed_calls * 10 < it.calls)?;
-    let missed = |figure: fn(&Metrics) -> Option<f64>| {
-        Some((figure(&measured.metrics)? - figure(&candidate.estimated)?).max(0.0))
-    };
-    let commits = weights::TWO_PHASE_COMMIT * missed(|it| it.cross_shard_share).unwrap_or(0.0);
-    Some(candidate.cost + missed(|it| it.shards_per_call)? + commits)
+    let run = candidate.measured.as_ref()?;
+    if run.failed_calls * CALLS_PER_TOLERATED_FAILURE >= run.calls {
+        return None;
+    }
+    let (measured, estimated) = (&run.metrics, &candidate.estimated);
+    let missed_shards = underestimate(measured.shards_per_call, estimated.shards_per_call)?;
+    let missed_commits = underestimate(measured.cross_shard_share, estimated.cross_shard_share);
+    Some(candidate.cost + missed_shards + weights::TWO_PHASE_COMMIT * missed_commits.unwrap_or(0.0))
+}
+
+/// The amount, or zero, by which a measurement exceeds its estimate; `None` if either is unknown.
+fn underestimate(measured: Option<f64>, estimated: Option<f64>) -> Option<f64> {
+    Some((measured? - estimated?).max(0.0))
 }

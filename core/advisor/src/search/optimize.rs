@@ -8,6 +8,8 @@
 //! The search therefore also forces each large co-location group on all tables that can join it,
 //! and descends from there. It remembers every result. The finalists are the cheapest results that
 //! differ enough from each other to be real alternatives.
+//!
+//! The parent module defines choices, states and groups, and `cost` defines the objective.
 
 use super::choices::Choice;
 use super::cost::{CostModel, State};
@@ -15,8 +17,10 @@ use crate::model::Placement;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-const MAX_SEED_GROUPS: usize = 24;
+/// The number of groups that are forced, and the number of times that each is tried.
+const MAX_FORCED_GROUPS: usize = 24;
 const MAX_ROUNDS: usize = 2;
+/// A descent stops after this many passes over the affected tables, even if it could still improve.
 const MAX_SWEEPS: usize = 8;
 const MAX_FINALISTS: usize = 3;
 /// Finalists differ in tables with at least this share of the calls and data.
@@ -24,83 +28,107 @@ const MIN_DISTANCE: f64 = 0.15;
 /// Smaller relative gains are rounding errors.
 const TOLERANCE: f64 = 1e-12;
 
+/// The result of a descent.
+struct PricedState {
+    state: State,
+    cost: f64,
+}
+
 impl CostModel<'_> {
     /// Shards each table by the first column of its primary key, or not at all if it has none.
     pub(super) fn baseline(&self) -> State {
         let tables = self.space.profile.tables.iter().zip(&self.choices);
-        let choices = tables.map(|(table, choices)| {
-            let key = (!table.primary_key().is_empty()).then_some(0);
-            choices.iter().position(|it| it.key == key && it.placement != Placement::Backfill)
+        let positions = tables.map(|(table, choices)| {
+            // That column is the table's first candidate key. Among the choices with the right key,
+            // the first has no global indexes, and among those without a key, it is unsharded.
+            let key = if table.primary_key().is_empty() { None } else { Some(0) };
+            let fits =
+                |choice: &Choice| choice.key == key && choice.placement != Placement::Backfill;
+            choices.iter().position(fits).unwrap_or(0)
         });
-        choices.map(Option::unwrap_or_default).collect()
+        positions.collect()
     }
 
     /// The best designs that obey the pins and differ materially, best first.
     pub(super) fn finalists(&self) -> Vec<State> {
-        let mut visited = self.explore();
-        visited.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let mut finalists: Vec<State> = Vec::new();
+        let mut results = self.explore();
+        results.sort_by(|left, right| left.cost.total_cmp(&right.cost));
         let baseline = self.baseline();
-        for (_, state) in visited {
-            // The baseline is listed anyway.
-            let is_new = finalists.is_empty() || self.distance(&baseline, &state) >= MIN_DISTANCE;
-            if is_new
-                && finalists.len() < MAX_FINALISTS
-                && finalists.iter().all(|it| self.distance(it, &state) >= MIN_DISTANCE)
+        let mut finalists: Vec<State> = Vec::new();
+        for PricedState { state, .. } in results {
+            // The baseline is listed anyway, so only the winner may resemble it.
+            let differs_from = |other: &State| self.distance(other, &state) >= MIN_DISTANCE;
+            if finalists.is_empty()
+                || (differs_from(&baseline) && finalists.iter().all(differs_from))
             {
                 finalists.push(state);
+            }
+            if finalists.len() == MAX_FINALISTS {
+                break;
             }
         }
         finalists
     }
 
-    /// Returns the result of every descent, with its cost.
-    fn explore(&self) -> Vec<(f64, State)> {
-        let mut visited = Vec::from(self.starts().map(|mut state| {
-            self.descend(&mut state, (0..self.choices.len()).collect(), None);
-            (self.total(&state), state)
-        }));
-        let mut best = usize::from(visited[1].0 < visited[0].0);
-        let groups = self.seed_groups();
+    /// Returns the result of every descent.
+    fn explore(&self) -> Vec<PricedState> {
+        let mut results: Vec<PricedState> = Vec::new();
+        for mut state in self.starting_states() {
+            let all_tables = (0..state.len()).collect();
+            self.descend(&mut state, all_tables, /* held_group */ None);
+            results.push(PricedState { cost: self.total(&state), state });
+        }
+        // The position of the cheapest result so far.
+        let mut best: usize = if results[1].cost < results[0].cost { 1 } else { 0 };
+
+        // Each group is forced on the best design so far, until a whole round brings no gain.
+        let groups = self.groups_to_force();
         for _ in 0..MAX_ROUNDS {
-            let before = best;
+            let best_before = best;
             for &group in &groups {
-                for state in self.move_group(visited[best].1.clone(), group) {
+                for state in self.force_group(results[best].state.clone(), group) {
                     let cost = self.total(&state);
-                    if cost < visited[best].0 {
-                        best = visited.len();
+                    if cost < results[best].cost {
+                        best = results.len();
                     }
-                    visited.push((cost, state));
+                    results.push(PricedState { state, cost });
                 }
             }
-            if best == before {
+            if best == best_before {
                 break;
             }
         }
-        visited
+        results
     }
 
-    /// Each table's cheapest choice in isolation, and the baseline as far as the pins allow.
-    fn starts(&self) -> [State; 2] {
+    /// Two designs to descend from: each table's cheapest choice in isolation, and the baseline as
+    /// far as the pins allow.
+    fn starting_states(&self) -> [State; 2] {
         let tables = 0..self.choices.len();
         let greedy: State =
-            tables.clone().map(|it| self.cheapest(it, |_| true).unwrap_or(0)).collect();
-        let baseline = self.baseline();
-        let pinned = tables.map(|it| {
-            if self.choice(&baseline, it).obeys_pins { baseline[it] } else { greedy[it] }
-        });
-        let pinned = pinned.collect();
-        [greedy, pinned]
+            tables.map(|table| self.cheapest(table, |_| true).unwrap_or(0)).collect();
+        let mut baseline = self.baseline();
+        for (table, choice) in baseline.iter_mut().enumerate() {
+            if !self.choices[table][*choice].obeys_pins {
+                *choice = greedy[table];
+            }
+        }
+        [greedy, baseline]
     }
 
-    fn cheapest(&self, table: usize, filter: impl Fn(&Choice) -> bool) -> Option<usize> {
-        let allowed =
-            self.choices[table].iter().enumerate().filter(|it| it.1.obeys_pins && filter(it.1));
-        allowed.min_by(|a, b| a.1.cost.total().total_cmp(&b.1.cost.total())).map(|it| it.0)
+    /// The position of the eligible choice that obeys the pins and has the lowest cost of its own,
+    /// regardless of other tables.
+    fn cheapest(&self, table: usize, is_eligible: impl Fn(&Choice) -> bool) -> Option<usize> {
+        let choices = &self.choices[table];
+        let own_cost = |position: usize| choices[position].cost.total();
+        (0..choices.len())
+            .filter(|&position| choices[position].obeys_pins && is_eligible(&choices[position]))
+            .min_by(|&left, &right| own_cost(left).total_cmp(&own_cost(right)))
     }
 
+    /// The group of a choice's key; `None` if the choice does not shard the table.
     fn group_of(&self, table: usize, choice: &Choice) -> Option<usize> {
-        choice.key.map(|it| self.space.keys[table][it].group)
+        choice.key.map(|key| self.space.keys[table][key].group)
     }
 
     /// The sum of a table's shares of the calls and of the data.
@@ -108,19 +136,23 @@ impl CostModel<'_> {
         self.space.profile.weight(table) + self.space.data_shares[table]
     }
 
-    /// The groups that are worth forcing, most important first.
-    fn seed_groups(&self) -> Vec<usize> {
-        let groups = self.space.groups.iter().enumerate().filter(|it| !it.1.is_lookup);
-        let importance =
-            |tables: &[usize]| tables.iter().map(|&it| self.importance(it)).sum::<f64>();
-        let mut groups: Vec<_> = groups.map(|(at, it)| (at, importance(&it.tables))).collect();
-        groups.sort_by(|a, b| b.1.total_cmp(&a.1));
-        groups.into_iter().map(|it| it.0).take(MAX_SEED_GROUPS).collect()
+    /// The groups whose tables are most important, in that order. Lookups are not worth forcing.
+    fn groups_to_force(&self) -> Vec<usize> {
+        let groups = &self.space.groups;
+        let importances: Vec<f64> = groups
+            .iter()
+            .map(|group| group.tables.iter().map(|&table| self.importance(table)).sum::<f64>())
+            .collect();
+        let mut positions: Vec<usize> =
+            (0..groups.len()).filter(|&group| !groups[group].is_lookup).collect();
+        positions.sort_by(|&left, &right| importances[right].total_cmp(&importances[left]));
+        positions.truncate(MAX_FORCED_GROUPS);
+        positions
     }
 
     /// Moves every possible table into a group. Returns the best design that keeps them there,
     /// and the one that results when they may leave again.
-    fn move_group(&self, mut state: State, group: usize) -> [State; 2] {
+    fn force_group(&self, mut state: State, group: usize) -> [State; 2] {
         let mut pending = BTreeSet::new();
         for &table in &self.space.groups[group].tables {
             let is_member = |choice: &Choice| self.group_of(table, choice) == Some(group);
@@ -133,16 +165,32 @@ impl CostModel<'_> {
         }
         self.descend(&mut state, pending.clone(), Some(group));
         let held = state.clone();
-        self.descend(&mut state, pending, None);
+        self.descend(&mut state, pending, /* held_group */ None);
         [held, state]
     }
 
-    /// Gives up backfills whose parents have moved. Pinned backfills have pinned parents.
+    /// Improves the `pending` tables one at a time, and then the neighbors of those that changed.
+    /// The tables in `held_group` stay in it.
+    fn descend(&self, state: &mut State, mut pending: BTreeSet<usize>, held_group: Option<usize>) {
+        self.drop_broken_backfills(state, &mut pending);
+        for _ in 0..MAX_SWEEPS {
+            for table in core::mem::take(&mut pending) {
+                if self.improve(state, table, held_group) {
+                    pending.extend(self.neighbors(table).filter(|&neighbor| neighbor != table));
+                }
+            }
+        }
+    }
+
+    /// Gives up the backfills whose parents no longer have the copied key, and adds the affected
+    /// tables to `pending`. This may break further backfills, which are given up in turn. A pinned
+    /// backfill never breaks, because its parents are pinned too.
     fn drop_broken_backfills(&self, state: &mut State, pending: &mut BTreeSet<usize>) {
+        let needs_no_backfill = |choice: &Choice| choice.placement != Placement::Backfill;
         let mut suspects = pending.clone();
         while let Some(table) = suspects.pop_first() {
             if self.broken_link(state, table).is_some()
-                && let Some(choice) = self.cheapest(table, |it| it.placement != Placement::Backfill)
+                && let Some(choice) = self.cheapest(table, needs_no_backfill)
             {
                 state[table] = choice;
                 suspects.extend(self.neighbors(table));
@@ -151,36 +199,27 @@ impl CostModel<'_> {
         }
     }
 
-    /// Improves one table at a time. The tables in the `held` group stay in it.
-    fn descend(&self, state: &mut State, mut pending: BTreeSet<usize>, held: Option<usize>) {
-        self.drop_broken_backfills(state, &mut pending);
-        for _ in 0..MAX_SWEEPS {
-            for table in core::mem::take(&mut pending) {
-                if self.improve(state, table, held) {
-                    pending.extend(self.neighbors(table).filter(|&it| it != table));
-                }
-            }
-        }
-    }
-
     /// Gives one table its cheapest allowed choice, given the others. Returns whether it changed.
-    fn improve(&self, state: &mut State, table: usize, held: Option<usize>) -> bool {
+    fn improve(&self, state: &mut State, table: usize, held_group: Option<usize>) -> bool {
         let current = state[table];
-        let is_held = held.is_some() && held == self.group_of(table, self.choice(state, table));
-        let (mut best, mut lowest) = (current, self.local_cost(state, table, f64::INFINITY));
-        for (at, choice) in self.choices[table].iter().enumerate() {
-            if at == current
-                || !choice.obeys_pins
-                || (is_held && self.group_of(table, choice) != held)
-            {
+        let is_held =
+            held_group.is_some() && held_group == self.group_of(table, self.choice(state, table));
+        let mut best = current;
+        let mut lowest_cost = self.local_cost(state, table, f64::INFINITY);
+        for (position, choice) in self.choices[table].iter().enumerate() {
+            let leaves_held_group = is_held && self.group_of(table, choice) != held_group;
+            if position == current || !choice.obeys_pins || leaves_held_group {
                 continue;
             }
-            state[table] = at;
-            if self.broken_link(state, table).is_none() {
-                let cost = self.local_cost(state, table, lowest);
-                if cost < lowest * (1.0 - TOLERANCE) {
-                    (best, lowest) = (at, cost);
-                }
+            // The choice is tried in place, which avoids copying the state.
+            state[table] = position;
+            if self.broken_link(state, table).is_some() {
+                continue;
+            }
+            let cost = self.local_cost(state, table, lowest_cost);
+            if cost < lowest_cost * (1.0 - TOLERANCE) {
+                best = position;
+                lowest_cost = cost;
             }
         }
         state[table] = best;
@@ -189,9 +228,14 @@ impl CostModel<'_> {
 
     /// The share of the total importance that lies in tables whose keys differ between two designs.
     fn distance(&self, left: &[usize], right: &[usize]) -> f64 {
-        let differs =
-            |&table: &usize| self.choice(left, table).key != self.choice(right, table).key;
-        let different: f64 = (0..left.len()).filter(differs).map(|it| self.importance(it)).sum();
-        different / (0..left.len()).map(|it| self.importance(it)).sum::<f64>()
+        let (mut different, mut total) = (0.0_f64, 0.0_f64);
+        for table in 0..left.len() {
+            let importance = self.importance(table);
+            total += importance;
+            if self.choice(left, table).key != self.choice(right, table).key {
+                different += importance;
+            }
+        }
+        different / total
     }
 }

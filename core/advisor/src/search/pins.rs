@@ -3,6 +3,9 @@
 //! A pin fixes any of a table's placement, key and global indexes, and leaves the rest to the
 //! search. Mistakes such as an unknown table are reported here. Whether a pinned backfill is
 //! possible shows only once the choices are listed, in `choices::enforce_pins`.
+//!
+//! For example, `--pin orders=tenant_id` fixes only the key. The search still decides on the global
+//! indexes, and backfills the key from a parent if `orders` has no such column.
 
 use crate::model::{Options, Pin, Placement, Table};
 use alloc::collections::BTreeMap;
@@ -24,38 +27,47 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
     if !(options.growth > 0.0 && options.growth <= MAX_GROWTH) {
         return Err("the growth must be above 0 and at most one billion".into());
     }
-    let by_name: BTreeMap<&str, usize> = tables.iter().map(|it| &*it.name).zip(0..).collect();
+    let by_name: BTreeMap<&str, usize> = tables.iter().map(|table| &*table.name).zip(0..).collect();
     let mut pins = vec![Pin::default(); tables.len()];
     for pin in &options.pins {
-        let Some(&at) = by_name.get(&*pin.table) else {
+        let Some(&position) = by_name.get(&*pin.table) else {
             let hint = suggestion(&pin.table, by_name.keys().copied());
             return Err(error(pin, &format!("the schema has no such table{hint}")));
         };
-        if !pins[at].table.is_empty() {
+        if !pins[position].table.is_empty() {
             return Err(error(pin, "it is pinned twice"));
         }
-        check(pin, &tables[at]).map_err(|it| error(pin, &it))?;
-        pins[at] = pin.clone();
+        check(pin, &tables[position]).map_err(|reason| error(pin, &reason))?;
+        pins[position] = pin.clone();
     }
     Ok(pins)
 }
 
+/// Fails with a reason if a pin contradicts itself or its table.
 fn check(pin: &Pin, table: &Table) -> Result<(), String> {
     let key = pin.key.as_deref().unwrap_or_default();
     let indexes = pin.global_indexes.as_deref().unwrap_or_default();
     if pin.key.is_some() && key.is_empty() {
         return Err("a key needs at least one column".into());
     }
-    if pin.placement.is_some_and(|it| !it.has_key()) && key.len() + indexes.len() > 0 {
+    let forbids_key = pin.placement.is_some_and(|placement| !placement.has_key());
+    if forbids_key && !(key.is_empty() && indexes.is_empty()) {
         return Err("only a sharded table has a key or global indexes".into());
     }
-    // A single key column may come from a backfill.
-    for names in [if key.len() > 1 { key } else { &[] }, indexes] {
-        for (at, name) in names.iter().enumerate() {
-            table.column(name).ok_or_else(|| missing_column(table, name, ""))?;
-            if names[..at].contains(name) {
-                return Err(format!("column `{name}` is listed twice"));
-            }
+    // A single key column need not exist, because it may come from a backfill.
+    if key.len() > 1 {
+        check_columns(table, key)?;
+    }
+    check_columns(table, indexes)
+}
+
+fn check_columns(table: &Table, names: &[String]) -> Result<(), String> {
+    for (position, name) in names.iter().enumerate() {
+        if table.column(name).is_none() {
+            return Err(missing_column(table, name, /* detail */ ""));
+        }
+        if names[..position].contains(name) {
+            return Err(format!("column `{name}` is listed twice"));
         }
     }
     Ok(())
@@ -63,10 +75,15 @@ fn check(pin: &Pin, table: &Table) -> Result<(), String> {
 
 /// Whether a pin allows a placement with this key. A pin to `Sharded` also admits a backfill.
 pub(super) fn admits(pin: &Pin, placement: Placement, key: &[String]) -> bool {
-    let is_backfill = placement == Placement::Backfill;
-    pin.placement.is_none_or(|it| it == placement || (it == Placement::Sharded && is_backfill))
-        && pin.key.as_ref().is_none_or(|it| it == key)
-        && (placement.has_key() || pin.global_indexes.as_ref().is_none_or(Vec::is_empty))
+    let placement_fits = match pin.placement {
+        None => true,
+        Some(Placement::Sharded) => placement.has_key(),
+        Some(pinned) => pinned == placement,
+    };
+    let key_fits = pin.key.as_ref().is_none_or(|pinned| pinned == key);
+    // Only a sharded table can have global indexes.
+    let needs_key = pin.global_indexes.as_ref().is_some_and(|columns| !columns.is_empty());
+    placement_fits && key_fits && (placement.has_key() || !needs_key)
 }
 
 /// Explains why no choice fits a pin.
@@ -81,15 +98,17 @@ pub(super) fn unsatisfiable(pin: &Pin, table: &Table) -> String {
     error(pin, &reason)
 }
 
+/// The message for a pin that cannot be met.
 pub(super) fn error(pin: &Pin, reason: &str) -> String {
     format!("cannot pin `{}`: {reason}", pin.table)
 }
 
 fn missing_column(table: &Table, name: &str, detail: &str) -> String {
-    let hint = suggestion(name, table.columns.iter().map(|it| &*it.name));
+    let hint = suggestion(name, table.columns.iter().map(|column| &*column.name));
     format!("it has no column `{name}`{detail}{hint}")
 }
 
+/// A hint at the known name that is closest to a misspelled one; empty if none is close.
 fn suggestion<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    nearest(name, known).map(|it| format!("; did you mean `{it}`?")).unwrap_or_default()
+    nearest(name, known).map(|similar| format!("; did you mean `{similar}`?")).unwrap_or_default()
 }

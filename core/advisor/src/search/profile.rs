@@ -3,23 +3,31 @@
 //! The `Profile` is the first stage of the search, and does not depend on any design. It counts
 //! calls, filters and updates, resolves relations to positions, and thins the sampled transactions
 //! so that the later stages stay fast.
+//!
+//! For example, 100 calls of a query that joins `orders` and `items` count as 50 calls on each
+//! table, and as 50 filters on each of the joined columns.
+//!
+//! The parent module defines assumed calls, and the crate's documentation defines templates,
+//! shapes, accesses and traced workloads.
 
 use super::names;
 use super::weights::{ASSUMED_CALLS, ASSUMED_PER_TRACED_CALL, ASSUMED_PER_UNTRACED_CALL};
-use crate::access::{Analysis, Binding, Operation, Shape};
-use crate::model::{Call, Column, Evidence, Input, Options, Relation, Table};
+use crate::access::{Analysis, Binding, ColumnId, Operation, Shape};
+use crate::model::{Call, Column, Input, Options, Relation, Table};
 use crate::risks::{self, KeyRisk};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
-use shardlab_base::hash::fnv1a_64;
+use shardlab_base::hash::{fnv1a_64, mix};
 
+/// The sample is thinned to about this many transactions and calls, whichever limit is stricter.
 const MAX_TRANSACTIONS: usize = 1000;
 const MAX_SAMPLED_CALLS: usize = 20_000;
+/// Further values of a list or an array are ignored, and so are further bytes of a long value.
 const MAX_LIST_VALUES: usize = 64;
-
-/// The positions of a table and of one of its columns.
-pub(super) type ColumnId = (usize, usize);
+const MAX_HASHED_BYTES: usize = 256;
+/// The extra cost of a scatter over three shards. Two are priced as three, since clusters grow.
+const MIN_SCATTER_COST: f64 = 2.0;
 
 /// The input of the search, with the facts about it that hold for every design.
 pub(super) struct Profile<'a> {
@@ -27,6 +35,7 @@ pub(super) struct Profile<'a> {
     pub analysis: &'a Analysis,
     pub options: &'a Options,
     pub tables: &'a [Table],
+    /// By table, the calls that it receives.
     pub usage: Vec<Usage>,
     /// By table and column, the risks of using the column as a key.
     pub risks: Vec<Vec<KeyRisk>>,
@@ -34,15 +43,15 @@ pub(super) struct Profile<'a> {
     pub links: Vec<Vec<Link<'a>>>,
     /// A subset of the sampled transactions.
     pub sample: Vec<&'a [Call]>,
-    /// The understood calls.
+    /// The number of calls of the templates that the analysis understood.
     pub calls: f64,
 }
 
-/// The calls that one table receives.
+/// The calls that one table receives. A statement's calls are divided evenly among its accesses.
 #[derive(Clone, Default)]
 pub(super) struct Usage {
-    /// A statement's calls are divided among its table references.
     pub calls: f64,
+    /// The part of `calls` that inserts, updates or deletes.
     pub writes: f64,
     pub columns: Vec<ColumnUsage>,
 }
@@ -50,24 +59,41 @@ pub(super) struct Usage {
 /// The calls that filter on or update one column.
 #[derive(Clone, Default)]
 pub(super) struct ColumnUsage {
-    /// Calls that compare the column with values or join on it.
+    /// The part of the table's calls that equates the column with values or joins on it.
     pub filters: f64,
+    /// The calls that may change the column. These are not divided among the accesses.
     pub updates: f64,
 }
 
-/// A relation with its names resolved.
+/// A relation from a child table to its parent, with its names resolved to positions.
 pub(super) struct Link<'a> {
     pub relation: &'a Relation,
     pub parent: usize,
-    /// The child is a part of the parent, as `invoice_line` is of `invoice`.
+    /// Whether the child is a part of the parent, as `invoice_line` is of `invoice`.
     pub is_composition: bool,
-    /// Pairs of child and parent column.
-    pub columns: Vec<(usize, usize)>,
+    /// Never empty.
+    pub columns: Vec<LinkColumn>,
+}
+
+/// A column of a child table, and the parent's column to which it refers.
+#[derive(Clone, Copy)]
+pub(super) struct LinkColumn {
+    pub child: usize,
+    pub parent: usize,
+}
+
+/// A template that the analysis understood.
+pub(super) struct UnderstoodTemplate<'a> {
+    /// The position in `Workload::templates`.
+    pub position: usize,
+    pub shape: &'a Shape,
+    pub calls: f64,
 }
 
 impl Link<'_> {
-    pub(super) fn is_declared(&self) -> bool {
-        self.relation.evidence == Evidence::Declared
+    /// Whether the child's `column` is one of those that refer to the parent.
+    pub(super) fn uses(&self, column: usize) -> bool {
+        self.columns.iter().any(|pair| pair.child == column)
     }
 }
 
@@ -78,72 +104,88 @@ impl<'a> Profile<'a> {
             columns: vec![ColumnUsage::default(); table.columns.len()],
             ..Usage::default()
         };
-        let usage = tables.iter().map(unused).collect();
-        let (links, sample) = (resolve_links(tables, &analysis.relations), thin_sample(input));
-        let risks = risks::assess(input, analysis);
-        let mut profile =
-            Self { risks, input, analysis, options, tables, usage, links, sample, calls: 0.0 };
-        for (_, shape, calls) in profile.shapes() {
-            profile.count_calls(shape, calls);
+        let mut profile = Self {
+            input,
+            analysis,
+            options,
+            tables,
+            usage: tables.iter().map(unused).collect(),
+            risks: risks::assess(input, analysis),
+            links: resolve_links(tables, &analysis.relations),
+            sample: thin_sample(&input.workload.sample),
+            calls: 0.0,
+        };
+        for template in profile.templates() {
+            profile.count_calls(template.shape, template.calls);
         }
         profile
     }
 
     fn count_calls(&mut self, shape: &Shape, calls: f64) {
         self.calls += calls;
-        let part = calls / shape.accesses.len() as f64;
+        let calls_per_access = calls / shape.accesses.len() as f64;
         for access in &shape.accesses {
             let usage = &mut self.usage[access.table];
-            usage.calls += part;
+            usage.calls += calls_per_access;
             if access.operation != Operation::Read {
-                usage.writes += part;
+                usage.writes += calls_per_access;
             }
+            // An INSERT gives every column a value, but filters by none.
             if access.operation != Operation::Insert {
-                access.equalities.iter().for_each(|it| usage.columns[it.0].filters += part);
+                for equality in &access.equalities {
+                    usage.columns[equality.column].filters += calls_per_access;
+                }
             }
-            access.updated.iter().for_each(|&it| usage.columns[it].updates += calls);
+            for &column in &access.updated {
+                usage.columns[column].updates += calls;
+            }
         }
     }
 
-    /// The understood templates, each with its position and calls.
-    pub(super) fn shapes(&self) -> impl Iterator<Item = (usize, &'a Shape, f64)> + use<'a> {
-        let templates = self.analysis.shapes.iter().zip(&self.input.workload.templates).enumerate();
-        templates.filter_map(|(at, (shape, it))| Some((at, shape.as_ref().ok()?, it.calls as f64)))
+    pub(super) fn templates(&self) -> impl Iterator<Item = UnderstoodTemplate<'a>> + use<'a> {
+        let templates = self.input.workload.templates.iter().zip(&self.analysis.shapes);
+        templates.enumerate().filter_map(|(position, (template, shape))| {
+            let shape = shape.as_ref().ok()?;
+            Some(UnderstoodTemplate { position, shape, calls: template.calls as f64 })
+        })
     }
 
+    /// The shape of a call's template; `None` if the template was not understood.
     pub(super) fn shape(&self, call: &Call) -> Option<&'a Shape> {
         self.analysis.shapes.get(call.template)?.as_ref().ok()
     }
 
-    /// The values that a call gives, each with its column.
-    pub(super) fn bound_values(&self, call: &Call) -> Vec<(ColumnId, u64)> {
-        let mut found = Vec::new();
-        let Some(shape) = self.shape(call) else { return found };
-        for access in &shape.accesses {
-            for &(column, class) in &access.equalities {
-                let values = values(&shape.classes[class], call);
-                found.extend(values.into_iter().map(|it| ((access.table, column), it)));
-            }
-        }
-        found
+    pub(super) fn is_traced(&self) -> bool {
+        self.input.workload.is_traced
     }
 
-    pub(super) fn column(&self, (table, column): ColumnId) -> &'a Column {
-        &self.tables[table].columns[column]
+    /// Every column of one table.
+    pub(super) fn column_ids(&self, table: usize) -> impl Iterator<Item = ColumnId> + use<> {
+        (0..self.tables[table].columns.len()).map(move |column| ColumnId { table, column })
+    }
+
+    pub(super) fn column(&self, id: ColumnId) -> &'a Column {
+        &self.tables[id.table].columns[id.column]
+    }
+
+    pub(super) fn column_usage(&self, id: ColumnId) -> &ColumnUsage {
+        &self.usage[id.table].columns[id.column]
     }
 
     pub(super) fn shards(&self) -> f64 {
         self.options.shards as f64
     }
 
-    /// The extra cost of asking every shard. Two shards are priced as three, since clusters grow.
+    /// The extra cost of asking every shard instead of one.
     pub(super) fn scatter_cost(&self) -> f64 {
-        (self.shards() - 1.0).max(2.0)
+        (self.shards() - 1.0).max(MIN_SCATTER_COST)
     }
 
-    /// Converts calls to a share of the workload.
+    /// Converts calls to a share of the workload. Without statements, the assumed calls make up the
+    /// workload.
     pub(super) fn share(&self, calls: f64) -> f64 {
-        calls / if self.calls > 0.0 { self.calls } else { ASSUMED_CALLS * self.tables.len() as f64 }
+        let assumed_total = ASSUMED_CALLS * self.tables.len() as f64;
+        calls / if self.calls > 0.0 { self.calls } else { assumed_total }
     }
 
     /// A table's share of the workload, including a few assumed calls so that it is never zero.
@@ -154,58 +196,77 @@ impl<'a> Profile<'a> {
     /// The assumed calls on a table, as a share of the workload. More are assumed if the input does
     /// not show transactions.
     pub(super) fn assumed_weight(&self, table: usize) -> f64 {
-        let is_traced = self.input.workload.is_traced;
-        let rate = if is_traced { ASSUMED_PER_TRACED_CALL } else { ASSUMED_PER_UNTRACED_CALL };
-        self.share(self.usage[table].calls * rate + ASSUMED_CALLS)
+        let per_call =
+            if self.is_traced() { ASSUMED_PER_TRACED_CALL } else { ASSUMED_PER_UNTRACED_CALL };
+        self.share(self.usage[table].calls * per_call + ASSUMED_CALLS)
     }
 }
 
-fn thin_sample(input: &Input) -> Vec<&[Call]> {
-    let sample = &input.workload.sample;
-    let calls: usize = sample.iter().map(Vec::len).sum();
-    let step = sample.len().div_ceil(MAX_TRANSACTIONS).max(calls.div_ceil(MAX_SAMPLED_CALLS));
-    // A fixed stride could fall in step with a periodic log.
-    let is_kept = |at: u64| shardlab_base::hash::mix(at).is_multiple_of(step as u64);
-    sample.iter().zip(0..).filter(|it| is_kept(it.1)).map(|it| &it.0[..]).collect()
+/// Keeps a pseudorandom subset of the transactions, of about the size that the limits allow.
+fn thin_sample(transactions: &[Vec<Call>]) -> Vec<&[Call]> {
+    let calls: usize = transactions.iter().map(Vec::len).sum();
+    let keep_one_in =
+        transactions.len().div_ceil(MAX_TRANSACTIONS).max(calls.div_ceil(MAX_SAMPLED_CALLS));
+    let mut kept = Vec::new();
+    for (position, transaction) in transactions.iter().enumerate() {
+        // The position is hashed, because a fixed stride could fall in step with a periodic log.
+        if mix(position as u64).is_multiple_of(keep_one_in as u64) {
+            kept.push(transaction.as_slice());
+        }
+    }
+    kept
 }
 
+/// Lists the relations under their child tables. A self-reference is left out, because it says
+/// nothing about which tables belong together.
 fn resolve_links<'a>(tables: &[Table], relations: &'a [Relation]) -> Vec<Vec<Link<'a>>> {
-    let by_name: BTreeMap<_, usize> = tables.iter().map(|it| &it.name).zip(0..).collect();
-    let resolve = |relation: &'a Relation| {
-        let (child, parent) = (*by_name.get(&relation.table)?, *by_name.get(&relation.parent)?);
-        let own = positions(&tables[child], &relation.columns)?;
-        let referenced = positions(&tables[parent], &relation.parent_columns)?;
-        let columns: Vec<_> = own.into_iter().zip(referenced).collect();
-        let is_usable = child != parent && !columns.is_empty();
-        let is_composition = names::is_part_of(&relation.table, &relation.parent);
-        is_usable.then_some((child, Link { relation, is_composition, parent, columns }))
-    };
-    let mut links: Vec<Vec<Link<'_>>> = tables.iter().map(|_| Vec::new()).collect();
-    for (child, link) in relations.iter().filter_map(resolve) {
-        links[child].push(link);
+    let by_name: BTreeMap<&String, usize> =
+        tables.iter().map(|table| &table.name).zip(0..).collect();
+    let mut links: Vec<Vec<Link<'a>>> = tables.iter().map(|_| Vec::new()).collect();
+    for relation in relations {
+        if let Some(&child) = by_name.get(&relation.table)
+            && let Some(&parent) = by_name.get(&relation.parent)
+            && child != parent
+            && let Some(columns) = link_columns(relation, &tables[child], &tables[parent])
+        {
+            let is_composition = names::is_part_of(&relation.table, &relation.parent);
+            links[child].push(Link { relation, parent, is_composition, columns });
+        }
     }
     links
 }
 
-pub(super) fn positions(table: &Table, names: &[String]) -> Option<Vec<usize>> {
-    names.iter().map(|it| table.position(it)).collect()
+/// Resolves the columns of a relation; `None` if it has none, or names an unknown one.
+fn link_columns(relation: &Relation, child: &Table, parent: &Table) -> Option<Vec<LinkColumn>> {
+    let child_columns = positions(child, &relation.columns)?;
+    let parent_columns = positions(parent, &relation.parent_columns)?;
+    let pairs = child_columns.into_iter().zip(parent_columns);
+    let columns: Vec<_> = pairs.map(|(child, parent)| LinkColumn { child, parent }).collect();
+    (!columns.is_empty()).then_some(columns)
 }
 
+/// The positions of the named columns; `None` if the table lacks one of them.
+pub(super) fn positions(table: &Table, names: &[String]) -> Option<Vec<usize>> {
+    names.iter().map(|name| table.position(name)).collect()
+}
+
+/// Whether the column alone has a unique index.
 pub(super) fn is_unique(table: &Table, column: usize) -> bool {
     let name = table.columns[column].name.as_str();
-    table.indexes.iter().any(|it| it.is_unique && it.columns == [name])
+    table.indexes.iter().any(|index| index.is_unique && index.columns == [name])
 }
 
-/// The hashes of the distinct values that a call gives; empty if they are unknown.
-pub(super) fn values(binding: &Binding, call: &Call) -> Vec<u64> {
-    let argument = |at: &usize| call.arguments.get(*at).map(String::as_str);
+/// The hashes of the distinct values that a call gives to a binding; empty if they are unknown.
+pub(super) fn value_hashes(binding: &Binding, call: &Call) -> Vec<u64> {
+    let argument = |position: &usize| call.arguments.get(*position).map(String::as_str);
     let literals: Vec<&str> = match binding {
         Binding::Free | Binding::Constant => Vec::new(),
-        Binding::Parameter(at) => argument(at).into_iter().collect(),
+        Binding::Parameter(position) => argument(position).into_iter().collect(),
         Binding::List(list) => list.iter().filter_map(argument).take(MAX_LIST_VALUES).collect(),
-        Binding::Array(at) => {
-            argument(at).iter().flat_map(|it| it.split(',')).take(MAX_LIST_VALUES).collect()
-        }
+        Binding::Array(position) => match argument(position) {
+            Some(array) => array.split(',').take(MAX_LIST_VALUES).collect(),
+            None => Vec::new(),
+        },
     };
     let mut hashes: Vec<u64> = literals.into_iter().map(hash_literal).collect();
     hashes.sort_unstable();
@@ -216,5 +277,5 @@ pub(super) fn values(binding: &Binding, call: &Call) -> Vec<u64> {
 /// Hashes a value without its quotes or array brackets, so that `'7'` and `7` agree.
 pub(super) fn hash_literal(literal: &str) -> u64 {
     let text = literal.trim_start_matches("ARRAY[").trim_matches(['\'', '"', '{', '}', ']', ' ']);
-    fnv1a_64(&text.as_bytes()[..text.len().min(256)])
+    fnv1a_64(&text.as_bytes()[..text.len().min(MAX_HASHED_BYTES)])
 }

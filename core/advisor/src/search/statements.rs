@@ -1,43 +1,59 @@
 //! Works out how each statement would be routed under each candidate key.
 //!
 //! The search prices a statement under many designs, but whether it gives a key depends only on
-//! that key. The answer is therefore computed once for each table reference and candidate key, and
-//! `routing` combines the answers for a design.
+//! that key. The answer is therefore computed once for each access and candidate key, and `routing`
+//! combines the answers for a design.
 //!
-//! For example, `WHERE project_id = $1` on `tasks` gives the key `project_id`. It does not give
-//! `tenant_id`, but it implies it if each project belongs to one tenant.
+//! For example, `WHERE project_id = $1` on `tasks` *gives* the key `project_id`. It does not give
+//! `tenant_id`, but it *implies* it if each project belongs to one tenant. The application could
+//! then repair the statement by adding that key.
+//!
+//! The parent module defines domains, owners, actors and the reach of a group. The crate's
+//! documentation defines shapes, accesses and classes.
 
-use super::profile::{is_unique, values};
+use super::fanout::Fanout;
+use super::profile::{UnderstoodTemplate, is_unique, value_hashes};
 use super::space::{Key, Space};
 use super::weights::REPAIR_DISCOUNT;
-use crate::access::{Access, Binding, Operation, Shape};
-use crate::model::Call;
+use crate::access::{Access, Binding, ColumnId, Operation, Shape};
+use crate::model::{Call, Kind, Workload};
 use alloc::{vec, vec::Vec};
 
+/// The number of a template's sampled calls from which the length of its lists is estimated.
 const MAX_EXAMPLES: usize = 64;
+/// The length of an array parameter if no call shows it.
 const ASSUMED_ARRAY_LENGTH: usize = 4;
+
+/// A key of so few tables is not a context that requests carry, so a repair earns no discount.
+const REACH_WITHOUT_DISCOUNT: f64 = 2.0;
+/// The full discount needs a group of this reach, whose key this share of the accesses give.
+const REACH_FOR_FULL_DISCOUNT: f64 = 4.0;
+const GIVEN_SHARE_FOR_FULL_DISCOUNT: f64 = 0.5;
 
 /// An understood template, prepared for pricing.
 pub(super) struct Statement<'a> {
+    /// The position in `Workload::templates`.
     pub template: usize,
     pub shape: &'a Shape,
     /// The template's share of the understood calls.
     pub share: f64,
-    /// By table reference, then by key.
+    /// Indexed by access, and then by the candidate key of that access's table.
     pub routings: Vec<Vec<Routing>>,
 }
 
-/// What a statement reveals about one candidate key of one table reference.
+/// The facts that a statement reveals about one candidate key of one access.
 #[derive(Clone, Copy)]
 pub(super) struct Routing {
-    /// Equal for table references that are joined on their keys.
+    /// A number that is equal for accesses that are joined on their keys; `None` if a column of the
+    /// key is equated with nothing.
     pub class: Option<usize>,
     /// The spread of the given key values; `None` if the statement does not give the key.
     pub fanout: Option<Fanout>,
     pub implied: Implied,
 }
 
-/// Whether other columns determine the key, so that the application could add it.
+/// Whether other columns determine the key, so that the application could add it. Later variants
+/// are stronger.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Implied {
     No,
@@ -47,177 +63,174 @@ pub(super) enum Implied {
     ByValue,
 }
 
-/// The spread of a set of hashed values, as two probabilities for one particular shard: that none
-/// of the values lands there, and that all do. The first yields the expected number of shards, and
-/// the second the chance of a single shard. Two values on four shards have 9/16 and 1/16, so they
-/// touch 1.75 shards on average and share one with probability 1/4.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) struct Fanout {
-    none_there: f64,
-    all_there: f64,
-}
-
-impl Fanout {
-    /// The fan-out of no values.
-    pub(super) const EMPTY: Self = Self { none_there: 1.0, all_there: 1.0 };
-    /// The fan-out of a call that touches every shard.
-    pub(super) const ALL: Self = Self { none_there: 0.0, all_there: 0.0 };
-
-    pub(super) fn of(values: usize, shards: f64) -> Self {
-        let one = Self { none_there: 1.0 - 1.0 / shards, all_there: 1.0 / shards };
-        (0..values).fold(Self::EMPTY, |all, _| all.and(one))
-    }
-
-    /// The fan-out of the union of two independent sets of values.
-    pub(super) fn and(self, other: Self) -> Self {
-        Self {
-            none_there: self.none_there * other.none_there,
-            all_there: self.all_there * other.all_there,
-        }
-    }
-
-    pub(super) fn expected_shards(self, shards: f64) -> f64 {
-        (shards * (1.0 - self.none_there)).max(1.0)
-    }
-
-    pub(super) fn single_shard_probability(self, shards: f64) -> f64 {
-        (shards * self.all_there).min(1.0)
-    }
-
-    fn mean(counts: &[usize], shards: f64) -> Self {
-        let each = counts.iter().map(|&it| Self::of(it, shards));
-        let mean =
-            |field: fn(Self) -> f64| each.clone().map(field).sum::<f64>() / counts.len() as f64;
-        Self { none_there: mean(|it| it.none_there), all_there: mean(|it| it.all_there) }
+impl Routing {
+    pub(super) fn gives_key(&self) -> bool {
+        self.fanout.is_some()
     }
 }
 
+/// Prepares every understood template.
 pub(super) fn compile<'a>(space: &Space<'a>) -> Vec<Statement<'a>> {
-    let workload = &space.profile.input.workload;
-    let mut examples = vec![Vec::new(); workload.templates.len()];
-    for call in workload.sample.iter().flatten() {
-        if let Some(list) = examples.get_mut(call.template).filter(|it| it.len() < MAX_EXAMPLES) {
-            list.push(call);
+    let examples = examples_by_template(&space.profile.input.workload);
+    let mut statements = Vec::new();
+    for UnderstoodTemplate { position, shape, calls } in space.profile.templates() {
+        let mut routings: Vec<Vec<Routing>> = Vec::new();
+        for access in &shape.accesses {
+            let router = Router { space, shape, access, examples: &examples[position] };
+            routings.push(space.keys[access.table].iter().map(|key| router.route(key)).collect());
         }
+        let share = space.profile.share(calls);
+        statements.push(Statement { template: position, shape, share, routings });
     }
-    let statements = space.profile.shapes().map(|(template, shape, calls)| {
-        let routings = shape.accesses.iter().map(|access| {
-            let router = Router { space, shape, access, examples: &examples[template] };
-            space.keys[access.table].iter().map(|it| router.route(it)).collect()
-        });
-        Statement {
-            template,
-            shape,
-            share: space.profile.share(calls),
-            routings: routings.collect(),
-        }
-    });
-    statements.collect()
+    statements
 }
 
+/// The first few sampled calls of each template.
+fn examples_by_template(workload: &Workload) -> Vec<Vec<&Call>> {
+    let mut examples: Vec<Vec<&Call>> = vec![Vec::new(); workload.templates.len()];
+    for call in workload.sample.iter().flatten() {
+        if let Some(calls) = examples.get_mut(call.template)
+            && calls.len() < MAX_EXAMPLES
+        {
+            calls.push(call);
+        }
+    }
+    examples
+}
+
+/// Computes the `Routing` of one access for any candidate key of its table.
 struct Router<'a> {
     space: &'a Space<'a>,
     shape: &'a Shape,
     access: &'a Access,
+    /// Sampled calls of the statement.
     examples: &'a [&'a Call],
 }
 
 impl Router<'_> {
     fn route(&self, key: &Key) -> Routing {
-        let classes = key.columns.iter().map(|&it| self.access.class_of(it));
-        let classes = classes.collect::<Option<Vec<_>>>().unwrap_or_default();
-        let bindings: Vec<_> = classes.iter().map(|&it| &self.shape.classes[it]).collect();
+        // The class of each key column. The list is empty if a column is equated with nothing, or
+        // if the key is a backfill and so has no columns yet.
+        let classes = key.columns.iter().map(|&column| self.access.class_of(column));
+        let classes = classes.collect::<Option<Vec<usize>>>().unwrap_or_default();
+        let bindings: Vec<&Binding> =
+            classes.iter().map(|&class| &self.shape.classes[class]).collect();
         let is_given = if bindings.is_empty() {
+            // After a backfill, the application has to supply the key in each INSERT.
             self.access.operation == Operation::Insert
         } else {
             !bindings.contains(&&Binding::Free)
         };
-        let implied = self.access.equalities.iter().filter(|it| self.determines(it.0, key));
-        let implied = implied.map(|it| match self.shape.classes[it.1] {
-            Binding::Free => Implied::ByJoin,
-            _ => Implied::ByValue,
-        });
+        // The classes of a composite key are packed into one number, as its digits.
         let radix = self.shape.classes.len();
+        let append = |packed: usize, class: usize| packed.wrapping_mul(radix).wrapping_add(class);
         Routing {
-            class: classes.into_iter().reduce(|a, b| a.wrapping_mul(radix).wrapping_add(b)),
+            class: classes.into_iter().reduce(append),
             fanout: is_given.then(|| self.fanout(key, &bindings)),
-            implied: implied.max().unwrap_or(Implied::No),
+            implied: self.implied(key),
         }
     }
 
-    /// The fan-out of a given key. The lengths of lists come from sampled calls where possible.
+    /// The fan-out of a given key, from the bindings of its columns. The longest list among them
+    /// decides the number of key values, and its length comes from sampled calls where possible.
     fn fanout(&self, key: &Key, bindings: &[&Binding]) -> Fanout {
         let shards = self.space.profile.shards();
-        let longest = |length: &dyn Fn(&Binding) -> usize| {
-            bindings.iter().map(|it| length(it)).fold(1, usize::max)
-        };
-        let written = longest(&|it| match it {
+        let written_lengths = bindings.iter().map(|binding| match binding {
             Binding::List(list) => list.len(),
             Binding::Array(_) => ASSUMED_ARRAY_LENGTH,
             _ => 1,
         });
-        if written > 1 && !self.examples.is_empty() {
-            let counts = self.examples.iter().map(|call| longest(&|it| values(it, call).len()));
-            let counts: Vec<usize> = counts.collect();
-            let is_single = counts.iter().all(|&it| it == 1);
-            return Fanout::mean(if is_single { &[1] } else { &counts }, shards);
+        let written_length = written_lengths.fold(1, usize::max);
+        if written_length > 1 && !self.examples.is_empty() {
+            let sampled_length = |call: &Call| {
+                let lengths = bindings.iter().map(|binding| value_hashes(binding, call).len());
+                lengths.fold(1, usize::max)
+            };
+            let lengths: Vec<usize> = self.examples.iter().copied().map(sampled_length).collect();
+            // Averaging could round, and the result must equal that of other single values exactly.
+            if lengths.iter().all(|&length| length == 1) {
+                return Fanout::of(1, shards);
+            }
+            return Fanout::mean(&lengths, shards);
         }
-        // The rows of one INSERT are assumed to have the same parent.
+        // The rows of one INSERT are assumed to have the same parent, and so the same key.
         let shares_parent = self.access.operation == Operation::Insert
             && self.space.groups[key.group].owner != Some(self.access.table);
-        Fanout::of(if shares_parent { 1 } else { written }, shards)
+        Fanout::of(if shares_parent { 1 } else { written_length }, shards)
+    }
+
+    /// The strongest way in which one of the access's equalities implies the key.
+    fn implied(&self, key: &Key) -> Implied {
+        let equalities = self.access.equalities.iter();
+        let determining = equalities.filter(|equality| self.determines(equality.column, key));
+        let strengths = determining.map(|equality| match self.shape.classes[equality.class] {
+            Binding::Free => Implied::ByJoin,
+            _ => Implied::ByValue,
+        });
+        strengths.max().unwrap_or(Implied::No)
     }
 
     /// Whether the rows with one value of `column` all have the same key.
     fn determines(&self, column: usize, key: &Key) -> bool {
         let (space, table) = (self.space, self.access.table);
-        let group = &space.groups[key.group];
-        let links = &space.profile.links[table];
-        if key.columns == [column]
-            || key.backfill.is_some_and(|it| links[it.link].columns.iter().any(|it| it.0 == column))
-        {
+        let profile = &space.profile;
+        let is_backfill_source =
+            key.backfill.is_some_and(|backfill| profile.links[table][backfill.link].uses(column));
+        if key.columns == [column] || is_backfill_source {
             return true;
         }
-        let is_in_group = |owner: usize| {
-            group.owner != Some(owner)
-                && (owner == table || !group.is_actor)
-                && space.key_in(owner, key.group).is_some()
+        // Otherwise the column must identify a row that itself has the key, as `project_id`
+        // identifies a project, which has a tenant. An actor does not pass from table to table,
+        // since a reply's author need not be the thread's.
+        let group = &space.groups[key.group];
+        let has_key = |identified: usize| {
+            group.owner != Some(identified)
+                && (identified == table || !group.is_actor)
+                && space.key_in(identified, key.group).is_some()
         };
-        let owner = space.domains.of((table, column)).owner;
-        let is_row_identifier = || {
-            is_unique(&space.profile.tables[table], column)
-                && space.profile.column((table, column)).kind == crate::model::Kind::Uuid
-        };
-        owner.is_some_and(|it| is_in_group(it.0)) || (is_row_identifier() && is_in_group(table))
+        let id = ColumnId { table, column };
+        if space.domains.of(id).owner.is_some_and(|owner| has_key(owner.table)) {
+            return true;
+        }
+        // A unique UUID identifies a row of this table, even if no other column refers to it.
+        is_unique(&profile.tables[table], column)
+            && profile.column(id).kind == Kind::Uuid
+            && has_key(table)
     }
 }
 
-/// For each group, the part of a statement's cost that adding the key is expected to save. The
-/// more statements give the key already, the likelier the application has it at hand.
+/// For each group, the part of a scatter's extra cost that a repair is expected to save. The more
+/// tables have the key and the more statements already give it, the likelier the application has it
+/// at hand.
 pub(super) fn repair_discounts(space: &Space<'_>, statements: &[Statement<'_>]) -> Vec<f64> {
-    let mut shares = vec![(0.0, f64::MIN_POSITIVE); space.groups.len()];
+    // By group, the share of the workload that could give its key and the share that does. The
+    // former starts just above zero, because it is a divisor.
+    let mut could_give = vec![f64::MIN_POSITIVE; space.groups.len()];
+    let mut does_give = vec![0.0_f64; space.groups.len()];
     for statement in statements {
         for (access, routings) in statement.shape.accesses.iter().zip(&statement.routings) {
             for (key, routing) in space.keys[access.table].iter().zip(routings) {
                 if key.backfill.is_none() && access.operation != Operation::Insert {
-                    shares[key.group].0 += statement.share * f64::from(routing.fanout.is_some());
-                    shares[key.group].1 += statement.share;
+                    could_give[key.group] += statement.share;
+                    if routing.gives_key() {
+                        does_give[key.group] += statement.share;
+                    }
                 }
             }
         }
     }
-    let discounts = shares.iter().zip(&space.groups).map(|((given, all), group)| {
-        // A key of one or two tables is not a context that requests carry.
-        let breadth = ((group.reach - 2.0) / 2.0).clamp(0.0, 1.0);
-        REPAIR_DISCOUNT * breadth * (2.0 * given / all).min(1.0)
+    let discounts = space.groups.iter().enumerate().map(|(position, group)| {
+        let breadth = (group.reach - REACH_WITHOUT_DISCOUNT)
+            / (REACH_FOR_FULL_DISCOUNT - REACH_WITHOUT_DISCOUNT);
+        let habit = does_give[position] / could_give[position] / GIVEN_SHARE_FOR_FULL_DISCOUNT;
+        REPAIR_DISCOUNT * breadth.clamp(0.0, 1.0) * habit.min(1.0)
     });
     discounts.collect()
 }
 
 /// Whether the access filters `column` by a single value, so that a global index could serve it.
 pub(super) fn gives_column(shape: &Shape, access: &Access, column: usize) -> bool {
-    access.operation != Operation::Insert
-        && matches!(shape.binding(access, column), Binding::Parameter(_) | Binding::Constant)
+    access.operation != Operation::Insert && shape.binding(access, column).is_one_value()
 }
 
 /// Whether the access would have to maintain a global index on `column`.

@@ -7,22 +7,52 @@
 //!
 //! For example, a small static `countries` table is nearly free as a reference table, whereas a
 //! frequently written `orders` table is charged several scatters per call for its expected growth.
+//!
+//! Like those in `weights`, the constants here are judgments that were checked against schemas with
+//! known keys. The parent module defines groups, reach, lookups and assumed calls.
 
 use super::distribution::hash_imbalance;
 use super::names;
 use super::roles::{Role, is_read_mostly};
 use super::space::{Key, Space};
 use super::weights::{self, ASSUMED_CALLS};
-use crate::model::Placement;
+use crate::access::ColumnId;
 use alloc::{string::String, vec::Vec};
+use core::ops::AddAssign;
 
-/// The size at which copying a table to every shard costs as much as scattering its calls.
-const LARGE_REFERENCE_BYTES: f64 = 20e9;
-/// A standalone table below this share of the data and of the calls is not worth sharding.
-const NEGLIGIBLE_SHARE: f64 = 0.005;
+/// The share of the assumed calls that look up rows. The others are joins, which `cost` prices.
+const ASSUMED_LOOKUP_SHARE: f64 = 0.5;
+
+// The weights of the four signs that lookups give a key. They add up to 1.
+const AFFINITY_OF_REACH: f64 = 0.75;
+const AFFINITY_OF_PRIMARY_KEY: f64 = 0.18;
+const AFFINITY_OF_INDEX: f64 = 0.05;
+const AFFINITY_OF_DIRECT_REFERENCE: f64 = 0.02;
+/// A primary key of one column says less about access than the order of a composite one.
+const SURROGATE_KEY_SIGNAL: f64 = 0.3;
+
+/// A hot value below this part of a shard's capacity disappears among the others.
+const HARMLESS_EXCESS: f64 = 0.25;
+/// The number of values of a lookup key, such as a status, for which there are no statistics.
 const ASSUMED_LOOKUP_VALUES: f64 = 4.0;
 /// The part of the imbalance that counts for an entity, whose values multiply with the data.
 const GROWING_DOMAIN_DISCOUNT: f64 = 0.05;
+/// The weight of an imbalance in data, relative to one in calls.
+const DATA_SKEW_WEIGHT: f64 = 0.5;
+
+/// The size at which copying a table to every shard costs as much as scattering its calls.
+const LARGE_REFERENCE_BYTES: f64 = 20e9;
+/// The most scatters per call that the size of a reference table can cost.
+const MAX_SIZE_CHARGE: f64 = 10.0;
+// The copies of a table cost `share * (LINEAR + QUADRATIC * share)` scatters, given its share of
+// the data. A small table is thus nearly free, and one that holds most of the data is prohibitive.
+const LINEAR_COPY_COST: f64 = 0.1;
+const QUADRATIC_COPY_COST: f64 = 2.0;
+
+/// A standalone table below this share of the data and of the calls is not worth sharding.
+const NEGLIGIBLE_SHARE: f64 = 0.005;
+/// The cost of a call on an unsharded table for loading the first shard, as a part of a scatter.
+const FIRST_SHARD_CALL: f64 = 0.7;
 
 /// The parts of the cost of one choice, in the units of the objective.
 #[derive(Clone, Copy, Default)]
@@ -45,6 +75,24 @@ impl TableCost {
     }
 }
 
+impl AddAssign for TableCost {
+    fn add_assign(&mut self, other: Self) {
+        self.assumed += other.assumed;
+        self.skew += other.skew;
+        self.storage += other.storage;
+        self.migration += other.migration;
+        self.risk += other.risk;
+    }
+}
+
+/// The charges for the ways in which a reference table is expected to change, in scatters.
+struct ReferenceCharges {
+    /// The charge per assumed call, for writes that the workload does not show.
+    writes: f64,
+    /// The charge per call, for the table's future growth.
+    growth: f64,
+}
+
 /// Computes the `TableCost` of each choice.
 pub(super) struct Pricer<'a> {
     pub space: &'a Space<'a>,
@@ -55,7 +103,7 @@ pub(super) struct Pricer<'a> {
 impl<'a> Pricer<'a> {
     pub(super) fn new(space: &'a Space<'a>) -> Self {
         let mut nearby_reach: Vec<f64> =
-            (0..space.keys.len()).map(|it| space.widest_reach(it)).collect();
+            (0..space.keys.len()).map(|table| space.widest_reach(table)).collect();
         for (child, links) in space.profile.links.iter().enumerate() {
             for link in links {
                 nearby_reach[link.parent] =
@@ -65,150 +113,175 @@ impl<'a> Pricer<'a> {
         Self { space, nearby_reach }
     }
 
-    pub(super) fn price(
-        &self,
-        table: usize,
-        placement: Placement,
-        key: Option<&Key>,
-        indexes: usize,
-    ) -> TableCost {
-        match key {
-            Some(key) => TableCost {
-                assumed: self.assumed(table, 1.0 - self.affinity(table, key)),
-                skew: self.skew(table, key),
-                storage: weights::INDEX_UPKEEP * indexes as f64,
-                migration: self.migration(table, key),
-                risk: self.risk(table, key),
-            },
-            None if placement == Placement::Reference => self.reference(table),
-            None => self.unsharded(table),
+    /// The cost of sharding the table by `key`, with a number of global indexes.
+    pub(super) fn sharded(&self, table: usize, key: &Key, index_count: usize) -> TableCost {
+        TableCost {
+            assumed: self.assumed_lookups(table) * (1.0 - self.affinity(table, key)),
+            skew: self.skew(table, key),
+            storage: weights::INDEX_UPKEEP * index_count as f64,
+            migration: self.migration(table, key),
+            risk: self.risk(table, key),
         }
     }
 
-    /// The cost of the assumed lookups, if `scatter_share` of them scatter. Lookups are half of the
-    /// assumed calls; the other half are joins along relations, which `cost` prices.
-    fn assumed(&self, table: usize, scatter_share: f64) -> f64 {
+    /// The extra cost of the table's assumed lookups if all of them scatter.
+    fn assumed_lookups(&self, table: usize) -> f64 {
         let profile = &self.space.profile;
-        0.5 * profile.assumed_weight(table) * profile.scatter_cost() * scatter_share
+        ASSUMED_LOOKUP_SHARE * profile.assumed_weight(table) * profile.scatter_cost()
     }
 
     /// The share of the assumed lookups that give the key. Requests are assumed to concern the
-    /// entity that most tables belong to, and to use the indexes.
-    fn affinity(&self, at: usize, key: &Key) -> f64 {
-        let table = &self.space.profile.tables[at];
-        let reach = self.space.groups[key.group].reach / self.nearby_reach[at];
-        let reach = if key.is_optional { 0.0 } else { reach };
-        let primary = match table.primary_key() {
+    /// entity that most tables belong to, and to use the indexes. Each sign ranges from 0 to 1.
+    fn affinity(&self, table: usize, key: &Key) -> f64 {
+        let definition = &self.space.profile.tables[table];
+        let relative_reach = if key.is_optional {
+            0.0
+        } else {
+            self.space.groups[key.group].reach / self.nearby_reach[table]
+        };
+        let leads_primary_key = match definition.primary_key() {
             columns if !columns.starts_with(&key.names) => 0.0,
-            // A surrogate key says less about access than the order of a composite one.
-            [_] => 0.3,
+            [_] => SURROGATE_KEY_SIGNAL,
             _ => 1.0,
         };
-        let leads_index = table.indexes.iter().any(|it| it.columns.starts_with(&key.names));
+        let leads_index =
+            definition.indexes.iter().any(|index| index.columns.starts_with(&key.names));
         // A reference to the entity itself beats one that is part of a reference to another table.
-        let links = self.space.profile.links[at].iter();
-        let links = links.filter(|link| link.columns.iter().any(|it| key.columns == [it.0]));
-        let directness = links.map(|it| 1.0 / it.columns.len() as f64).fold(0.0, f64::max);
-        0.75 * reach + 0.18 * primary + 0.05 * f64::from(leads_index) + 0.02 * directness
+        let links = self.space.profile.links[table].iter();
+        let links = links.filter(|link| matches!(key.columns[..], [column] if link.uses(column)));
+        let directness = links.map(|link| 1.0 / link.columns.len() as f64).fold(0.0, f64::max);
+        AFFINITY_OF_REACH * relative_reach
+            + AFFINITY_OF_PRIMARY_KEY * leads_primary_key
+            + AFFINITY_OF_INDEX * f64::from(leads_index)
+            + AFFINITY_OF_DIRECT_REFERENCE * directness
     }
 
-    /// Charges for a hot value and for having too few values, by the table's calls and data.
+    /// Charges for a hot value and for having too few values, once by the table's share of the
+    /// calls and once by its share of the data. A value with many rows is assumed to get as many
+    /// calls.
     fn skew(&self, table: usize, key: &Key) -> f64 {
+        let profile = &self.space.profile;
+        let harmless = HARMLESS_EXCESS / profile.shards();
+        let hot_value = |excess: f64| profile.scatter_cost() * (excess - harmless).max(0.0);
+        let few_values = self.imbalance_of_few_values(key);
+        let (excess_rows, excess_calls) =
+            (key.distribution.excess_rows, key.distribution.excess_calls);
+        let call_skew = hot_value(excess_rows.max(excess_calls)) + few_values;
+        let data_skew = hot_value(excess_rows) + few_values;
+        profile.weight(table) * call_skew
+            + DATA_SKEW_WEIGHT * self.space.data_shares[table] * data_skew
+    }
+
+    /// The imbalance from hashing a limited number of equally large values; zero if that number is
+    /// unknown.
+    fn imbalance_of_few_values(&self, key: &Key) -> f64 {
         let (profile, group) = (&self.space.profile, &self.space.groups[key.group]);
         let shards = profile.shards();
-        // A value below a quarter of a shard's capacity disappears among the others.
-        let hot = |excess: f64| profile.scatter_cost() * (excess - 0.25 / shards).max(0.0);
-        let (rows, calls) = (key.distribution.excess_rows, key.distribution.excess_calls);
-        let coarse = match group.distinct.or(group.is_lookup.then_some(ASSUMED_LOOKUP_VALUES)) {
-            Some(distinct) if self.space.grows(key) => {
-                let distinct = distinct * profile.options.growth;
-                let discount = if distinct < shards { 1.0 } else { GROWING_DOMAIN_DISCOUNT };
-                discount * hash_imbalance(1.0 / distinct, shards)
-            }
-            Some(distinct) => hash_imbalance(1.0 / distinct, shards),
-            None => 0.0,
-        };
-        profile.weight(table) * (hot(rows.max(calls)) + coarse)
-            + 0.5 * self.data_share(table) * (hot(rows) + coarse)
-    }
-
-    fn data_share(&self, table: usize) -> f64 {
-        self.space.data_shares[table]
+        let assumed = group.is_lookup.then_some(ASSUMED_LOOKUP_VALUES);
+        let Some(distinct) = group.distinct.or(assumed) else { return 0.0 };
+        if !self.space.is_entity(key) {
+            return hash_imbalance(1.0 / distinct, shards);
+        }
+        // An entity is expected to outgrow its imbalance, unless it cannot even fill each shard.
+        let grown = distinct * profile.options.growth;
+        let discount = if grown < shards { 1.0 } else { GROWING_DOMAIN_DISCOUNT };
+        discount * hash_imbalance(1.0 / grown, shards)
     }
 
     fn migration(&self, table: usize, key: &Key) -> f64 {
         let profile = &self.space.profile;
-        let primary = profile.tables[table].primary_key();
-        let efforts = [
-            (weights::BACKFILL, key.backfill.is_some()),
-            (weights::WIDENED_PRIMARY_KEY, key.names.iter().any(|it| !primary.contains(it))),
-            (weights::NULLABLE_KEY, !profile.column(key.origin).not_null),
-            (weights::COMPOSITE_KEY, key.names.len() > 1),
-        ];
-        profile.weight(table) * efforts.iter().map(|it| it.0 * f64::from(it.1)).sum::<f64>()
+        let primary_key = profile.tables[table].primary_key();
+        let mut effort: f64 = 0.0;
+        if key.backfill.is_some() {
+            effort += weights::BACKFILL;
+        }
+        if key.names.iter().any(|name| !primary_key.contains(name)) {
+            effort += weights::WIDENED_PRIMARY_KEY;
+        }
+        if !profile.column(key.origin).not_null {
+            effort += weights::NULLABLE_KEY;
+        }
+        if key.names.len() > 1 {
+            effort += weights::COMPOSITE_KEY;
+        }
+        profile.weight(table) * effort
     }
 
+    /// Charges for the key's hazards, and for being a mere attribute, such as a title.
     fn risk(&self, table: usize, key: &Key) -> f64 {
         let profile = &self.space.profile;
-        let rate: f64 = self.space.hazards(key).iter().map(|it| it.1).sum();
-        let is_identifier = |it: &String| {
-            names::is_identifier(it) || profile.tables[key.origin.0].primary_key().contains(it)
-        };
-        let is_attribute = !self.space.grows(key) && !key.names.iter().any(is_identifier);
-        profile.weight(table)
-            * profile.scatter_cost()
-            * (rate + weights::ATTRIBUTE_KEY * f64::from(is_attribute))
+        let hazards: f64 = self.space.hazards(key).iter().map(|hazard| hazard.cost).sum();
+        let primary_key = profile.tables[key.origin.table].primary_key();
+        let is_identifier =
+            |name: &String| names::is_identifier(name) || primary_key.contains(name);
+        let is_attribute = !self.space.is_entity(key) && !key.names.iter().any(is_identifier);
+        let attribute = if is_attribute { weights::ATTRIBUTE_KEY } else { 0.0 };
+        profile.weight(table) * profile.scatter_cost() * (hazards + attribute)
     }
 
     /// The cost of copying the table to every shard.
-    fn reference(&self, table: usize) -> TableCost {
-        let (space, profile) = (self.space, &self.space.profile);
-        let reach = space.widest_reach(table);
-        // Fractions of a scatter: per assumed call for writes, and per call for future growth.
-        let (writes, growth) = match space.roles[table] {
-            Role::Lookup => (0.0, 0.0),
-            _ if !is_read_mostly(profile, table) => (1.0, 3.0),
-            // The root of the widest group grows with the whole database.
-            Role::Root if reach >= self.nearby_reach[table] && !self.is_only_a_label(table) => {
-                (0.25 * reach, 0.6)
-            }
-            Role::Root => (0.15, 0.005),
-            Role::Dependent => (1.0, 1.0),
-        };
+    pub(super) fn reference(&self, table: usize) -> TableCost {
+        let profile = &self.space.profile;
+        let charges = self.reference_charges(table);
         let bytes = profile.tables[table].bytes.unwrap_or(0) as f64 * profile.options.growth;
-        let bulk = (bytes / LARGE_REFERENCE_BYTES).min(10.0);
-        let share = self.data_share(table);
-        let storage = share * (0.1 + 2.0 * share) + profile.weight(table) * (growth + bulk);
+        let size_charge = (bytes / LARGE_REFERENCE_BYTES).min(MAX_SIZE_CHARGE);
+        let share = self.space.data_shares[table];
+        let copies = share * (LINEAR_COPY_COST + QUADRATIC_COPY_COST * share);
+        let scatters = copies + profile.weight(table) * (charges.growth + size_charge);
         TableCost {
-            assumed: profile.share(ASSUMED_CALLS) * profile.scatter_cost() * writes,
-            storage: profile.scatter_cost() * storage,
+            assumed: profile.share(ASSUMED_CALLS) * profile.scatter_cost() * charges.writes,
+            storage: profile.scatter_cost() * scatters,
             ..TableCost::default()
         }
     }
 
-    /// Whether the tables that refer to this one are searched, but never by that reference.
+    fn reference_charges(&self, table: usize) -> ReferenceCharges {
+        let reach = self.space.widest_reach(table);
+        match self.space.roles[table] {
+            Role::Lookup => ReferenceCharges { writes: 0.0, growth: 0.0 },
+            // A table that is often written will soon be large, whatever its role.
+            _ if !is_read_mostly(&self.space.profile, table) => {
+                ReferenceCharges { writes: 1.0, growth: 3.0 }
+            }
+            // The root of the widest group, such as `tenants`, grows with the whole database.
+            Role::Root if reach >= self.nearby_reach[table] && !self.is_only_a_label(table) => {
+                ReferenceCharges { writes: 0.25 * reach, growth: 0.6 }
+            }
+            // Any other root, such as a catalog of products, changes slowly.
+            Role::Root => ReferenceCharges { writes: 0.15, growth: 0.005 },
+            Role::Dependent => ReferenceCharges { writes: 1.0, growth: 1.0 },
+        }
+    }
+
+    /// Whether the tables that refer to this one are read, but never by that reference.
     fn is_only_a_label(&self, table: usize) -> bool {
         let Space { profile, domains, keys, .. } = self.space;
-        let members = keys[table].iter().take(1).flat_map(|it| &domains.of(it.origin).members);
-        let mut references = members.filter(|it| it.0 != table);
-        references.clone().any(|it| profile.usage[it.0].calls > profile.usage[it.0].writes)
-            && references.all(|it| profile.usage[it.0].columns[it.1].filters == 0.0)
+        let Some(identifier) = keys[table].first() else { return false };
+        let members = domains.of(identifier.origin).members.iter().copied();
+        let mut references = members.filter(|member| member.table != table);
+        let is_in_read_table = |id: ColumnId| {
+            let usage = &profile.usage[id.table];
+            usage.calls > usage.writes
+        };
+        references.clone().any(is_in_read_table)
+            && references.all(|id| profile.column_usage(id).filters == 0.0)
     }
 
     /// The cost of leaving the table unsharded, so that the first shard takes all its rows and
     /// calls.
-    fn unsharded(&self, table: usize) -> TableCost {
+    pub(super) fn unsharded(&self, table: usize) -> TableCost {
         let profile = &self.space.profile;
-        let (weight, share) = (profile.weight(table), self.data_share(table));
-        let is_negligible = self.nearby_reach[table] <= 1.0
-            && profile.tables[table].rows.is_some()
-            && profile.share(profile.usage[table].calls).max(share) < NEGLIGIBLE_SHARE;
-        if is_negligible {
+        let data_share = self.space.data_shares[table];
+        let call_share = profile.share(profile.usage[table].calls);
+        let is_standalone = self.nearby_reach[table] <= 1.0;
+        let has_known_size = profile.tables[table].rows.is_some();
+        if is_standalone && has_known_size && call_share.max(data_share) < NEGLIGIBLE_SHARE {
             return TableCost::default();
         }
         TableCost {
-            assumed: self.assumed(table, 1.0),
-            skew: profile.scatter_cost() * (0.7 * weight + share),
+            // Without this charge, the table would seem to have the ideal key for every lookup.
+            assumed: self.assumed_lookups(table),
+            skew: profile.scatter_cost() * (FIRST_SHARD_CALL * profile.weight(table) + data_share),
             ..TableCost::default()
         }
     }

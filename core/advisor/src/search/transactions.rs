@@ -10,11 +10,14 @@
 //! four shards with probability 3/4. Under a tenant key that both statements give the same value,
 //! it sets one bit and is local. Transactions with equal footprints are priced together as a
 //! `Pattern`.
+//!
+//! The parent module defines groups, choices and states.
 
 use super::choices::Choice;
-use super::profile::values;
-use super::space::{Key, Space};
-use super::statements::{Fanout, gives_column, writes_index};
+use super::fanout::Fanout;
+use super::profile::value_hashes;
+use super::space::{GroupValue, Key, Space};
+use super::statements::{gives_column, writes_index};
 use super::weights::{CROSS_SHARD_READ, TWO_PHASE_COMMIT};
 use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::{Call, Placement};
@@ -28,139 +31,210 @@ type Footprint = u128;
 const FIRST_SHARD: Footprint = 1;
 /// The bit for the shard of a global index entry. All entries share it.
 const INDEX_SHARD: Footprint = 2;
+/// The number of low bits that the two constants above occupy.
 const RESERVED_BITS: usize = 2;
-/// Cap on the distinct key values counted; this many almost always span several shards.
+const EVERY_SHARD: Footprint = Footprint::MAX;
+/// A transaction with this many distinct key values almost always spans several shards.
 const MAX_COUNTED_VALUES: u32 = 10;
 
 /// The sampled transactions that have the same footprints.
 pub(super) struct Pattern {
-    /// Each table with its footprint under each choice.
-    pub tables: Vec<(usize, Vec<Footprint>)>,
+    pub tables: Vec<TableFootprints>,
+    /// The number of such transactions in the sample.
     pub count: f64,
-    /// The cost if they all span shards.
+    /// The amount that they add to the objective if they all span shards.
     pub penalty: f64,
 }
 
-impl Pattern {
-    pub(super) fn cross_shard_probability(&self, state: &[usize], shards: f64) -> f64 {
-        let all = self.tables.iter().fold(0, |all, (table, each)| all | each[state[*table]]);
-        match Footprint::count_ones(all) {
-            0 | 1 => 0.0,
-            MAX_COUNTED_VALUES.. => 1.0,
-            count => 1.0 - Fanout::of(count as usize, shards).single_shard_probability(shards),
-        }
-    }
+/// The key values that one transaction touches in one table.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TableFootprints {
+    pub table: usize,
+    /// The footprint under each of the table's choices.
+    by_choice: Vec<Footprint>,
 }
 
-/// Groups the sampled transactions into patterns. There are none unless the workload is traced.
-pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern> {
-    let profile = &space.profile;
-    let sampled_calls: usize = profile.sample.iter().map(|it| it.len()).sum();
-    let mut patterns: BTreeMap<_, (f64, f64)> = BTreeMap::new();
-    for calls in profile.sample.iter().filter(|_| profile.input.workload.is_traced) {
-        let touches: Vec<_> = calls.iter().flat_map(|it| touches(space, it)).collect();
-        if touches.is_empty() {
-            continue;
-        }
-        let is_read_only = touches.iter().all(|it| it.access.operation == Operation::Read);
-        let rate = if is_read_only { CROSS_SHARD_READ } else { TWO_PHASE_COMMIT };
-        let (count, penalty) = patterns.entry(footprints(space, choices, &touches)).or_default();
-        *count += 1.0;
-        // The cost of a lone statement already includes its fan-out.
-        *penalty += rate * (calls.len() - 1) as f64 / sampled_calls as f64;
-    }
-    patterns
-        .into_iter()
-        .map(|(tables, (count, penalty))| Pattern { tables, count, penalty })
-        .collect()
+/// The running sums for one `Pattern`.
+#[derive(Default)]
+struct Totals {
+    count: f64,
+    penalty: f64,
 }
 
-/// A table reference of one call.
-pub(super) struct Touch<'a> {
+/// One access of one sampled call, which together show the values that reach a table.
+pub(super) struct SampledAccess<'a> {
     pub access: &'a Access,
     shape: &'a Shape,
     call: &'a Call,
 }
 
-pub(super) fn touches<'a>(space: &Space<'a>, call: &'a Call) -> Vec<Touch<'a>> {
-    let Some(shape) = space.profile.shape(call) else { return Vec::new() };
-    shape.accesses.iter().map(|access| Touch { access, shape, call }).collect()
+impl Pattern {
+    /// The probability that a transaction of this pattern spans shards under a design.
+    pub(super) fn cross_shard_probability(&self, state: &[usize], shards: f64) -> f64 {
+        let mut touched: Footprint = 0;
+        for footprints in &self.tables {
+            touched |= footprints.by_choice[state[footprints.table]];
+        }
+        match touched.count_ones() {
+            0 | 1 => 0.0,
+            MAX_COUNTED_VALUES.. => 1.0,
+            values => 1.0 - Fanout::of(values as usize, shards).single_shard_probability(shards),
+        }
+    }
 }
 
-impl Touch<'_> {
+/// Groups the sampled transactions into patterns. There are none unless the workload is traced.
+/// `choices` has the choices of each table.
+pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern> {
+    let profile = &space.profile;
+    if !profile.is_traced() {
+        return Vec::new();
+    }
+    let sampled_calls: usize = profile.sample.iter().map(|calls| calls.len()).sum();
+    let mut patterns: BTreeMap<Vec<TableFootprints>, Totals> = BTreeMap::new();
+    for calls in &profile.sample {
+        let accesses: Vec<_> =
+            calls.iter().flat_map(|call| sampled_accesses(space, call)).collect();
+        if accesses.is_empty() {
+            continue;
+        }
+        let is_read_only =
+            accesses.iter().all(|sampled| sampled.access.operation == Operation::Read);
+        let rate = if is_read_only { CROSS_SHARD_READ } else { TWO_PHASE_COMMIT };
+        let totals = patterns.entry(footprints(space, choices, &accesses)).or_default();
+        totals.count += 1.0;
+        // The first call is free, because the cost of a lone statement includes its fan-out.
+        totals.penalty += rate * (calls.len() - 1) as f64 / sampled_calls as f64;
+    }
+    patterns
+        .into_iter()
+        .map(|(tables, Totals { count, penalty })| Pattern { tables, count, penalty })
+        .collect()
+}
+
+/// The accesses of a call; none if its template was not understood.
+pub(super) fn sampled_accesses<'a>(space: &Space<'a>, call: &'a Call) -> Vec<SampledAccess<'a>> {
+    let Some(shape) = space.profile.shape(call) else { return Vec::new() };
+    shape.accesses.iter().map(|access| SampledAccess { access, shape, call }).collect()
+}
+
+impl SampledAccess<'_> {
     /// The hashes of the key's values in this call. Returns `None` if the call does not give the
     /// key, and an empty list if the log does not show its value.
     pub(super) fn key_values(&self, key: &Key) -> Option<Vec<u64>> {
-        let parts = key.columns.iter().map(|&column| {
-            let binding = self.shape.binding(self.access, column);
-            (*binding != Binding::Free).then(|| values(binding, self.call))
-        });
-        let combined = parts.reduce(|left, right| {
-            let (left, right) = (left?, right?);
-            let pairs = left.iter().cycle().zip(right.iter().cycle());
-            Some(pairs.take(left.len().max(right.len())).map(|(a, b)| mix(*a) ^ b).collect())
-        });
-        combined.flatten().or((self.access.operation == Operation::Insert).then(Vec::new))
+        // An INSERT always supplies the key, even a backfilled one that the log cannot show.
+        let is_insert = self.access.operation == Operation::Insert;
+        self.bound_values(&key.columns).or_else(|| is_insert.then(Vec::new))
+    }
+
+    /// One hash for each row of values that the call gives to `columns`. Returns `None` if there
+    /// are no columns, or if one of them is free.
+    fn bound_values(&self, columns: &[usize]) -> Option<Vec<u64>> {
+        let column_values = |column: usize| match self.shape.binding(self.access, column) {
+            Binding::Free => None,
+            binding => Some(value_hashes(binding, self.call)),
+        };
+        let (&first, rest) = columns.split_first()?;
+        let mut combined = column_values(first)?;
+        for &column in rest {
+            let values = column_values(column)?;
+            combined = hash_pairs(&combined, &values);
+        }
+        Some(combined)
     }
 }
 
-/// Assigns bits to pairs of group and value.
+/// Hashes the values of two key columns in pairs. The shorter list is repeated, so that one tenant
+/// with three order numbers gives three keys. The result is empty if either list is.
+fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
+    let pairs = left.iter().cycle().zip(right.iter().cycle());
+    pairs.take(left.len().max(right.len())).map(|(&first, &second)| mix(first) ^ second).collect()
+}
+
+/// Assigns bits to the key values of one transaction, in the order in which they occur.
 #[derive(Default)]
-struct Numbering(BTreeMap<(usize, u64), Footprint>);
+struct Numbering {
+    bits: BTreeMap<GroupValue, Footprint>,
+}
 
 impl Numbering {
-    fn bit(&mut self, group: usize, value: u64) -> Footprint {
-        let next = RESERVED_BITS + self.0.len() % (Footprint::BITS as usize - RESERVED_BITS);
-        *self.0.entry((group, value)).or_insert(1 << next)
+    fn bit(&mut self, value: GroupValue) -> Footprint {
+        let available = Footprint::BITS as usize - RESERVED_BITS;
+        let next = RESERVED_BITS + self.bits.len() % available;
+        *self.bits.entry(value).or_insert(1 << next)
     }
 
-    /// A generated or looked-up key is assumed to be the one that the transaction uses elsewhere.
-    fn unknown(&mut self, group: usize) -> Footprint {
-        let first = self.0.range((group, 0)..=(group, u64::MAX)).next().map(|it| *it.1);
-        first.unwrap_or_else(|| self.bit(group, 0))
+    /// The bits of the values that an access gives to a key. Returns `None` if it does not give the
+    /// key, and no bits if the log does not show the value.
+    fn given_bits(&mut self, sampled: &SampledAccess<'_>, key: &Key) -> Option<Footprint> {
+        let mut footprint: Footprint = 0;
+        for hash in sampled.key_values(key)? {
+            footprint |= self.bit(GroupValue { group: key.group, hash });
+        }
+        Some(footprint)
+    }
+
+    /// The bit for a generated or looked-up key, whose value the log does not show. It is assumed
+    /// to be one that the transaction uses elsewhere in the group, if there is any.
+    fn unknown_bit(&mut self, group: usize) -> Footprint {
+        let lowest = GroupValue { group, hash: 0 };
+        let highest = GroupValue { group, hash: u64::MAX };
+        let known = self.bits.range(lowest..=highest).next().map(|(_, &bit)| bit);
+        known.unwrap_or_else(|| self.bit(lowest))
     }
 }
 
-/// For each table of one transaction, its footprint under each of its choices.
+/// The footprints of each table that one transaction uses, ordered by table.
 fn footprints(
     space: &Space<'_>,
     choices: &[Vec<Choice>],
-    touches: &[Touch<'_>],
-) -> Vec<(usize, Vec<Footprint>)> {
+    accesses: &[SampledAccess<'_>],
+) -> Vec<TableFootprints> {
+    // All shown values are numbered first, so that an unknown one can be matched with a later one.
     let mut numbering = Numbering::default();
-    let mut given_bits = |touch: &Touch<'_>, key: &Key| {
-        Some(
-            touch
-                .key_values(key)?
-                .into_iter()
-                .fold(0, |all, it| all | numbering.bit(key.group, it)),
-        )
-    };
-    let given: Vec<Vec<Option<Footprint>>> = touches
-        .iter()
-        .map(|touch| {
-            space.keys[touch.access.table].iter().map(|it| given_bits(touch, it)).collect()
-        })
-        .collect();
-    let mut tables = BTreeMap::new();
-    for (Touch { access, shape, .. }, given) in touches.iter().zip(given) {
-        let (keys, choices) = (&space.keys[access.table], &choices[access.table]);
-        let each = tables.entry(access.table).or_insert_with(|| vec![0; choices.len()]);
-        for (footprint, choice) in each.iter_mut().zip(choices) {
-            let reads_index = choice.indexes.iter().any(|&it| gives_column(shape, access, it));
-            *footprint |= match choice.key.map(|it| (keys[it].group, given[it])) {
+    let mut given_by_access: Vec<Vec<Option<Footprint>>> = Vec::new();
+    for sampled in accesses {
+        let keys = space.keys[sampled.access.table].iter();
+        given_by_access.push(keys.map(|key| numbering.given_bits(sampled, key)).collect());
+    }
+
+    let mut by_table: BTreeMap<usize, Vec<Footprint>> = BTreeMap::new();
+    for (sampled, given_by_key) in accesses.iter().zip(&given_by_access) {
+        let table = sampled.access.table;
+        let by_choice = by_table.entry(table).or_insert_with(|| vec![0; choices[table].len()]);
+        for (footprint, choice) in by_choice.iter_mut().zip(&choices[table]) {
+            *footprint |= match choice.key {
+                Some(key) => {
+                    let group = space.keys[table][key].group;
+                    sharded_footprint(&mut numbering, sampled, choice, group, given_by_key[key])
+                }
                 None if choice.placement == Placement::Unsharded => FIRST_SHARD,
-                None if access.operation == Operation::Read => 0,
-                Some((group, Some(0))) => numbering.unknown(group),
-                Some((_, Some(bits))) => bits,
-                Some((group, None)) if reads_index => INDEX_SHARD | numbering.unknown(group),
-                // A scatter or a write to a reference table touches every shard.
-                _ => Footprint::MAX,
+                // A reference table is read on any shard, but written on all.
+                None if sampled.access.operation == Operation::Read => 0,
+                None => EVERY_SHARD,
             };
-            if choice.indexes.iter().any(|&it| writes_index(access, it)) {
-                *footprint |= INDEX_SHARD;
-            }
         }
     }
-    tables.into_iter().collect()
+    by_table.into_iter().map(|(table, by_choice)| TableFootprints { table, by_choice }).collect()
+}
+
+/// The footprint of one access under a choice whose key is in `group`. `given` is the result of
+/// `Numbering::given_bits` for that key.
+fn sharded_footprint(
+    numbering: &mut Numbering,
+    sampled: &SampledAccess<'_>,
+    choice: &Choice,
+    group: usize,
+    given: Option<Footprint>,
+) -> Footprint {
+    let (shape, access) = (sampled.shape, sampled.access);
+    let can_read_index = choice.indexes.iter().any(|&column| gives_column(shape, access, column));
+    let rows = match given {
+        Some(0) => numbering.unknown_bit(group),
+        Some(bits) => bits,
+        None if can_read_index => INDEX_SHARD | numbering.unknown_bit(group),
+        None => EVERY_SHARD,
+    };
+    let changes_index = choice.indexes.iter().any(|&column| writes_index(access, column));
+    if changes_index { rows | INDEX_SHARD } else { rows }
 }

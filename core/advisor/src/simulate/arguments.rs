@@ -13,7 +13,7 @@
 use super::SESSION;
 use super::sample::{RowId, SampledCall};
 use super::scope::Scope;
-use crate::access::{Access, Binding, Operation, Shape};
+use crate::access::{Access, Binding, ColumnId, Equality, Operation, Shape};
 use crate::model::Call;
 use alloc::collections::BTreeMap;
 use alloc::{string::String, vec, vec::Vec};
@@ -189,7 +189,7 @@ impl<'b, 'a> Binder<'b, 'a> {
     /// parameter keeps the first value that it gets.
     fn bind_access(&mut self, access: &Access) {
         let lengths =
-            access.equalities.iter().map(|&(_, class)| match &self.shape.classes[class] {
+            access.equalities.iter().map(|equality| match &self.shape.classes[equality.class] {
                 Binding::List(list) => list.len(),
                 Binding::Array(_) => ARRAY_LENGTH,
                 _ => 1,
@@ -200,7 +200,7 @@ impl<'b, 'a> Binder<'b, 'a> {
             return;
         }
         let stored = &self.population.tables[access.table].rows.values;
-        for &(column, class) in &access.equalities {
+        for &Equality { column, class } in &access.equalities {
             let values = rows.iter().map(|row| stored[*row][column].clone());
             let bound: Vec<_> = match &self.shape.classes[class] {
                 Binding::Parameter(parameter) => [parameter].into_iter().zip(values).collect(),
@@ -218,7 +218,7 @@ impl<'b, 'a> Binder<'b, 'a> {
     /// back to any loaded row.
     fn next_row(&mut self, access: &Access) -> Option<usize> {
         let (table, population) = (access.table, &mut *self.population);
-        let known = access.equalities.iter().filter_map(|&(column, class)| {
+        let known = access.equalities.iter().filter_map(|&Equality { column, class }| {
             Some((column, population.cast(table, column, self.classes.get(&class)?)?))
         });
         let known: PartialRow = known.collect();
@@ -239,7 +239,7 @@ impl<'b, 'a> Binder<'b, 'a> {
             self.sampled.inserted.push(RowId { table, row });
         }
         self.rows.entry(table).or_insert(row);
-        for &(column, class) in &access.equalities {
+        for &Equality { column, class } in &access.equalities {
             if matches!(self.shape.classes[class], Binding::Free | Binding::Parameter(_)) {
                 self.classes.entry(class).or_insert_with(|| rows.values[row][column].clone());
             }
@@ -250,7 +250,7 @@ impl<'b, 'a> Binder<'b, 'a> {
     /// A value for a range or an assignment. It comes from another row, so that an update changes
     /// the column, unless that could duplicate a key.
     fn column_value(&mut self, parameter: usize) -> Option<Value> {
-        let (table, column) = (*self.shape.parameters.get(parameter)?)?;
+        let ColumnId { table, column } = (*self.shape.parameters.get(parameter)?)?;
         let state = &mut self.population.tables[table];
         let is_in_unique_key = state.unique_keys.iter().any(|key| key.contains(&column));
         let row = if is_in_unique_key {

@@ -10,7 +10,7 @@
 use super::rewrite::is_upsert;
 use super::sample::{Limits, RowId, SampledCall};
 use super::scope::Scope;
-use crate::access::{Access, Binding, Operation, Shape};
+use crate::access::{Access, Binding, Equality, Operation, Shape};
 use crate::model::Call;
 use alloc::collections::BTreeMap;
 use alloc::{string::String, vec, vec::Vec};
@@ -119,7 +119,7 @@ fn named_rows(
     arguments: &[String],
 ) -> Vec<PartialRow> {
     let mut values_by_column = Vec::new();
-    for &(column, class) in &access.equalities {
+    for &Equality { column, class } in &access.equalities {
         let mut argument = |parameter: &usize| population.values.parse(arguments.get(*parameter)?);
         let values = match &shape.classes[class] {
             Binding::Parameter(parameter) => Vec::from_iter(argument(parameter)),

@@ -257,8 +257,7 @@ impl Predictor<'_> {
         // A column that the INSERT omits has no binding. One that it sets to an expression without
         // parameters counts as a constant.
         let is_computed = |position: &usize| {
-            let equality = access.equalities.iter().find(|(column, _)| column == position);
-            let binding = equality.map(|(_, class)| &shape.classes[*class]);
+            let binding = access.class_of(*position).map(|class| &shape.classes[class]);
             binding.is_none_or(|binding| *binding == Binding::Constant)
                 && self.declared_columns(table).get(*position).is_some_and(can_be_volatile)
         };

@@ -9,7 +9,7 @@
 //!
 //! `shardlab_sql_datagen` numbers the values. The crate's documentation defines tenants and groups.
 
-use crate::access::{Binding, Operation, Shape};
+use crate::access::{Binding, ColumnId, Operation, Shape};
 use crate::input::instantiate;
 use crate::model::{Design, Kind};
 use crate::simulate::arguments::{ARRAY_LENGTH, Parameter, parameters};
@@ -205,7 +205,7 @@ impl<'g> Generator<'g> {
 
     /// SQL for the parameter at `position`. The members of a list or an array name successive rows.
     fn argument(&mut self, shape: &Shape, position: usize, parameter: Parameter) -> String {
-        let Some(&Some((table, column))) = shape.parameters.get(position) else {
+        let Some(&Some(ColumnId { table, column })) = shape.parameters.get(position) else {
             return parameter.fallback;
         };
         let is_insert = shape

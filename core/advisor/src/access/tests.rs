@@ -1,0 +1,129 @@
+//! Tests of the shapes and relations that the analysis finds. `cli/advisor/tests` covers more
+//! syntax.
+
+use super::names::{entity, words};
+use super::{AccessColumn, Binding, ColumnId, Equality, EquiJoin, Operation, Shape, analyze};
+use crate::fixtures::{input, template};
+use alloc::{format, string::String, vec, vec::Vec};
+
+const SCHEMA: &str = "
+    create table orders (id int primary key, customer int, total int);
+    create table items (order_id int, line int, primary key (order_id, line));";
+// The positions of the columns of `orders`.
+const ID: usize = 0;
+const CUSTOMER: usize = 1;
+const TOTAL: usize = 2;
+
+fn shape(sql: &str) -> Shape {
+    analyze(&input(SCHEMA, vec![template(sql, 1)])).shapes.remove(0).unwrap()
+}
+
+/// The binding of the first column of each accessed table.
+fn id_bindings(sql: &str) -> Vec<Binding> {
+    let shape = shape(sql);
+    shape.accesses.iter().map(|access| shape.binding(access, ID).clone()).collect()
+}
+
+/// Each relation in the form `table(columns) parent evidence`.
+fn relations(schema: &str, statements: &[&str]) -> Vec<String> {
+    let templates = statements.iter().map(|sql| template(sql, 1)).collect();
+    let mut found = Vec::new();
+    for relation in analyze(&input(schema, templates)).relations {
+        let columns = relation.columns.join(", ");
+        found.push(format!(
+            "{}({columns}) {} {:?}",
+            relation.table, relation.parent, relation.evidence
+        ));
+    }
+    found
+}
+
+#[test]
+fn a_join_passes_a_value_to_the_other_table() {
+    let shape = shape("select * from orders o join items i on i.order_id = o.id where o.id = $1");
+    assert_eq!(shape.classes, [Binding::Parameter(0)]);
+    assert_eq!(shape.accesses[0].equalities, [Equality { column: ID, class: 0 }]);
+    assert_eq!(shape.accesses[1].equalities, [Equality { column: 0, class: 0 }]);
+    let left = AccessColumn { access: 1, column: 0 };
+    let right = AccessColumn { access: 0, column: ID };
+    assert_eq!(shape.joins, [EquiJoin { left, right }]);
+}
+
+#[test]
+fn values_pass_into_an_outer_join_but_not_out_of_it() {
+    let join = "select * from orders o left join items i on i.order_id = o.id";
+    let first = Binding::Parameter(0);
+    assert_eq!(id_bindings(&format!("{join} where o.id = $1")), [first.clone(), first]);
+    assert_eq!(id_bindings(&format!("{join} and o.id = $1")), [Binding::Free, Binding::Free]);
+}
+
+#[test]
+fn the_sides_of_a_self_join_have_their_own_bindings() {
+    let sql = "select * from orders a join orders b on a.customer = b.customer where a.id = $1";
+    assert_eq!(id_bindings(sql), [Binding::Parameter(0), Binding::Free]);
+}
+
+#[test]
+fn an_or_restricts_only_the_columns_of_all_its_branches() {
+    let shape = shape("select * from orders where (id = $1 and customer = $2) or id = $3");
+    let access = &shape.accesses[0];
+    assert_eq!(*shape.binding(access, ID), Binding::List(vec![0, 2]));
+    assert_eq!(*shape.binding(access, CUSTOMER), Binding::Free);
+    assert_eq!(access.optional, [CUSTOMER]);
+}
+
+#[test]
+fn a_range_is_marked_but_binds_nothing() {
+    let shape = shape("select * from orders where total between $1 and $2 limit $3");
+    assert_eq!(shape.accesses[0].ranges, [TOTAL]);
+    assert!(shape.classes.is_empty());
+    let total = Some(ColumnId { table: 0, column: TOTAL });
+    assert_eq!(shape.parameters, [total, total, None]);
+}
+
+#[test]
+fn an_insert_binds_every_column() {
+    let shape = shape("insert into orders (customer, id) values ($1, $2), ($1, $3)");
+    let access = &shape.accesses[0];
+    assert_eq!(access.operation, Operation::Insert);
+    assert_eq!(*shape.binding(access, ID), Binding::List(vec![1, 2]));
+    assert_eq!(*shape.binding(access, CUSTOMER), Binding::Parameter(0));
+    assert_eq!(*shape.binding(access, TOTAL), Binding::Constant);
+}
+
+#[test]
+fn an_update_lists_the_columns_that_it_can_change() {
+    let shape = shape("update orders set customer = $1, total = total + $2 where customer = $1");
+    assert_eq!(shape.accesses[0].updated, [TOTAL]);
+    assert_eq!(shape.parameters[1], Some(ColumnId { table: 0, column: TOTAL }));
+}
+
+#[test]
+fn spellings_of_a_name_denote_one_entity() {
+    assert_eq!(words("orderItems_v2"), ["order", "items", "v2"]);
+    let entity_of = |name: &str| entity(&words(name));
+    assert_eq!(entity_of("order_items"), entity_of("OrderItem"));
+    assert_eq!(entity_of("companies"), entity_of("company"));
+    assert_ne!(entity_of("orders"), entity_of("order_items"));
+}
+
+#[test]
+fn a_join_on_a_unique_key_suggests_a_relation() {
+    let schema = "
+        create table users (id int primary key, city int);
+        create table posts (id int primary key, writer int, place int);";
+    let on_key = "select * from posts join users on writer = users.id";
+    let off_key = "select * from posts join users on place = city";
+    assert_eq!(relations(schema, &[on_key, off_key]), ["posts(writer) users Join"]);
+}
+
+#[test]
+fn names_suggest_relations_unless_they_are_polymorphic_or_declared() {
+    let schema = "
+        create table users (id int primary key);
+        create table teams (id int primary key);
+        create table notes (id int primary key, team_id int references users, editor_user_id int,
+            owner_user_id int, owner_user_type text);";
+    let expected = ["notes(team_id) users Declared", "notes(editor_user_id) users Name"];
+    assert_eq!(relations(schema, &[]), expected);
+}

@@ -1,0 +1,184 @@
+//! The state of the walk that reduces one statement to its shape.
+//!
+//! The `Walker` descends the syntax tree recursively. Like a binder, it keeps a stack of scopes
+//! that say which names are visible, but a name resolves only to a term and has no type. For
+//! example, `FROM orders o` adds an access, makes a term for each column of `orders`, and declares
+//! those terms under `o`. A later `o.id = $1` finds the term of `id` there and equates it with that
+//! of `$1`.
+//!
+//! This module has the scopes and the limits on the work. The methods for each part of the grammar
+//! are in `statement`, `query`, `condition` and `expression`. The parent module defines shapes,
+//! accesses and terms.
+
+use super::catalog::Catalog;
+use super::classes::{Classes, TermId};
+use super::{Access, AccessColumn, Operation, Shape, rewrite};
+use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::limits::MAX_TABLE_REFS;
+use shardlab_sql::parse::ast::Ident;
+
+/// Bounds the work for one statement. The parser's own limits are not enough, because expanding
+/// views multiplies both the work and the nesting.
+const MAX_STEPS: usize = 500_000;
+/// Bounds the recursion, and with it the use of the stack.
+const MAX_DEPTH: usize = 128;
+
+/// A result whose error tells the user why a statement was not understood.
+pub(super) type Result<T> = core::result::Result<T, String>;
+
+/// A column of a table or of a query's output.
+#[derive(Clone)]
+pub(super) struct NamedTerm {
+    pub name: String,
+    pub term: TermId,
+}
+
+/// The columns of a table or a query, in order.
+pub(super) type Columns = Vec<NamedTerm>;
+
+/// An item of FROM, or a CTE.
+pub(super) struct Source {
+    /// The alias, or else the name of the table, view or CTE.
+    pub name: String,
+    pub columns: Columns,
+}
+
+/// The names in scope and the terms found so far in one statement.
+pub(super) struct Walker<'a> {
+    pub catalog: &'a Catalog<'a>,
+    pub classes: Classes,
+    /// The sources of each enclosing query, innermost last.
+    pub scopes: Vec<Vec<Source>>,
+    /// The visible CTEs, innermost last.
+    pub ctes: Vec<Source>,
+    /// Whether a source, such as a function, has columns whose names are unknown. A name that does
+    /// not resolve is then no error.
+    pub has_unknown_columns: bool,
+    /// The first called function that may run statements of its own.
+    pub opaque_function: Option<String>,
+    steps: usize,
+    depth: usize,
+}
+
+/// Analyzes one template. A statement that names no table but calls an unknown function is an
+/// error, because the function may use any table.
+pub(super) fn shape(catalog: &Catalog<'_>, sql: &str) -> Result<Shape> {
+    let parsed = rewrite::parse_template(catalog, sql)?;
+    let mut walker = Walker {
+        catalog,
+        classes: Classes::new(parsed.parameter_count),
+        scopes: Vec::new(),
+        ctes: Vec::new(),
+        has_unknown_columns: false,
+        opaque_function: None,
+        steps: 0,
+        depth: 0,
+    };
+    walker.statement(&parsed.statement)?;
+    let shape = walker.classes.finish();
+    if shape.accesses.is_empty()
+        && let Some(name) = walker.opaque_function
+    {
+        return Err(format!("the tables that function `{name}` uses are unknown"));
+    }
+    Ok(shape)
+}
+
+/// The term of the named column. Case is ignored, as in MySQL, unless a name matches exactly.
+pub(super) fn find_column(columns: &[NamedTerm], name: &str) -> Option<TermId> {
+    let exact = columns.iter().find(|column| column.name == name);
+    let ignoring_case = || columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
+    exact.or_else(ignoring_case).map(|column| column.term)
+}
+
+/// The terms of the columns, in order.
+pub(super) fn column_terms(columns: &[NamedTerm]) -> Vec<TermId> {
+    columns.iter().map(|column| column.term).collect()
+}
+
+/// The error for an unknown name. `kind` is `table` or `column`.
+pub(super) fn not_in_schema(kind: &str, name: &Ident) -> String {
+    format!("{kind} `{}` is not in the schema", name.text)
+}
+
+impl Source {
+    /// Whether a column with this qualifier may come from the source. A table of another schema is
+    /// named `schema.table`, and may also be referred to as `table`.
+    pub(super) fn matches(&self, qualifier: Option<&Ident>) -> bool {
+        let Some(qualifier) = qualifier else { return true };
+        let without_schema = self.name.rsplit('.').next().unwrap_or_default();
+        qualifier.text.eq_ignore_ascii_case(without_schema) || qualifier.text == self.name
+    }
+}
+
+impl Walker<'_> {
+    /// Counts `steps` of work, and fails once the statement exceeds any limit on its complexity.
+    pub(super) fn charge(&mut self, steps: usize) -> Result<()> {
+        self.steps += steps;
+        let is_over_limit = self.steps > MAX_STEPS
+            || self.depth > MAX_DEPTH
+            || self.classes.shape.accesses.len() > MAX_TABLE_REFS;
+        if is_over_limit { Err("the statement is too complex to analyze".into()) } else { Ok(()) }
+    }
+
+    /// Runs `walk` one level deeper, so that the limit on depth bounds the recursion.
+    pub(super) fn nested<T>(&mut self, walk: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.charge(1)?;
+        self.depth += 1;
+        let result = walk(self);
+        self.depth -= 1;
+        result
+    }
+
+    /// Runs `walk` in a new scope, and afterwards drops the sources and CTEs that it declared.
+    pub(super) fn scoped<T>(&mut self, walk: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let outer_ctes = self.ctes.len();
+        self.scopes.push(Vec::new());
+        let result = self.nested(walk);
+        self.scopes.pop();
+        self.ctes.truncate(outer_ctes);
+        result
+    }
+
+    /// Keeps the conditions that `walk` finds from filtering the accesses found so far. For
+    /// example, the condition of a LEFT JOIN removes no row of the left table.
+    pub(super) fn preserving_rows<T>(&mut self, walk: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.classes.first_filtered;
+        self.classes.first_filtered = self.classes.shape.accesses.len();
+        let result = walk(self);
+        self.classes.first_filtered = outer;
+        result
+    }
+
+    /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
+    pub(super) fn declare(&mut self, name: &str, columns: Columns) {
+        if let Some(scope) = self.scopes.last_mut() {
+            scope.push(Source { name: name.into(), columns });
+        }
+    }
+
+    /// The sources of the innermost scope.
+    pub(super) fn sources(&self) -> &[Source] {
+        self.scopes.last().map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The term of a column name, searching from the innermost query outwards.
+    pub(super) fn resolve(&self, qualifier: Option<&Ident>, name: &str) -> Option<TermId> {
+        let sources = self.scopes.iter().rev().flatten();
+        let mut matching = sources.filter(|source| source.matches(qualifier));
+        matching.find_map(|source| find_column(&source.columns, name))
+    }
+
+    /// Adds an access to the named table, and returns a new term for each of its columns.
+    pub(super) fn access(&mut self, name: &Ident, operation: Operation) -> Result<Columns> {
+        let table = self.catalog.table(&name.text).ok_or_else(|| not_in_schema("table", name))?;
+        let access = self.classes.shape.accesses.len();
+        self.classes.shape.accesses.push(Access { table, operation, ..Access::default() });
+        let definitions = self.catalog.schema.tables[table].columns.iter();
+        let columns = definitions.enumerate().map(|(column, definition)| NamedTerm {
+            name: definition.name.clone(),
+            term: self.classes.add_column(AccessColumn { access, column }),
+        });
+        Ok(columns.collect())
+    }
+}

@@ -1,0 +1,128 @@
+//! Puts the risks of one shard key into words.
+//!
+//! `risks` assesses each column regardless of the cluster. This module combines the assessments of
+//! a key's columns, and decides which findings are *flaws* on a given number of shards. For
+//! example, a tenant with 30 % of the rows is a hot value on four shards, because it exceeds a
+//! shard's fair share of 25 %. `warnings` chooses the keys whose flaws are reported.
+
+use super::{decimal, percent};
+use crate::risks::KeyRisk;
+use alloc::{format, string::String, vec::Vec};
+
+/// Hashing spreads fewer values unevenly.
+pub(super) const MIN_VALUES_PER_SHARD: f64 = 10.0;
+/// A key is reported as nullable if a larger share of the rows lack it.
+const MAX_NULL_SHARE: f64 = 0.01;
+/// A hot value fills more than this part of a shard's fair share.
+const MIN_HOT_SHARD_FILL: f64 = 0.5;
+/// A hot value also has more than this multiple of the mean value's share.
+const MIN_HOT_TO_MEAN: f64 = 2.0;
+
+/// The kind of flaw of a key that has too few values.
+pub(super) const LOW_CARDINALITY: &str = "low-cardinality";
+
+const EMAIL: &str = "An e-mail address is a poor key for five reasons: it changes, which moves \
+    the rows; it clusters by domain, which skews any placement by range or domain; it is personal \
+    data, which keys spread to logs and other tables; it varies in case, so one address can hash \
+    to two shards; and it is reused by other people. Shard by a surrogate ID, and look it up by \
+    the lowercase address.";
+const PERSONAL: &str = "The name suggests personal data. Keys spread to logs and other tables, \
+    where they are hard to erase. Prefer a surrogate ID.";
+const MUTABLE: &str = "The workload updates this column. Changing a key moves the row to another \
+    shard, which several databases refuse. Prefer a column that never changes.";
+const RISING: &str = "Values rise over time. Hashing spreads them, but sharding by range would \
+    send every insert to the last shard.";
+const RISING_IN_RUNS: &str = "Values rise over time and repeat, so current inserts go to one \
+    shard even under hashing. Use a column that varies between concurrent inserts.";
+
+/// A reason not to shard by a key.
+pub(super) struct Flaw {
+    /// The value for `KeyWarning::kind`.
+    pub kind: &'static str,
+    pub message: String,
+}
+
+/// Whether a message is about a rising key, which does no harm under the recommended hashing.
+pub(super) fn is_harmless(message: &str) -> bool {
+    message.starts_with(RISING)
+}
+
+/// The risks of a key of two columns. One mutable or personal column taints the whole key, whereas
+/// it is monotonic or a category only if both are. The figures are upper bounds.
+pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
+    let smaller = |first: Option<f64>, second: Option<f64>| Some(first?.min(second?));
+    KeyRisk {
+        distinct: left.distinct.zip(right.distinct).map(|(first, second)| first * second),
+        largest_row_share: smaller(left.largest_row_share, right.largest_row_share),
+        largest_call_share: smaller(left.largest_call_share, right.largest_call_share),
+        null_share: left.null_share.min(right.null_share),
+        is_mutable: left.is_mutable || right.is_mutable,
+        is_personal: left.is_personal || right.is_personal,
+        is_email: left.is_email || right.is_email,
+        is_category: left.is_category && right.is_category,
+        is_monotonic: left.is_monotonic && right.is_monotonic,
+        repeats: left.repeats && right.repeats,
+    }
+}
+
+/// The flaws of a key with these risks, on a number of shards.
+pub(super) fn flaws(risk: &KeyRisk, shards: f64) -> Vec<Flaw> {
+    let mut flaws = Vec::new();
+    let mut add = |kind: &'static str, message: String| flaws.push(Flaw { kind, message });
+    if risk.is_mutable {
+        add("mutable", MUTABLE.into());
+    }
+    if risk.is_personal {
+        add("personal", String::from(if risk.is_email { EMAIL } else { PERSONAL }));
+    }
+    if let Some(message) = hot_value(risk, shards) {
+        add("hot", message);
+    }
+    if let Some(message) = few_values(risk, shards) {
+        add(LOW_CARDINALITY, message);
+    }
+    if risk.is_monotonic {
+        add("monotonic", String::from(if risk.repeats { RISING_IN_RUNS } else { RISING }));
+    }
+    if risk.null_share > MAX_NULL_SHARE {
+        let share = percent(risk.null_share);
+        add("nullable", format!("The key is NULL in {share} of the rows. Fill it in first."));
+    }
+    flaws
+}
+
+fn few_values(risk: &KeyRisk, shards: f64) -> Option<String> {
+    if risk.is_category {
+        return Some("The name suggests few distinct values. Check with pg_stats.".into());
+    }
+    let distinct = risk.distinct.filter(|&distinct| distinct < MIN_VALUES_PER_SHARD * shards)?;
+    Some(format!(
+        "The number of distinct values, {distinct:.0}, is too small to spread evenly over {shards} \
+         shards. Unless it will grow, place the values by hand or add a second key column."
+    ))
+}
+
+/// Describes the largest value, by rows or by transactions, if it fills much of a shard. A value
+/// that is large only because all are is left to `few_values`.
+fn hot_value(risk: &KeyRisk, shards: f64) -> Option<String> {
+    // `None` is less than any known share.
+    let (share, unit) = if risk.largest_row_share > risk.largest_call_share {
+        (risk.largest_row_share?, "rows")
+    } else {
+        (risk.largest_call_share?, "logged transactions")
+    };
+    let shard_fill = share * shards;
+    let stands_out = risk.distinct.is_none_or(|distinct| share * distinct > MIN_HOT_TO_MEAN);
+    let remedy = if shard_fill > 1.0 {
+        "More shards will not help; give it a larger server, or split it by a second column"
+    } else {
+        "Give it its own shard if it grows"
+    };
+    (shard_fill > MIN_HOT_SHARD_FILL && stands_out).then(|| {
+        format!(
+            "One value has {} of the table's {unit}, {} times a shard's fair share. {remedy}.",
+            percent(share),
+            decimal(shard_fill)
+        )
+    })
+}

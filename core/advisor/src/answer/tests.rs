@@ -1,0 +1,86 @@
+//! Tests of the report's sentences, on inputs whose figures can be worked out by hand.
+
+use super::flaws::flaws;
+use super::list;
+use crate::fixtures::{advise, input, pin_key, template};
+use crate::model::Template;
+use crate::risks::KeyRisk;
+use alloc::{vec, vec::Vec};
+
+const SHOP: &str = "
+    create table orders (id int primary key, shop_id int not null, total int);
+    create table refunds (order_id int not null, shop_id int not null);";
+
+#[test]
+fn long_lists_end_with_a_count() {
+    assert_eq!(list(["a"]), "a");
+    assert_eq!(list(["a", "b", "c"]), "a, b and c");
+    assert_eq!(list(["a", "b", "c", "d", "e", "f"]), "a, b, c, d and 2 more");
+}
+
+#[test]
+fn each_cause_of_a_scatter_has_its_own_remedy() {
+    let change = |sql: &str| {
+        let pins = vec![pin_key("orders", "shop_id"), pin_key("refunds", "shop_id")];
+        advise(input(SHOP, vec![template(sql, 100)]), pins).report().queries.remove(0).change
+    };
+    assert_eq!(
+        change("select * from orders where id = $1"),
+        "Pass shop_id along with id, and add orders.shop_id = ?."
+    );
+    assert_eq!(
+        change("select * from orders where shop_id > $1"),
+        "Hashing scatters a range of shop_id; list its values with IN if they are few."
+    );
+    assert_eq!(
+        change("select * from orders where total = $1"),
+        "Add orders.shop_id = ? if it is known; otherwise keep a lookup table by total."
+    );
+    let join = "select * from orders join refunds on id = order_id where orders.shop_id = $1";
+    assert!(change(join).starts_with("Add orders.shop_id = refunds.shop_id to the join"));
+}
+
+#[test]
+fn the_runner_up_wins_once_its_statements_are_half_of_the_calls() {
+    // Either key saves 3 on its own statement, and their other costs are equal.
+    let by_a = template("select * from t where a = $1", 80);
+    let by_b = template("select * from t where b = $1", 20);
+    let schema = "create table t (a int not null, b int not null);";
+    let reversal = advise(input(schema, vec![by_a, by_b]), Vec::new()).report().reversal;
+    assert!(reversal.contains("from 20.0 % to 50.0 % of the calls"), "{reversal}");
+    assert!(reversal.ends_with("select * from t where b = $1"), "{reversal}");
+}
+
+#[test]
+fn a_value_is_hot_if_it_fills_half_a_shard_and_stands_out() {
+    let is_hot = |share: f64, distinct: f64, shards: f64| {
+        let risk = KeyRisk {
+            largest_row_share: Some(share),
+            distinct: Some(distinct),
+            ..KeyRisk::default()
+        };
+        flaws(&risk, shards).iter().any(|flaw| flaw.kind == "hot")
+    };
+    // A value with 10 % of the rows fills 40 % of one of four shards, and 80 % of one of eight.
+    assert!(!is_hot(0.1, 1000.0, 4.0));
+    assert!(is_hot(0.1, 1000.0, 8.0));
+    // Among ten values, that share is only the mean.
+    assert!(!is_hot(0.1, 10.0, 8.0));
+}
+
+#[test]
+fn slow_calls_lower_the_capacity_of_a_server() {
+    let should_shard = |milliseconds_per_call: f64| {
+        // There are 1,000 writes a second.
+        let total_ms = Some(60_000.0 * milliseconds_per_call);
+        let delete = Template { total_ms, ..template("delete from t where a = $1", 60_000) };
+        let mut input = input("create table t (a int);", vec![delete]);
+        input.workload.seconds = Some(60.0);
+        input.schema.tables[0].bytes = Some(1_000_000_000);
+        advise(input, Vec::new()).report().verdict.should_shard
+    };
+    // Sixteen cores complete 1,600 calls of 10 ms in a second, but only 160 of 100 ms. Even a
+    // server of four times the size cannot keep up with those.
+    assert_eq!(should_shard(10.0), Some(false));
+    assert_eq!(should_shard(100.0), Some(true));
+}

@@ -1,0 +1,214 @@
+//! Tests of the cost model and the search, on inputs that are small enough to price by hand. All
+//! use four shards, on which a scatter costs 3 more than a call to one shard.
+
+use super::domains::Domains;
+use super::fanout::Fanout;
+use super::profile::Profile;
+use super::roles::{self, Role};
+use super::{Plan, Route};
+use crate::Advisor;
+use crate::access::{ColumnId, analyze};
+use crate::fixtures::{advise, assert_close, call, input, pin_key, template, traced_input};
+use crate::model::{ColumnStats, Input, Options, Pin, Placement, Template};
+use alloc::{vec, vec::Vec};
+
+const SHOP: &str = "
+    create table countries (id int primary key, name text);
+    create table customers (id int primary key, login text not null unique,
+        country_id int not null references countries);
+    create table orders (id int primary key, customer_id int not null references customers,
+        total int);
+    create table items (order_id int not null references orders, line int not null,
+        primary key (order_id, line));";
+const ORDERS_OF_CUSTOMER: &str = "select * from orders where customer_id = $1";
+const PAIRS: &str = "create table t (a int not null, b int not null);";
+
+/// Copies `countries`, and shards `customers` and `orders` by customer but `items` by order.
+/// `customers` has a global index on `login`.
+fn pinned_shop(templates: Vec<Template>) -> Advisor {
+    let pins = vec![
+        Pin { table: "countries".into(), placement: Some(Placement::Reference), ..Pin::default() },
+        Pin { global_indexes: Some(vec!["login".into()]), ..pin_key("customers", "id") },
+        pin_key("orders", "customer_id"),
+        pin_key("items", "order_id"),
+    ];
+    advise(input(SHOP, templates), pins)
+}
+
+/// The plan of a template under the recommended design.
+fn plan(advisor: &Advisor, template: usize) -> &Plan {
+    advisor.ranking.evaluations[0].plans[template].as_ref().unwrap()
+}
+
+/// One named part of the recommended design's cost.
+fn cost_of(advisor: &Advisor, name: &str) -> f64 {
+    advisor.ranking.evaluations[0].costs.iter().find(|part| part.name == name).unwrap().cost
+}
+
+fn share_a_domain(input: &Input, left: ColumnId, right: ColumnId) -> bool {
+    let (analysis, options) = (analyze(input), Options::default());
+    let domains = Domains::new(&Profile::new(input, &analysis, &options));
+    domains.id(left) == domains.id(right)
+}
+
+#[test]
+fn two_values_share_one_of_four_shards_a_quarter_of_the_time() {
+    let two = Fanout::of(2, 4.0);
+    assert_close(two.single_shard_probability(4.0), 0.25);
+    assert_close(two.expected_shards(4.0), 1.75);
+    // Half of the calls have one value, and half have two.
+    assert_close(Fanout::mean(&[1, 2], 4.0).expected_shards(4.0), 1.375);
+    assert_close(two.and(Fanout::ALL).expected_shards(4.0), 4.0);
+}
+
+#[test]
+fn a_call_costs_its_shards_joins_and_extra_writes() {
+    let local_join = "select * from customers c join orders on customer_id = c.id where c.id = $1";
+    let distributed_join = "select * from orders join items on line = total where customer_id = $1";
+    let cases = [
+        (ORDERS_OF_CUSTOMER, Route::SingleShard, 1.0),
+        (local_join, Route::SingleShard, 1.0),
+        ("select * from countries", Route::SingleShard, 1.0),
+        ("select * from orders where customer_id in ($1, $2)", Route::MultiShard, 1.75),
+        ("select * from orders where total > $1", Route::Scatter, 1.0 + 3.0),
+        // `items` is read on every shard, and is one input that must move.
+        (distributed_join, Route::Scatter, 1.0 + 3.0 + 2.0),
+        ("select * from customers where login = $1", Route::GlobalIndex, 1.0 + 1.2),
+        // The delete also removes an entry from the global index.
+        ("delete from customers where id = $1", Route::MultiShard, 1.0 + 2.0),
+        // There are three further copies to write.
+        ("update countries set name = $1", Route::ReferenceWrite, 1.0 + 3.0 * 2.0),
+    ];
+    for (sql, route, cost) in cases {
+        let advisor = pinned_shop(vec![template(sql, 100)]);
+        assert_eq!(plan(&advisor, 0).route, route, "{sql}");
+        assert_close(plan(&advisor, 0).cost, cost);
+    }
+}
+
+#[test]
+fn a_scatter_is_discounted_if_the_application_could_add_the_key() {
+    let by_id = template("select * from orders where id = $1", 50);
+    // No statement gives the customer, so the application is not known to have it.
+    assert_close(plan(&pinned_shop(vec![by_id.clone()]), 0).cost, 4.0);
+
+    // Half of the calls give it, which is enough. The group reaches `customers`, `orders` and, by a
+    // backfill, `items`. A reach of 2.8 is 40 % of the way from 2 to 4.
+    let advisor = pinned_shop(vec![by_id, template(ORDERS_OF_CUSTOMER, 50)]);
+    assert_eq!(plan(&advisor, 0).route, Route::Scatter);
+    assert_close(plan(&advisor, 0).cost, 4.0 - 3.0 * 0.9 * 0.4);
+}
+
+#[test]
+fn the_cost_of_a_design_is_the_sum_of_its_parts() {
+    let by_a = template("select * from t where a = $1", 60);
+    let by_b = template("select * from t where b = $1", 40);
+    let advisor = advise(input(PAIRS, vec![by_a, by_b]), Vec::new());
+    let best = &advisor.ranking.candidates[0];
+    assert_eq!(best.design.tables[0].key, ["a"]);
+
+    let queries = 0.6 * 1.0 + 0.4 * 4.0;
+    // Half of the 25 + 1.5 assumed calls are lookups, and a quarter of those miss the key.
+    let assumed = 0.265 * 0.5 * 0.25 * 3.0;
+    // The table weighs 100 + 1.5 calls. Its key is a mere attribute outside any primary key.
+    let migration = 1.015 * 0.03;
+    let risks = 1.015 * 0.1 * 3.0;
+    assert_close(cost_of(&advisor, "cross-shard queries"), queries);
+    assert_close(cost_of(&advisor, "assumed lookups and joins"), assumed);
+    assert_close(cost_of(&advisor, "migration effort"), migration);
+    assert_close(cost_of(&advisor, "key risks"), risks);
+    assert_close(best.cost, queries + assumed + migration + risks);
+
+    assert_close(best.estimated.single_shard_share.unwrap(), 0.6);
+    assert_close(best.estimated.shards_per_call.unwrap(), 2.2);
+}
+
+#[test]
+fn a_transfer_spans_shards_unless_its_accounts_share_the_key() {
+    let transfers = |key: &str| {
+        let schema = "create table accounts (tenant int not null, id int not null, balance int);";
+        let update = "update accounts set balance = balance + 1 where tenant = $1 and id = $2";
+        let log = (0..10_u64)
+            .map(|tenant| vec![call(0, &[tenant, 100 + tenant]), call(0, &[tenant, 200 + tenant])])
+            .collect();
+        let input = traced_input(schema, vec![template(update, 20)], log);
+        advise(input, vec![pin_key("accounts", key)])
+    };
+    let by_id = transfers("id");
+    assert_close(by_id.ranking.candidates[0].estimated.cross_shard_share.unwrap(), 0.75);
+    // Only the second call of each transaction pays for the commit.
+    assert_close(cost_of(&by_id, "cross-shard transactions"), 0.75 * 0.5);
+    assert_close(cost_of(&transfers("tenant"), "cross-shard transactions"), 0.0);
+}
+
+#[test]
+fn a_large_tenant_decides_the_skew() {
+    let mut input = input(PAIRS, Vec::new());
+    let table = &mut input.schema.tables[0];
+    table.rows = Some(10_000);
+    let common_values = vec![("7".into(), 0.4)];
+    table.columns[0].stats =
+        Some(ColumnStats { distinct: 1000.0, common_values, ..ColumnStats::default() });
+    let advisor = advise(input, vec![pin_key("t", "a")]);
+    let estimated = &advisor.ranking.candidates[0].estimated;
+    assert_close(estimated.largest_tenant_share.unwrap(), 0.4);
+    // The tenant's shard also gets a quarter of the other rows.
+    assert_close(estimated.data_skew.unwrap(), (0.4 + 0.6 / 4.0) / 0.25);
+}
+
+#[test]
+fn joined_tables_move_to_a_key_together_even_if_one_needs_a_backfill() {
+    let history = "select * from orders o join items on order_id = o.id where customer_id = $1";
+    let advisor = advise(input(SHOP, vec![template(history, 1000)]), Vec::new());
+    let design = &advisor.ranking.candidates[0].design;
+    let (orders, items) = (design.table("orders").unwrap(), design.table("items").unwrap());
+    assert_eq!(orders.key, ["customer_id"]);
+    assert_eq!(items.placement, Placement::Backfill);
+    assert_eq!(items.group, orders.group);
+    assert_eq!(design.table("countries").unwrap().placement, Placement::Reference);
+}
+
+#[test]
+fn a_reference_to_a_lookup_table_does_not_make_a_table_dependent() {
+    let input = input(SHOP, Vec::new());
+    let (analysis, options) = (analyze(&input), Options::default());
+    let profile = Profile::new(&input, &analysis, &options);
+    let roles = roles::classify(&profile, &Domains::new(&profile));
+    assert_eq!(roles, [Role::Lookup, Role::Root, Role::Dependent, Role::Dependent]);
+}
+
+#[test]
+fn a_polymorphic_column_does_not_unite_two_entities() {
+    let schema = "
+        create table users (id int primary key);
+        create table teams (id int primary key);
+        create table files (holder int);";
+    let templates = vec![
+        template("select * from files join users on holder = id", 1),
+        template("select * from files join teams on holder = id", 1),
+    ];
+    let input = input(schema, templates);
+    let [users, teams, holder] = [0, 1, 2].map(|table| ColumnId { table, column: 0 });
+    assert!(share_a_domain(&input, users, holder));
+    assert!(!share_a_domain(&input, users, teams));
+}
+
+#[test]
+fn columns_share_a_domain_if_most_transactions_give_them_one_value() {
+    let agree_in = |matches: u64| {
+        let schema = "create table accounts (number int); create table ledger (holder int);";
+        let templates = vec![
+            template("select * from accounts where number = $1", 10),
+            template("select * from ledger where holder = $1", 10),
+        ];
+        let transaction = |number: u64| {
+            let holder = if number < matches { number } else { 100 + number };
+            vec![call(0, &[number]), call(1, &[holder])]
+        };
+        let input = traced_input(schema, templates, (0..10).map(transaction).collect());
+        share_a_domain(&input, ColumnId { table: 0, column: 0 }, ColumnId { table: 1, column: 0 })
+    };
+    // Seven of the ten transactions are required.
+    assert!(agree_in(8));
+    assert!(!agree_in(6));
+}
