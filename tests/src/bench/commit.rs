@@ -57,8 +57,10 @@ pub(super) fn commit() -> Result<bool, String> {
     }
     // The Spanner paper does not describe its network, so only the trends can be compared.
     println!("\nparticipants      mean       p99     Spanner's mean       p99");
-    for (shards, spanner_micros) in SPANNER_LATENCIES {
-        let [spanner_mean, spanner_p99] = spanner_micros.map(|it| it as f64 / 1e3);
+    for published in SPANNER_LATENCIES {
+        let shards = published.participants;
+        let [spanner_mean, spanner_p99] =
+            [published.mean, published.p99].map(|latency| latency.0 as f64 / 1e3);
         let environment = "network latency longtail 1ms p99 10ms";
         // With `shard-coordinated`, a transfer's first shard acts as its coordinator.
         let options = "two-phase, shard-coordinated, commit-wait 2500us";

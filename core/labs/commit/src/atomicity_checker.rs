@@ -12,11 +12,10 @@
 //! heard of a transfer reports no abort either, so the checker finally requires that each transfer
 //! on which no node is still working is on all of its shards or on none.
 //!
-//! Each *attempt* at a transfer is a separate transaction. A saga runs each leg as a separate *step*.
-//! A replicated shard is identified by its `group_address`, the ID of its first replica.
+//! The crate root defines the terms.
 
 use super::display::txn_name;
-use super::invariants::FirstViolation;
+use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::spec::Protocol;
@@ -30,8 +29,11 @@ use shardlab_base::NodeId;
 /// decides which of them are no longer needed.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
 
+/// What the shards did with one attempt, and what its client was told.
 #[derive(Clone, Debug, Default)]
 struct TransferRecord {
+    /// The attempt's number among those of its client.
+    attempt: u32,
     legs: Rc<[Leg]>,
     /// The sequence number of the transfer's latest event.
     last_seq: u32,
@@ -71,8 +73,9 @@ impl TransferRecord {
     /// Learns the outcome on each shard that has released its locks without an event.
     fn detect_silent_outcomes(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
         for shard in self.prepared_shards.clone() {
-            let state = ledger.state_of(shard).filter(|state| !state.prepared.contains_key(&txn));
-            if state.is_none() {
+            let has_released_locks =
+                ledger.state_of(shard).is_some_and(|state| !state.prepared.contains_key(&txn));
+            if !has_released_locks {
                 continue;
             }
             self.forget_prepare(shard);
@@ -148,8 +151,8 @@ fn is_saga(protocol: Protocol) -> bool {
 /// could have produced either.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AtomicityChecker {
-    /// Recent transfers of each client, with their attempt numbers.
-    transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
+    /// The recent attempts of each client, oldest first.
+    transfers: BTreeMap<u32, VecDeque<TransferRecord>>,
     /// Some shard has applied its part of a transfer that spans shards.
     pub(super) has_cross_shard_commit: bool,
     /// Some transfer that spans shards and has committed on one of them has a known outcome on all.
@@ -175,38 +178,39 @@ impl AtomicityChecker {
     /// The number of a transfer's legs; `None` if it is no longer tracked.
     pub(super) fn leg_count(&self, txn: AttemptId) -> Option<usize> {
         let attempts = self.transfers.get(&txn.client)?;
-        let (_, record) = attempts.iter().find(|(attempt, _)| *attempt == txn.attempt)?;
+        let record = attempts.iter().find(|record| record.attempt == txn.attempt)?;
         (!record.legs.is_empty()).then_some(record.legs.len())
     }
 
     /// Whether the client has been told that the transfer committed.
     pub(super) fn is_acknowledged(&self, txn: AttemptId) -> bool {
         let mut attempts = self.transfers.get(&txn.client).into_iter().flatten();
-        attempts.any(|(attempt, record)| {
-            *attempt == txn.attempt && record.reported_committed == Some(true)
-        })
+        attempts
+            .any(|record| record.attempt == txn.attempt && record.reported_committed == Some(true))
     }
 
     /// Whether the shard has prepared a transfer and has not reported its outcome.
     pub(super) fn awaits_outcome_from(&self, shard: NodeId) -> bool {
-        self.transfers.values().flatten().any(|(_, record)| record.prepared_shards.contains(&shard))
+        self.transfers.values().flatten().any(|record| record.prepared_shards.contains(&shard))
     }
 
     /// Whether a shard has forgotten a transfer for which it held locks.
     pub(super) fn has_lost_prepare(&self) -> bool {
-        self.transfers.values().flatten().any(|(_, record)| !record.lost_prepares.is_empty())
+        self.transfers.values().flatten().any(|record| !record.lost_prepares.is_empty())
     }
 
+    /// The record of an attempt. If it has to be created, an old record that can no longer reveal a
+    /// violation may be evicted, which keeps the memory of a long run bounded.
     fn record_mut(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
         let has_partial_commit = self.partial_commit.is_some();
         let attempts = self.transfers.entry(txn.client).or_default();
-        let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
+        let existing = attempts.iter().rposition(|record| record.attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
             // A partly applied transfer is judged only at the end of the run.
             let is_evictable = |index: &usize| {
-                let (attempt, record) = &attempts[*index];
-                let later = attempts.range(index + 1..).map(|(_, record)| record);
-                let old_txn = AttemptId { attempt: *attempt, ..txn };
+                let record = &attempts[*index];
+                let later = attempts.range(index + 1..);
+                let old_txn = AttemptId { attempt: record.attempt, ..txn };
                 !record.is_forced
                     && !ledger.is_in_flight(old_txn)
                     && !record.is_partly_applied_saga(old_txn, ledger)
@@ -218,10 +222,11 @@ impl AtomicityChecker {
             if let Some(evicted_index) = (0..old_count).find(is_evictable) {
                 attempts.remove(evicted_index);
             }
-            attempts.push_back((txn.attempt, TransferRecord::default()));
+            attempts
+                .push_back(TransferRecord { attempt: txn.attempt, ..TransferRecord::default() });
             attempts.len() - 1
         });
-        &mut attempts[index].1
+        &mut attempts[index]
     }
 
     /// Processes the event numbered `seq`, which `shard` emitted for a transfer.
@@ -261,6 +266,7 @@ impl AtomicityChecker {
         }
         record.detect_lost_prepares(event.txn, ledger);
         let record = record.clone();
+        // Note which invariants the run has now put to the test.
         let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
         let is_abort = matches!(event.kind, BankEventKind::Aborted);
         self.has_released_lock |= held_lock && (is_commit || is_abort);
@@ -281,7 +287,8 @@ impl AtomicityChecker {
         });
     }
 
-    /// `seq` is the number of the last event.
+    /// Judges the transfers whose outcome no event has settled. `seq` is the number of the run's
+    /// last event.
     pub(super) fn finish(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
         self.recheck_all(seq, ledger);
         self.for_each_record(|checker, txn, record| {
@@ -325,19 +332,22 @@ impl AtomicityChecker {
         }
     }
 
+    /// Visits every record. The records are moved out meanwhile, so that `visit` can change the
+    /// checker too.
     fn for_each_record(
         &mut self,
         mut visit: impl FnMut(&mut Self, AttemptId, &mut TransferRecord),
     ) {
         let mut transfers = core::mem::take(&mut self.transfers);
         for (client, attempts) in &mut transfers {
-            for (attempt, record) in attempts {
-                visit(self, AttemptId { client: *client, attempt: *attempt }, record);
+            for record in attempts {
+                visit(self, AttemptId { client: *client, attempt: record.attempt }, record);
             }
         }
         self.transfers = transfers;
     }
 
+    /// Reports a partial commit or a false response, if the record already proves one.
     fn check(
         &mut self,
         seq: u32,
@@ -347,9 +357,10 @@ impl AtomicityChecker {
     ) {
         let is_saga = is_saga(ledger.settings.protocol);
         let applied_saga_legs = ledger.applied_saga_legs(txn, &record.legs);
-        let is_applied = match is_saga {
-            true => applied_saga_legs.is_some_and(|count| count > 0),
-            false => !record.applied_shards.is_empty(),
+        let is_applied = if is_saga {
+            applied_saga_legs.is_some_and(|count| count > 0)
+        } else {
+            !record.applied_shards.is_empty()
         };
         let is_undone_saga = applied_saga_legs == Some(0) && !ledger.is_in_flight(txn);
         // A Calvin shard that forgets a prepare loses only its locks, because it can execute the
@@ -359,7 +370,8 @@ impl AtomicityChecker {
         let was_told_committed = record.reported_committed == Some(true);
         let is_local = || ledger.settings.shards_of(&record.legs).len() == 1;
 
-        // A sole shard that loses its commit record and then aborts has kept no part of the transfer.
+        // A sole shard that loses its commit record and then aborts has kept no part of the
+        // transfer.
         let partial_commit = if is_applied && record.has_aborted_shard && !is_local() {
             Some("committed on one shard and aborted on another")
         } else if is_applied && has_lost_prepare {
@@ -396,6 +408,10 @@ impl AtomicityChecker {
     }
 }
 
+/// Records a violation by `txn`, unless there is an earlier one.
 fn report(first: &mut FirstViolation, seq: u32, txn: AttemptId, description: &str) {
-    first.get_or_insert_with(|| (seq, format!("{} {description}", txn_name(txn))));
+    first.get_or_insert_with(|| Violation {
+        seq,
+        description: format!("{} {description}", txn_name(txn)),
+    });
 }

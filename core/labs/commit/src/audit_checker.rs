@@ -1,6 +1,6 @@
 //! Checks what each audit saw. The checker uses the order of events and no timestamps.
 //!
-//! An audit is a read-only transaction that sums the account balances on all shards.
+//! An audit can be wrong in the three ways below. The crate root defines the other terms.
 //!
 //! An audit is *fractured* if it saw part of a transfer, or if it and another audit each saw a
 //! write that the other missed. The sum alone does not reveal every partial transfer: an audit that
@@ -9,8 +9,9 @@
 //! (`snapshot::weighted_change`).
 //!
 //! An audit is *stale* if a shard lacks a transfer that had been acknowledged when the audit began,
-//! or reports fewer writes than clients had observed by then. Later writes can make up for a lost one
-//! in these counts, so every audit that follows the loss of an acknowledged transfer is stale too.
+//! or reports fewer writes than clients had observed by then. Later writes can make up for a lost
+//! one in these counts, so every audit that follows the loss of an acknowledged transfer is stale
+//! too.
 //!
 //! An audit is *misordered* if it saw a transfer without an earlier one on the same account. It may
 //! then see only whole transfers, and yet a state that no serial execution passes through.
@@ -20,7 +21,7 @@
 use super::audit_coverage::AuditCoverage;
 use super::auditors::AuditResult;
 use super::display::audit_name;
-use super::invariants::FirstViolation;
+use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Transfer, TransferOutcome};
 use super::snapshot::{VisibleWrites, record_attempt};
@@ -66,11 +67,13 @@ fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_
             return false;
         };
         let expected = AppliedLeg { txn: saga.txn, account: leg.account };
-        !state.applied_legs.iter_from(0).rev().skip(later_count).any(|seen| *seen == expected)
+        let mut applied_before_read = state.applied_legs.iter_from(0).rev().skip(later_count);
+        !applied_before_read.any(|applied| *applied == expected)
     })
 }
 
 impl Knowledge {
+    /// Whether the audit lacks something that clients already knew, which makes it stale.
     fn is_missed_by(&self, audit: &AuditResult) -> bool {
         let mut per_shard = self.min_writes.iter().zip(&self.acked_attempts).zip(&audit.subtotals);
         self.has_lost_transfer
@@ -81,6 +84,13 @@ impl Knowledge {
                 subtotal.write_count < *min_writes || acked_attempts.iter().any(is_missing)
             })
     }
+}
+
+/// A lower bound on the number of writes that one shard has applied.
+#[derive(Clone, Copy, Debug)]
+struct ShardWrites {
+    shard_index: usize,
+    min_writes: u64,
 }
 
 /// The writes that a completed audit saw on each shard.
@@ -102,9 +112,11 @@ fn is_ahead(writes: &[VisibleWrites], other_writes: &[VisibleWrites]) -> bool {
 pub(super) struct AuditChecker {
     /// Number of commits on each shard that were acknowledged to clients.
     acked_commits: Vec<u64>,
+    /// What clients know now.
     known: Knowledge,
-    /// For each client's latest bank transfer: each shard's index and its `min_writes` then.
-    min_writes_at_transfer_start: BTreeMap<u32, Vec<(usize, u64)>>,
+    /// For each client's latest transfer: the `min_writes` of its shards when it began.
+    min_writes_at_transfer_start: BTreeMap<u32, Vec<ShardWrites>>,
+    /// Each client's latest transfer, until it is acknowledged.
     latest_transfers: BTreeMap<u32, Rc<Transfer>>,
     /// For each auditing client: `known` when its current audit began.
     known_at_audit_start: BTreeMap<u32, Knowledge>,
@@ -132,6 +144,8 @@ impl AuditChecker {
         self.known.has_lost_transfer = true;
     }
 
+    /// Updates what clients know from one trace event, and checks the audit if the event completes
+    /// one.
     pub(super) fn observe(
         &mut self,
         meta: EventMeta,
@@ -149,28 +163,16 @@ impl AuditChecker {
                 let participants = settings.shards_of(&transfer.legs);
                 let indexes = (0..self.known.min_writes.len())
                     .filter(|index| participants.contains(&settings.shards[*index]));
-                self.min_writes_at_transfer_start.insert(
-                    client,
-                    indexes.map(|index| (index, self.known.min_writes[index])).collect(),
-                );
+                let bounds = indexes.map(|shard_index| ShardWrites {
+                    shard_index,
+                    min_writes: self.known.min_writes[shard_index],
+                });
+                self.min_writes_at_transfer_start.insert(client, bounds.collect());
             }
             BankEventKind::Applied { .. } => self.has_applied_write = true,
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
                 self.coverage.record_commit(client, meta);
-                let sagas = &mut self.known.unfinished_sagas;
-                sagas.extend(self.latest_transfers.remove(&client));
-                sagas.retain(|transfer| is_unfinished_saga(transfer, ledger));
-                for &(index, writes_at_start) in
-                    self.min_writes_at_transfer_start.get(&client).into_iter().flatten()
-                {
-                    self.acked_commits[index] += 1;
-                    record_attempt(&mut self.known.acked_attempts[index], event.txn);
-                    // The shard holds this write on top of those known when the transfer began, and
-                    // at least one write per acknowledged commit.
-                    self.known.min_writes[index] = self.known.min_writes[index]
-                        .max(writes_at_start + 1)
-                        .max(self.acked_commits[index]);
-                }
+                self.record_acknowledged_commit(event.txn, ledger);
             }
             BankEventKind::AuditStarted => {
                 self.coverage.record_start(client, meta);
@@ -188,6 +190,23 @@ impl AuditChecker {
                 self.check_audit(meta.seq, event, audit, ledger);
             }
             _ => {}
+        }
+    }
+
+    /// Adds a transfer whose client has learned of its commit to what later audits must see.
+    fn record_acknowledged_commit(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
+        let sagas = &mut self.known.unfinished_sagas;
+        sagas.extend(self.latest_transfers.remove(&txn.client));
+        sagas.retain(|transfer| is_unfinished_saga(transfer, ledger));
+        let Some(bounds) = self.min_writes_at_transfer_start.get(&txn.client) else { return };
+        for at_start in bounds {
+            let index = at_start.shard_index;
+            self.acked_commits[index] += 1;
+            record_attempt(&mut self.known.acked_attempts[index], txn);
+            // The shard holds this write on top of those known when the transfer began, and at
+            // least one write per acknowledged commit.
+            let min_writes = (at_start.min_writes + 1).max(self.acked_commits[index]);
+            self.known.min_writes[index] = self.known.min_writes[index].max(min_writes);
         }
     }
 
@@ -213,6 +232,7 @@ impl AuditChecker {
         conflicting
     }
 
+    /// Checks whether a completed audit is fractured, misordered or stale, in that order.
     fn check_audit(
         &mut self,
         seq: u32,
@@ -223,22 +243,22 @@ impl AuditChecker {
         let total = ledger.settings.initial_total;
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
-            self.fractured_audit
-                .get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
+            let description = format!("{name} read a total of {sum} instead of {total}");
+            self.fractured_audit.get_or_insert(Violation { seq, description });
         }
         let weighted_sums = audit.subtotals.iter().map(|subtotal| subtotal.weighted_sum);
         if weighted_sums.fold(0, u64::wrapping_add) != 0 {
             let description = format!("{name} saw parts of transfers whose amounts cancel out");
-            self.fractured_audit.get_or_insert((seq, description));
+            self.fractured_audit.get_or_insert(Violation { seq, description });
         }
         if let Some(other) = self.record_view(event.txn, audit) {
             let description =
                 format!("{name} and {} saw transfers in different orders", audit_name(other));
-            self.fractured_audit.get_or_insert((seq, description));
+            self.fractured_audit.get_or_insert(Violation { seq, description });
         }
         if audit.subtotals.iter().any(|subtotal| subtotal.lacks_predecessor) {
             let description = format!("{name} saw a transfer without one on which it depends");
-            self.misordered_audit.get_or_insert((seq, description));
+            self.misordered_audit.get_or_insert(Violation { seq, description });
         }
         let at_start = self.known_at_audit_start.remove(&event.txn.client).unwrap_or_default();
         let mut sagas = at_start.unfinished_sagas.iter();
@@ -248,8 +268,9 @@ impl AuditChecker {
         {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
-            self.stale_audit.get_or_insert((seq, description));
+            self.stale_audit.get_or_insert(Violation { seq, description });
         }
+        // Whatever this audit saw, later audits must see too.
         for (min_writes, subtotal) in self.known.min_writes.iter_mut().zip(&audit.subtotals) {
             *min_writes = subtotal.write_count.max(*min_writes);
         }

@@ -9,16 +9,17 @@
 //! - The last crash of the auditors' node, because an audit that is due while that node is down is
 //!   skipped.
 //!
-//! A transfer can commit without any event that says so, for example once all shards have prepared it
-//! under parallel commits. An attempt therefore counts as a commit until its client learns otherwise.
+//! A transfer can commit without any event that says so, for example once all shards have prepared
+//! it under parallel commits. An attempt therefore counts as a commit until its client learns
+//! otherwise.
 //!
 //! An audit that is still running at the end counts as failed. The only exception is a background
-//! audit that has not yet taken much longer than the completed ones, since the end of the run always
-//! interrupts some of those.
+//! audit that has not yet taken much longer than the completed ones, since the end of the run
+//! always interrupts some of those.
 //!
-//! Background auditors stop together with the workload, so they usually miss its last few commits. A
-//! check of the shards' final state stands in for the missing audit, but only if the auditors kept
-//! up with the workload. A scripted payment must be followed by a real audit.
+//! Background auditors stop together with the workload, so they usually miss its last few commits.
+//! A check of the shards' final state stands in for the missing audit, but only if the auditors
+//! kept up with the workload. A scripted payment must be followed by a real audit.
 
 use super::clients::ClientsConfig;
 use super::message::AttemptId;
@@ -48,6 +49,7 @@ pub(super) struct AuditCoverage {
     last_commits: BTreeMap<u32, EventMeta>,
     /// The latest request or prepare of each attempt whose client has not learned the outcome.
     undecided: BTreeMap<AttemptId, EventMeta>,
+    /// The highest latency of a completed audit.
     slowest_audit: Duration,
     last_disk_loss: Option<EventMeta>,
     last_auditor_crash: Option<EventMeta>,
@@ -55,11 +57,12 @@ pub(super) struct AuditCoverage {
     pub(super) are_auditors_stopped: bool,
     /// Set at the end: the background workload, if it includes auditors.
     pub(super) audited_workload: Option<Rc<ClientsConfig>>,
-    /// Set at the end: all shards are running and not paused, their total is right, and they hold every committed
-    /// transfer in full, or are certain to apply the rest of it.
+    /// Set at the end: all shards are running and not paused, their total is right, and they hold
+    /// every committed transfer in full, or are certain to apply the rest of it.
     pub(super) is_final_state_correct: bool,
 }
 
+/// Replaces `latest` if `candidate` comes later in the trace.
 fn keep_latest(latest: &mut Option<EventMeta>, candidate: Option<EventMeta>) {
     *latest = latest.iter().copied().chain(candidate).max_by_key(|event| event.seq);
 }
@@ -87,6 +90,7 @@ impl AuditCoverage {
         self.undecided.insert(txn, event);
     }
 
+    /// Moves the possible commit of an undecided attempt forward to this prepare.
     pub(super) fn record_prepare(&mut self, txn: AttemptId, event: EventMeta) {
         self.undecided.entry(txn).and_modify(|latest| *latest = event);
     }
@@ -114,6 +118,7 @@ impl AuditCoverage {
         self.last_disk_loss = Some(event);
     }
 
+    /// Whether no completed audit began after the event.
     fn is_unaudited(&self, event: &EventMeta) -> bool {
         self.last_completed.is_none_or(|audit| audit.seq < event.seq)
     }
@@ -132,8 +137,8 @@ impl AuditCoverage {
         unaudited.all(|(client, _)| workload.is_background_client(*client))
     }
 
-    /// Whether the audit that `auditor` began at `start` may merely have been interrupted by the end
-    /// of the run.
+    /// Whether the audit that `auditor` began at `start` may merely have been interrupted by the
+    /// end of the run.
     fn is_in_progress(&self, auditor: u32, start: Time, now: Time) -> bool {
         let workload = self.audited_workload.as_ref();
         let is_background = workload.is_some_and(|workload| auditor < workload.auditors);

@@ -1,32 +1,40 @@
-//! Audits: read-only transactions that sum all accounts on all shards.
+//! The auditors, which sum all accounts on all shards. `snapshot.rs` has the shards' side, and the
+//! crate root defines the terms.
 //!
-//! With snapshot reads, the read timestamp comes from the timestamp oracle, the Calvin sequencer or
-//! the auditor's clock. A hybrid clock may lag the timestamp of a completed commit. Shards
-//! therefore report any commit in the *uncertainty interval*, between the read timestamp and
-//! `uncertainty_limit`, and the audit restarts at the newest such commit, as in CockroachDB. One
-//! restart suffices: a commit that no shard knew in the first round cannot have completed before
-//! the audit began.
+//! An auditor picks a read timestamp, sends it to every shard and adds up the replies. The
+//! timestamp comes from the timestamp oracle, from Calvin's sequencer or from the auditor's clock.
+//! Without snapshot reads, each shard simply returns its current total.
 //!
-//! An *auditor* is a client that runs audits. An audit is identified by an `AttemptId`, whose
-//! `client` is the auditor's ID and whose `attempt` is the audit number.
+//! A hybrid clock may lag the timestamp of a commit that has already completed. Shards therefore
+//! report any commit in the *uncertainty interval*, between the read timestamp and
+//! `uncertainty_limit`, and the audit restarts at the newest such commit, as in CockroachDB. For
+//! example, with clock errors of up to 5 ms, an audit at 100 ms finds a commit stamped 104 ms. That
+//! commit may have come first, so the audit reads again at 104 ms. One restart suffices, because a
+//! commit that no shard knew in the first round cannot have completed before the audit began.
+//!
+//! An audit is identified by an `AttemptId`, whose `client` is the auditor's ID and whose `attempt`
+//! is the audit number.
 
 use super::clients::Clients;
 use super::clock::{TimestampSource, timestamp_at};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Timer, TimestampPurpose};
 use super::node::Ctx;
-use super::snapshot::{AuditRead, LATEST, Subtotal};
+use super::snapshot::{AuditRead, AuditReply, LATEST, Subtotal};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
-/// Minimum and maximum pause between an auditor's audits.
-const AUDIT_INTERVAL_MICROS: (u64, u64) = (5_000, 50_000);
+// A background auditor pauses for a random time within these bounds between its audits.
+const MIN_AUDIT_PAUSE_MICROS: u64 = 5_000;
+const MAX_AUDIT_PAUSE_MICROS: u64 = 50_000;
 
 /// Stands for "none" in `AuditRead::uncertainty_limit` and `Subtotal::uncertain_ts`.
 const NO_UNCERTAINTY: u64 = 0;
 
+/// What a completed audit saw.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AuditResult {
+    /// The reply of each shard, by shard index.
     pub subtotals: Vec<Subtotal>,
     pub latency: Duration,
 }
@@ -38,14 +46,28 @@ impl AuditResult {
     }
 }
 
+/// One auditor and its current audit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Auditor {
     /// Monotonically increasing audit number.
     attempt: u32,
     /// `None` while idle.
     started_at: Option<Time>,
-    /// Request and response, by shard index.
-    shard_reads: Vec<(AuditRead, Option<Subtotal>)>,
+    /// The current round of reads, by shard index. Empty until the read timestamp is known.
+    shard_reads: Vec<ShardRead>,
+}
+
+impl Auditor {
+    fn is_running(&self) -> bool {
+        self.started_at.is_some()
+    }
+}
+
+/// A request to one shard, and its reply once that has arrived.
+#[derive(Clone, Debug)]
+struct ShardRead {
+    request: AuditRead,
+    reply: Option<Subtotal>,
 }
 
 impl Clients {
@@ -53,7 +75,7 @@ impl Clients {
     pub(super) fn start_manual_audit(&mut self, ctx: Ctx<'_, '_>) {
         // Background auditors have the IDs below `config.auditors`.
         let mut auditor_id = self.config.auditors;
-        while self.auditors.get(&auditor_id).is_some_and(|it| it.started_at.is_some()) {
+        while self.auditors.get(&auditor_id).is_some_and(Auditor::is_running) {
             auditor_id += 1;
         }
         self.begin_audit(auditor_id, ctx);
@@ -61,7 +83,8 @@ impl Clients {
 
     /// Times out the running audit, or starts the next one.
     pub(super) fn on_audit_timer(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
-        if let Some(active) = self.auditors.get(&auditor_id).filter(|it| it.started_at.is_some()) {
+        if let Some(active) = self.auditors.get(&auditor_id).filter(|auditor| auditor.is_running())
+        {
             self.end_audit(
                 AttemptId { client: auditor_id, attempt: active.attempt },
                 BankEventKind::AuditFailed,
@@ -75,12 +98,11 @@ impl Clients {
     fn begin_audit(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
         // `first_attempt` derives from the boot time, so numbers keep increasing across restarts.
         let last_attempt =
-            self.auditors.get(&auditor_id).map_or(self.first_attempt, |it| it.attempt);
+            self.auditors.get(&auditor_id).map_or(self.first_attempt, |auditor| auditor.attempt);
         let audit = AttemptId { client: auditor_id, attempt: last_attempt.wrapping_add(1) };
         let auditor =
             Auditor { attempt: audit.attempt, started_at: Some(ctx.now), shard_reads: Vec::new() };
         self.auditors.insert(auditor_id, auditor);
-        // An event's cost is its count of messages and forced writes, which audits leave at zero.
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
         ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
         let (read_ts, uncertainty_limit) =
@@ -109,24 +131,27 @@ impl Clients {
         self.send_audit_reads(audit, &[read_ts], uncertainty_limit, ctx);
     }
 
+    /// The auditor that is running `audit`; `None` if that audit has ended.
     fn active_auditor(&mut self, audit: AttemptId) -> Option<&mut Auditor> {
         self.auditors
             .get_mut(&audit.client)
-            .filter(|it| it.attempt == audit.attempt && it.started_at.is_some())
+            .filter(|auditor| auditor.attempt == audit.attempt && auditor.is_running())
     }
 
-    /// `read_ts` holds one oracle timestamp for all shards, or a Calvin sequence number per shard.
+    /// Starts reading, unless this is a duplicate. `read_ts` holds one oracle timestamp for all
+    /// shards, or a Calvin sequence number per shard.
     pub(super) fn on_audit_timestamp(
         &mut self,
         audit: AttemptId,
         read_ts: &[u64],
         ctx: Ctx<'_, '_>,
     ) {
-        if self.active_auditor(audit).is_some_and(|it| it.shard_reads.is_empty()) {
+        if self.active_auditor(audit).is_some_and(|auditor| auditor.shard_reads.is_empty()) {
             self.send_audit_reads(audit, read_ts, NO_UNCERTAINTY, ctx);
         }
     }
 
+    /// Starts a round of reads. A single entry in `read_ts` applies to all shards.
     fn send_audit_reads(
         &mut self,
         audit: AttemptId,
@@ -138,31 +163,28 @@ impl Clients {
         for (shard, read_ts) in self.config.settings.shards.iter().zip(read_ts.iter().cycle()) {
             let query = AuditRead { audit, read_ts: *read_ts, uncertainty_limit };
             self.router.send(*shard, Message::Read(Rc::new(query)), ctx);
-            shard_reads.push((query, None));
+            shard_reads.push(ShardRead { request: query, reply: None });
         }
         if let Some(auditor) = self.active_auditor(audit) {
             auditor.shard_reads = shard_reads;
         }
     }
 
-    pub(super) fn on_subtotal(
-        &mut self,
-        from: NodeId,
-        response: (AuditRead, Subtotal),
-        ctx: Ctx<'_, '_>,
-    ) {
-        let (query, subtotal) = response;
+    /// Records a shard's reply. Once all shards have replied, completes or restarts the audit.
+    pub(super) fn on_subtotal(&mut self, from: NodeId, response: AuditReply, ctx: Ctx<'_, '_>) {
+        let AuditReply { read: query, subtotal } = response;
         let index = self.config.settings.shards.iter().position(|shard| *shard == from);
         let (Some(index), Some(auditor)) = (index, self.active_auditor(query.audit)) else {
             return;
         };
-        if let Some((request, reply)) = auditor.shard_reads.get_mut(index)
+        // After a restart, a late reply from the first round must not count.
+        if let Some(ShardRead { request, reply }) = auditor.shard_reads.get_mut(index)
             && *request == query
         {
             *reply = Some(subtotal);
         }
         let subtotals: Option<Vec<Subtotal>> =
-            auditor.shard_reads.iter().map(|(_, reply)| reply.clone()).collect();
+            auditor.shard_reads.iter().map(|read| read.reply.clone()).collect();
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         // `uncertain_ts` is a shard's newest commit within the uncertainty interval.
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
@@ -178,6 +200,7 @@ impl Clients {
         }
     }
 
+    /// Ends the audit if it is still running, and traces `kind` as its result.
     pub(super) fn end_audit(&mut self, audit: AttemptId, kind: BankEventKind, ctx: Ctx<'_, '_>) {
         let Some(auditor) = self.active_auditor(audit) else { return };
         auditor.started_at = None;
@@ -190,7 +213,7 @@ impl Clients {
     }
 
     pub(super) fn schedule_next_audit(auditor_id: u32, ctx: Ctx<'_, '_>) {
-        let pause = Duration(ctx.rng.between(AUDIT_INTERVAL_MICROS.0, AUDIT_INTERVAL_MICROS.1));
+        let pause = Duration(ctx.rng.between(MIN_AUDIT_PAUSE_MICROS, MAX_AUDIT_PAUSE_MICROS));
         ctx.set_timer(Timer::Audit { auditor_id }, pause);
     }
 }

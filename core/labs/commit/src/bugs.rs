@@ -1,8 +1,8 @@
-//! Planted commit-protocol bugs that scenarios enable to exercise the invariant checkers.
-//!
-//! The transactions are bank transfers between accounts on different shards.
+//! Planted bugs: deliberate errors in the commit protocols, which a scenario can enable. Each shows
+//! why a rule of its protocol is needed, and proves that a checker notices when the rule is broken.
+//! The protocols test for them with `BankNode::has_bug`.
 
-/// See `BUGS` for descriptions.
+/// A deliberate error in a commit protocol. [`BUGS`] describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     PrepareUnlogged,

@@ -1,16 +1,15 @@
-//! Builds a bank cluster (shards, coordinator, oracle and clients) from a scenario.
+//! Connects the lab to the runtime, by implementing the runtime's hooks for `Spec`. The hooks parse
+//! a `transfers` statement, create the bank's nodes, deliver the scenario's commands and keep the
+//! metrics informed of faults. The crate root defines the terms.
 //!
-//! A bank transfers money between accounts on different shards, using one of several commit
-//! protocols. The oracle issues timestamps, and auditors are clients that sum all balances.
-//!
-//! The shared account is a hot account with ID 0; scenarios count from 1 and call it account 1.
-//! The `escrow` and `counters` protocols (`has_shared_account`) divide its balance among all
-//! shards. Other protocols keep it whole on the first shard.
+//! For example, `2 shards, 3 replicas, two-phase` creates the shards `n1` and `n2`, a
+//! `coordinator`, two more replicas for each of these three (`n3` to `n8`), and the clients' node
+//! `c`.
 
 use super::bugs::Bug;
 use super::clients;
 use super::clock::TimestampSource;
-use super::command::{self, BankCommand};
+use super::command::{self, AddressedCommand, BankCommand};
 use super::escrow::SHARED_ACCOUNT;
 use super::invariants::BankMonitor;
 use super::machine::ProcessConfig;
@@ -49,8 +48,12 @@ impl Spec {
         first_replicas: &[NodeId],
         builder: &mut Builder<'_, Process>,
     ) -> Vec<Vec<NodeId>> {
-        let (mut groups, mut node_number) = (Vec::new(), self.shards);
-        for (index, first) in (0..).zip(first_replicas).filter(|_| self.replicas > 1) {
+        if self.replicas == 1 {
+            return Vec::new();
+        }
+        let mut groups = Vec::new();
+        let mut node_number = self.shards;
+        for (index, first) in (0..).zip(first_replicas) {
             let role = if index < self.shards { Role::Storage } else { Role::Controller };
             let mut group = Vec::from([*first]);
             for _ in 1..self.replicas {
@@ -65,12 +68,13 @@ impl Spec {
     /// Initial balances of shard `index`. Indexes beyond the shards are the coordinator and oracle.
     fn initial_state(&self, index: u32, initial_shared_balance: i64) -> DurableState {
         let shards = i64::from(self.shards);
-        let share = match self.protocol.has_shared_account() {
-            true => Some(
-                initial_shared_balance / shards
-                    + i64::from(i64::from(index) < initial_shared_balance % shards),
-            ),
-            false => (index == 0).then_some(initial_shared_balance),
+        let share = if self.protocol.has_shared_account() {
+            // The shares are equal, except that the first shards take the remainder.
+            let takes_remainder = i64::from(index) < initial_shared_balance % shards;
+            Some(initial_shared_balance / shards + i64::from(takes_remainder))
+        } else {
+            // The other protocols keep the account whole on the first shard.
+            (index == 0).then_some(initial_shared_balance)
         };
         let accounts = (1..self.accounts).filter(|account| account % self.shards == index);
         let accounts = accounts.map(|account| (account, self.initial_balance));
@@ -103,6 +107,7 @@ impl Spec {
     }
 }
 
+/// The lab's keywords and limits, for the scenario parser and the reference.
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -155,6 +160,7 @@ impl Capabilities for Spec {
         "transfers"
     }
 
+    /// The protocols assume that whatever a node has logged survives.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
@@ -174,17 +180,11 @@ impl Setup for Spec {
         let shards: Vec<NodeId> = (1..=self.shards)
             .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
             .collect();
-        let mut control_nodes = Vec::new();
-        let mut register_if = |is_needed: bool, name: &str, builder: &mut Builder<'_, Process>| {
-            is_needed.then(|| {
-                let node = builder.register_node(name, Role::Controller);
-                control_nodes.push(node);
-                node
-            })
-        };
-        let coordinator = register_if(self.has_coordinator(), "coordinator", builder);
-        let oracle = register_if(self.has_oracle(), "oracle", builder);
-        let first_replicas: Vec<NodeId> = shards.iter().chain(&control_nodes).copied().collect();
+        let coordinator =
+            self.has_coordinator().then(|| builder.register_node("coordinator", Role::Controller));
+        let oracle = self.has_oracle().then(|| builder.register_node("oracle", Role::Controller));
+        let first_replicas: Vec<NodeId> =
+            shards.iter().copied().chain(coordinator).chain(oracle).collect();
         let groups = self.register_replicas(&first_replicas, builder);
         let initial_shared_balance = self.initial_shared_balance.unwrap_or(self.initial_balance);
         let client_node = builder.register_node("c", Role::Client);
@@ -265,7 +265,8 @@ impl CommandHooks for Spec {
         keyword: &str,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, BankCommand)> {
-        command::parse(keyword, reader)
+        let AddressedCommand { targets, command } = command::parse(keyword, reader)?;
+        Ok((targets, command))
     }
 
     fn command_request(

@@ -1,24 +1,38 @@
-//! Calvin's deterministic scheduler (Thomson et al., 2012). Shards grant locks in sequence order,
-//! so conflicts cause neither deadlocks nor aborts.
+//! A shard's side of Calvin (Thomson et al., 2012). The crate root defines the terms.
 //!
-//! Each debited shard broadcasts whether it has the funds, and every participant derives the
-//! outcome. This is a read result, not a vote, and needs no sync: replaying the same order after a
-//! crash reproduces it.
+//! Shards normally have to vote because each may abort for reasons of its own, such as a deadlock
+//! or a crash. Calvin removes those reasons. A sequencer first logs all transfers in one order
+//! (`sequencer.rs`), and every shard grants its locks in that order. Conflicts then cause neither
+//! deadlocks nor aborts, and the outcome depends only on the balances.
 //!
-//! A *leg* is a debit or credit of one account, and a *branch* is one shard's part of a transfer.
-//! Under Calvin, a transfer's sequence number serves as its timestamp, so `state.max_timestamp` is
-//! the sequence number of the last transfer queued here. `funds_checks` holds the read results
-//! received, by transfer and shard.
-//! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
-//! `state.prepared` holds the branches that have their locks and funds, and await other reads.
+//! Each debited shard broadcasts a *read result*, which says whether it has the funds, and every
+//! participant derives the outcome from those. Unlike a vote, a read result need not be durable,
+//! because replaying the same order after a crash reproduces it.
+//!
+//! For example, transfer 7 pays from n1 to n2, and transfer 8 pays on from the same account of n2.
+//! Even if 8 arrives first, n2 holds it back. It commits 7 when n1 reports sufficient funds, and
+//! only then checks the funds for 8.
+//!
+//! A transfer moves from the `reorder_buffer` to the `execution_queue` once its predecessor on this
+//! shard is queued, and is `prepared` while it holds its locks and awaits read results. Its
+//! sequence number serves as its timestamp, so `state.max_timestamp` is the last number queued
+//! here.
 
+use super::clock::NO_TIMESTAMP;
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
+use super::participant::Decision;
 use super::sequencer::SequencedTransfer;
 use super::wal::{PreparedTxn, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+
+/// A trace event that is held back until the batch of records behind it has been written.
+struct DeferredEvent {
+    txn: AttemptId,
+    kind: BankEventKind,
+}
 
 impl BankNode {
     /// Debited shards whose read result has not arrived.
@@ -32,11 +46,8 @@ impl BankNode {
     /// Whether the transfer commits; `None` while other shards' reads are missing. A shard must
     /// check its own funds before calling this.
     fn calvin_outcome(&self, transfer: &Transfer, this_node: NodeId) -> Option<bool> {
-        if self
-            .funds_checks
-            .get(&transfer.txn)
-            .is_some_and(|results| results.values().any(|has_funds| !has_funds))
-        {
+        let results = self.funds_checks.get(&transfer.txn);
+        if results.is_some_and(|results| results.values().any(|has_funds| !has_funds)) {
             return Some(false);
         }
         self.missing_reads(transfer).iter().all(|shard| *shard == this_node).then_some(true)
@@ -50,7 +61,7 @@ impl BankNode {
             ctx.fence();
             return self.send(
                 sequenced.sequencer,
-                Message::Ack { txn, committed: outcome.is_some() },
+                Message::Ack { txn, committed: outcome.is_committed() },
                 ctx,
             );
         }
@@ -87,8 +98,8 @@ impl BankNode {
     }
 
     pub(super) fn request_missing_reads(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(sequenced) = self.state.execution_queue.iter().find(|it| it.transfer.txn == txn)
-        else {
+        let mut queue = self.state.execution_queue.iter();
+        let Some(sequenced) = queue.find(|queued| queued.transfer.txn == txn) else {
             return;
         };
         for shard in self.missing_reads(&sequenced.transfer) {
@@ -101,10 +112,13 @@ impl BankNode {
     /// Stays silent if this shard has not executed the read yet. A finished transfer's outcome
     /// stands in for the read result, because it leads the asking shard to the same outcome.
     pub(super) fn resend_read_result(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let committed = self.state.outcomes.get(&txn).map(Option::is_some);
-        if let Some(has_funds) = committed.or(self.state.prepared.get(&txn).map(|_| true)) {
-            self.send(from, Message::ReadResult { txn, has_funds }, ctx);
-        }
+        let has_funds = match self.state.outcomes.get(&txn) {
+            Some(outcome) => outcome.is_committed(),
+            // A branch prepares only if it has the funds.
+            None if self.state.prepared.contains_key(&txn) => true,
+            None => return,
+        };
+        self.send(from, Message::ReadResult { txn, has_funds }, ctx);
     }
 
     /// Executes every unblocked transfer in one batched write. Read results do not wait for that
@@ -114,8 +128,10 @@ impl BankNode {
         while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
             self.append_to_wal(WalRecord::Queued(next), ctx);
         }
-        let (mut accounts_of_earlier_transfers, mut events, mut acks) =
-            (Vec::new(), Vec::new(), Vec::new());
+        // A transfer may overtake an unfinished earlier one only if they share no account here.
+        let mut accounts_of_earlier_transfers = Vec::new();
+        let mut events = Vec::new();
+        let mut acks = Vec::new();
         let (settings, this_node) = (self.settings.clone(), ctx.id);
         for sequenced in self.state.execution_queue.clone() {
             let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
@@ -136,7 +152,7 @@ impl BankNode {
         for (sequencer, ack) in acks {
             self.send(sequencer, ack, ctx);
         }
-        for (txn, kind) in events {
+        for DeferredEvent { txn, kind } in events {
             self.emit(txn, kind, ctx);
         }
     }
@@ -145,15 +161,14 @@ impl BankNode {
     fn execute(
         &mut self,
         sequenced: &SequencedTransfer,
-        events: &mut Vec<(AttemptId, BankEventKind)>,
+        events: &mut Vec<DeferredEvent>,
         ctx: Ctx<'_, '_>,
     ) -> Option<bool> {
         let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
         if !self.state.prepared.contains_key(&txn) {
-            // Calvin has no node that decides the outcome, and a zero `start_ts` turns off the
-            // first-committer-wins check.
-            let (decider, start_ts) = (None, 0);
-            let participants = self.split_by_shard(&sequenced.transfer, decider, start_ts);
+            // On the first visit, check the funds, announce the result and take the locks.
+            let participants =
+                self.split_by_shard(&sequenced.transfer, /* decider */ None, NO_TIMESTAMP);
             let branch =
                 participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
             let has_funds = match self.rejection_reason(&branch) {
@@ -161,33 +176,30 @@ impl BankNode {
                 Some(TransferOutcome::Conflict) => return None,
                 reason => reason.is_none(),
             };
-            if branch.legs.iter().any(|leg| leg.delta < 0) {
-                for to in branch
-                    .shards
-                    .iter()
-                    .filter(|it| **it != this_node)
-                    .chain([&sequenced.sequencer])
-                {
+            if branch.legs.iter().any(|leg| leg.is_debit()) {
+                let other_shards = branch.shards.iter().filter(|shard| **shard != this_node);
+                for to in other_shards.chain([&sequenced.sequencer]) {
                     self.send(*to, Message::ReadResult { txn, has_funds }, ctx);
                 }
             }
             if !has_funds {
                 self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
-                events.push((txn, BankEventKind::Rejected(TransferOutcome::InsufficientFunds)));
+                let kind = BankEventKind::Rejected(TransferOutcome::InsufficientFunds);
+                events.push(DeferredEvent { txn, kind });
                 return Some(false);
             }
-            self.append_to_wal(
-                WalRecord::Prepared(PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: 0 }),
-                ctx,
-            );
+            let prepared =
+                PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: NO_TIMESTAMP };
+            self.append_to_wal(WalRecord::Prepared(prepared), ctx);
             // If this timer fires, the shard asks again for the read results that it lacks.
             ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
-            events.push((txn, BankEventKind::Prepared));
+            events.push(DeferredEvent { txn, kind: BankEventKind::Prepared });
         }
         let commit = self.calvin_outcome(&sequenced.transfer, this_node)?;
-        events.extend(
-            self.finish_branch(txn, (commit, sequenced.sequence), ctx).map(|kind| (txn, kind)),
-        );
+        let decision = Decision { commit, commit_ts: sequenced.sequence };
+        if let Some(kind) = self.finish_branch(txn, decision, ctx) {
+            events.push(DeferredEvent { txn, kind });
+        }
         Some(commit)
     }
 }

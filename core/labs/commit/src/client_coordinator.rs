@@ -1,5 +1,8 @@
-//! A coordinator embedded in the client node, as in Percolator and XA. It saves a round trip but
-//! crashes with the clients.
+//! A coordinator that runs on the clients' own node, as in Percolator and XA. It saves the round
+//! trip between the client and the coordinator, but it crashes together with the clients.
+//!
+//! The coordinator is an ordinary `BankNode` inside `Clients`. `machine.rs` offers it each input of
+//! that node before the clients handle it. The crate root defines the terms.
 
 use super::clients::Clients;
 use super::machine::Process;
@@ -10,18 +13,19 @@ use shardlab_base::machine::Input;
 use shardlab_raft::primary_backup::capture_effects;
 
 impl Clients {
+    /// Recovers the coordinator from `state`, if the clients coordinate their own transfers.
     pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
         if self.config.coordinator == Some(ctx.id) {
             // Clients tell a coordinator's restarts apart by its incarnation: its boot time.
             self.incarnations.insert(ctx.id, ctx.now);
-            self.local_coordinator
-                .insert(BankNode::new(&self.config.settings, state, ctx.now))
-                .recover(ctx);
+            let mut coordinator = BankNode::new(&self.config.settings, state, ctx.now);
+            coordinator.recover(ctx);
+            self.local_coordinator = Some(coordinator);
         }
     }
 
-    /// Forwards an input to the local coordinator. Requests, client timers and read timestamps
-    /// (which are for the auditors that sum all accounts) are not forwarded.
+    /// Forwards an input to the local coordinator, unless it is meant only for the clients or the
+    /// auditors.
     pub(super) fn step_local_coordinator(&mut self, input: &Input<Process>, ctx: Ctx<'_, '_>) {
         let Some(node) = &mut self.local_coordinator else { return };
         let input = match input.clone() {

@@ -1,30 +1,29 @@
-//! Closed-loop clients that issue transfers and retry transient aborts with jittered exponential
-//! backoff.
+//! The clients that issue transfers. The crate root defines the terms.
 //!
-//! A transfer moves money between bank accounts, and each of its legs debits or credits one
-//! account. An auditor sums all balances. An account is on shard `account % shards`.
+//! A client has one transfer in progress at a time. If an attempt aborts for a passing reason, such
+//! as a lock conflict, the client retries under a new attempt number after a random, exponentially
+//! growing backoff. If it gets no response, it gives the transfer up, because the attempt may have
+//! committed and a retry could move the money twice.
 //!
-//! *Background* clients generate random transfers; *scripted* ones run the scenario's commands.
-//! Each request names the coordinator's *incarnation* (its boot time or Raft term), so that a
+//! Each request names the coordinator incarnation that the client last heard of, so that a
 //! restarted coordinator recognizes requests that were meant for its predecessor.
 
 use super::auditors::Auditor;
 use super::escrow::SHARED_ACCOUNT;
-use super::machine::Process;
 use super::message::{
     AttemptId, BankEvent, BankEventKind, Leg, Message, Request, Timer, TimestampPurpose, Transfer,
     TransferOutcome,
 };
-use super::node::BankNode;
+use super::node::{BankNode, Ctx};
 use super::routing::LeaderRouter;
 use super::settings::BankSettings;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::Backoff;
 
+/// The workload of a bank, and the nodes to which its clients talk.
 #[derive(Clone, Debug)]
 pub struct ClientsConfig {
     pub settings: Rc<BankSettings>,
@@ -32,6 +31,7 @@ pub struct ClientsConfig {
     pub coordinator: Option<NodeId>,
     /// Number of background transfer clients.
     pub clients: u32,
+    /// Number of background auditors.
     pub auditors: u32,
     /// The node that tells an audit which snapshot to read: the timestamp oracle, or Calvin's
     /// sequencer.
@@ -39,6 +39,7 @@ pub struct ClientsConfig {
     /// Whether every background transfer debits `SHARED_ACCOUNT` (account 0), making it a hot spot.
     pub debit_shared_account: bool,
     pub accounts: u32,
+    /// Number of shards that a background transfer touches.
     pub shards_per_txn: u32,
     /// Timeout of one attempt.
     pub attempt_timeout: Duration,
@@ -53,6 +54,7 @@ impl ClientsConfig {
     }
 }
 
+/// Clients start at random times within this period, so that they do not run in lockstep.
 const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a random amount.
 const AMOUNT_LIMIT: u64 = 10;
@@ -61,10 +63,12 @@ const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Dura
 /// They exceed all earlier numbers, because no client uses a number before its time has come.
 const MICROS_PER_ATTEMPT: u64 = 32;
 
+/// One client and its current transfer.
 #[derive(Clone, Debug, Default)]
 struct Client {
     /// Increases monotonically, across transfers.
     attempt: u32,
+    /// Aborted attempts of the current transfer, which determine the backoff.
     retries: u32,
     /// Start of the current transfer's first attempt.
     started_at: Time,
@@ -90,8 +94,6 @@ pub struct Clients {
     /// `Time`.
     pub(super) incarnations: BTreeMap<NodeId, Time>,
 }
-
-type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Clients {
     pub(super) fn boot(config: &Rc<ClientsConfig>, ctx: Ctx<'_, '_>) -> Self {
@@ -119,6 +121,7 @@ impl Clients {
         }
     }
 
+    /// The number of clients that are waiting for a transfer to finish.
     #[must_use]
     pub fn waiting_count(&self) -> usize {
         self.by_id.values().filter(|client| client.is_waiting).count()
@@ -129,8 +132,8 @@ impl Clients {
             Request::Transfer(legs) => {
                 // Each command takes an idle scripted client, so commands can overlap.
                 let mut client_id = 0;
-                while self.by_id.get(&client_id).is_some_and(|it| !it.is_scripted || it.is_waiting)
-                {
+                let is_taken = |client: &Client| !client.is_scripted || client.is_waiting;
+                while self.by_id.get(&client_id).is_some_and(is_taken) {
                     client_id += 1;
                 }
                 self.by_id.entry(client_id).or_insert_with(|| Client {
@@ -192,6 +195,7 @@ impl Clients {
         chosen.into_iter().enumerate().map(leg).collect()
     }
 
+    /// Starts a new transfer with its first attempt.
     fn begin(&mut self, client_id: u32, legs: Rc<[Leg]>, ctx: Ctx<'_, '_>) {
         if let Some(client) = self.by_id.get_mut(&client_id) {
             (client.legs, client.started_at, client.retries) = (legs, ctx.now, 0);
@@ -207,9 +211,9 @@ impl Clients {
         let (settings, legs) = (&self.config.settings, client.legs.clone());
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
+        // A one-phase transfer goes straight to its only shard.
         let coordinator = self.config.coordinator.filter(|_| !settings.is_one_phase(&transfer));
         if let Some(to) = coordinator.or(first_shard) {
-            // `without_cost`: the event adds no messages or forced writes to the protocol's cost.
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
             self.router.send(to, Message::Transfer { transfer, incarnation }, ctx);
@@ -253,11 +257,10 @@ impl Clients {
         let Some(client) = self.by_id.get_mut(&client_id) else { return };
         ctx.cancel_timer(Timer::ClientTimeout { client_id });
         client.is_waiting = false;
-        let (txn, latency) = (
-            AttemptId { client: client_id, attempt: client.attempt },
-            ctx.now.since(client.started_at),
-        );
+        let txn = AttemptId { client: client_id, attempt: client.attempt };
+        let latency = ctx.now.since(client.started_at);
         ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(outcome, latency)));
+        // The next attempt number may not be used before its time; see `MICROS_PER_ATTEMPT`.
         let next_number_at = Time((u64::from(client.attempt) + 1) * MICROS_PER_ATTEMPT);
         let min_pause = next_number_at.since(ctx.now);
         // An `Unknown` attempt may have committed, so a retry could move the money twice.

@@ -1,19 +1,23 @@
-//! Commit timestamps: a timestamp oracle, hybrid logical clocks (Kulkarni et al., 2014) or
-//! Spanner's commit wait (Corbett et al., 2012).
+//! Commit timestamps, which come from a timestamp oracle, from hybrid logical clocks (Kulkarni et
+//! al., 2014) or from clocks with Spanner's commit wait (Corbett et al., 2012).
 //!
-//! Without an oracle, each vote carries a timestamp above every read and write its shard has seen,
-//! and the commit takes the maximum. Invariant: no bank transfer commits with a timestamp below
-//! that of a served read, whatever the skew. The clock bound is needed only for recency, that is,
-//! for a read to see all commits that completed before it began. To ensure that, hybrid clocks
-//! restart reads (see `auditors.rs`), whereas commit wait delays writers.
+//! A snapshot read sees the commits up to its timestamp, so no transfer may later commit below a
+//! read that has been served. An oracle ensures this by issuing all timestamps in order. Without
+//! one, each vote carries a timestamp above every read and write that its shard has seen, and the
+//! coordinator commits above all the votes. For example, if n1 has served a read at 105, it votes
+//! with at least 106. The transfer then commits above 105, even if the coordinator's clock shows
+//! 100.
 //!
-//! Spanner overlaps the wait with logging the decision. Here the wait comes first, so recovery need
-//! not repeat it.
+//! That holds whatever the clock skew. A bound on the skew is needed only so that a read sees all
+//! commits that completed before it began. To ensure that, hybrid clocks restart reads (see
+//! `auditors.rs`), whereas commit wait delays each commit until its timestamp has passed on every
+//! clock. Spanner overlaps the wait with logging the decision. Here the wait comes first, so
+//! recovery need not repeat it.
 //!
 //! A node tracks two timestamps. `last_timestamp`, in memory, is the highest that it has issued or
-//! received in a vote; the vote handler raises it, which is how the votes' maximum reaches
-//! `assign_commit_timestamp`. `state.max_timestamp`, recovered from the log after a crash, is an
-//! upper bound on the timestamps of the reads and commits on this shard.
+//! received in a vote, which is how the votes reach `assign_commit_timestamp`.
+//! `state.max_timestamp` survives a crash, and is an upper bound on the timestamps of the reads and
+//! commits on this shard.
 
 use super::bugs::Bug;
 use super::coordinator::CoordinatorPhase;
@@ -22,6 +26,7 @@ use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// Where the timestamps of commits and snapshot reads come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimestampSource {
     /// A central oracle, if the protocol needs timestamps at all.
@@ -33,11 +38,14 @@ pub enum TimestampSource {
     CommitWait(Duration),
 }
 
+/// Takes the place of a timestamp where a protocol uses none. Every real timestamp is greater.
+pub(super) const NO_TIMESTAMP: u64 = 0;
+
 /// Timestamps per microsecond: the last three decimal digits are the logical counter.
 const TIMESTAMPS_PER_MICROSECOND: u64 = 1_000;
 
 /// The first timestamp of a microsecond, clamped so that increments cannot overflow. The logical
-/// counter starts at 1, because 0 means "no timestamp".
+/// counter starts at 1, because 0 is `NO_TIMESTAMP`.
 pub(super) fn timestamp_at(wall: Time) -> u64 {
     wall.0.min(u64::MAX / TIMESTAMPS_PER_MICROSECOND / 2) * TIMESTAMPS_PER_MICROSECOND + 1
 }
@@ -58,10 +66,11 @@ impl BankNode {
                 timestamp_at(wall)
             }
             (Protocol::Parallel, TimestampSource::Hybrid(_)) => self.hybrid_now(wall),
-            _ => 0,
+            _ => NO_TIMESTAMP,
         }
     }
 
+    /// Sends a vote, with a lower bound on the commit timestamp if timestamps come from clocks.
     pub(super) fn send_vote(
         &mut self,
         to: NodeId,
@@ -69,25 +78,23 @@ impl BankNode {
         outcome: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) {
-        let timestamp = (self.settings.clock != TimestampSource::Oracle).then(|| {
-            match self.settings.protocol {
-                Protocol::Parallel => self.state.logged_timestamp(txn),
-                _ => self.hybrid_now(ctx.wall),
-            }
-        });
-        let vote = match timestamp {
-            Some(min_commit_ts) => Message::TimestampedVote { txn, outcome, min_commit_ts },
-            None => Message::Vote(txn, outcome),
+        if self.settings.clock == TimestampSource::Oracle {
+            return self.send(to, Message::Vote(txn, outcome), ctx);
+        }
+        let min_commit_ts = match self.settings.protocol {
+            // Every recovering node must derive the same commit timestamp from the votes.
+            Protocol::Parallel => self.state.logged_timestamp(txn),
+            _ => self.hybrid_now(ctx.wall),
         };
-        self.send(to, vote, ctx);
+        self.send(to, Message::TimestampedVote { txn, outcome, min_commit_ts }, ctx);
     }
 
-    /// Called once all participants have voted yes.
+    /// Chooses the commit timestamp and proceeds to commit, once all participants have voted yes.
     pub(super) fn assign_commit_timestamp(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let latest_wall_time = match self.settings.clock {
             TimestampSource::Oracle if self.settings.oracle.is_none() => {
                 // The protocol uses no timestamps.
-                return self.commit(txn, 0, ctx);
+                return self.commit(txn, NO_TIMESTAMP, ctx);
             }
             TimestampSource::Oracle => {
                 return self.request_timestamp(txn, CoordinatorPhase::AwaitingCommitTs, ctx);
@@ -107,10 +114,14 @@ impl BankNode {
         self.commit_after_wait(txn, timestamp, ctx);
     }
 
+    /// Commits if no commit wait remains, and otherwise sets a timer for the rest of it.
     pub(super) fn commit_after_wait(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
         let remaining = match self.settings.clock {
             TimestampSource::CommitWait(max_offset) if !self.has_bug(Bug::NoCommitWait) => {
-                (Time(timestamp / TIMESTAMPS_PER_MICROSECOND + 1) + max_offset).since(ctx.wall)
+                // This clock may be ahead by `max_offset`, so it must run that far past the
+                // timestamp.
+                let just_after_timestamp = Time(timestamp / TIMESTAMPS_PER_MICROSECOND + 1);
+                (just_after_timestamp + max_offset).since(ctx.wall)
             }
             _ => Duration::ZERO,
         };

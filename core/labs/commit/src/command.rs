@@ -1,4 +1,5 @@
-//! Scenario commands: `pay 30 from 1 to 2`, `audit` and `resolve n2 abort`.
+//! Parses the scenario commands `pay 30 from 1 to 2`, `audit` and `resolve n2 abort`. The runtime
+//! calls this module through the hooks in `build.rs`.
 
 use super::message::{Leg, Request};
 use alloc::rc::Rc;
@@ -6,6 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 
+/// An action that a scenario asks a bank to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankCommand {
     /// A bank transfer. Each leg debits or credits one account.
@@ -52,6 +54,7 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
     for (sign, accounts) in [(-1, from), (1, to)] {
         let count = accounts.len() as i64;
         for (index, account) in (0..).zip(accounts) {
+            // The first account on each side takes the remainder, so the legs sum to zero.
             let remainder = if index == 0 { amount % count } else { 0 };
             legs.push(Leg::new(account, sign * (amount / count + remainder)));
         }
@@ -59,16 +62,24 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
     Ok(legs.into())
 }
 
-/// Parses a command's arguments. Also returns its target nodes' names; none means all nodes.
-pub fn parse(
-    keyword: &str,
-    reader: &mut Reader<'_, '_>,
-) -> ParseResult<(Vec<String>, BankCommand)> {
+/// A command together with the nodes that it addresses.
+#[derive(Clone, Debug)]
+pub struct AddressedCommand {
+    /// The names of the target nodes. If empty, the command is offered to all nodes.
+    pub targets: Vec<String>,
+    pub command: BankCommand,
+}
+
+/// Parses the arguments of the command that begins with `keyword`.
+pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand> {
     if keyword == "pay" {
-        return Ok((Vec::new(), BankCommand::Pay(parse_pay(reader)?)));
+        return Ok(AddressedCommand {
+            targets: Vec::new(),
+            command: BankCommand::Pay(parse_pay(reader)?),
+        });
     }
     if keyword == "audit" {
-        return Ok((Vec::new(), BankCommand::Audit));
+        return Ok(AddressedCommand { targets: Vec::new(), command: BankCommand::Audit });
     }
     // The remaining keyword is `resolve`.
     let shard = reader.word("a shard name")?;
@@ -77,11 +88,13 @@ pub fn parse(
         "abort" => false,
         other => return reader.fail_not_one_of(other, &["commit", "abort"]),
     };
-    Ok((Vec::from([String::from(shard)]), BankCommand::Resolve { commit }))
+    let targets = Vec::from([String::from(shard)]);
+    Ok(AddressedCommand { targets, command: BankCommand::Resolve { commit } })
 }
 
 impl BankCommand {
-    /// `None` if the command does not apply to this kind of node.
+    /// The request to deliver to a node; `None` if the command does not apply to it. Payments and
+    /// audits go to the clients' node, and `resolve` goes to any other.
     #[must_use]
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {

@@ -1,8 +1,11 @@
-//! The coordinator's volatile state for a transfer of money between accounts.
+//! The state that a coordinator keeps in memory for each transfer in progress. All commit protocols
+//! share these types, and the crate root defines the terms.
 //!
-//! All commit protocols share these types. "Primary" and "secondaries" are Percolator's terms: the
-//! primary lock decides the outcome.
+//! A transfer passes through only the phases of its protocol. Under Percolator, for example, those
+//! are `AwaitingStartTs`, `Voting`, `AwaitingCommitTs` and `CommittingPrimary`. A crash loses this
+//! state, so a protocol logs whatever it needs to resume (`wal.rs`).
 
+use super::clock::NO_TIMESTAMP;
 use super::message::{Transfer, TransferOutcome, TxnBranch};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -18,10 +21,12 @@ pub struct Participant {
     pub has_confirmed: bool,
 }
 
+/// A transfer that this node is coordinating.
 #[derive(Clone, Debug)]
 pub struct ActiveTransfer {
     pub transfer: Rc<Transfer>,
     pub client: NodeId,
+    /// The shards in the order of their legs or, for a saga, the steps in the order of execution.
     pub participants: Vec<Participant>,
     pub phase: CoordinatorPhase,
     /// The commit timestamp; zero until assigned. Under parallel commits, each yes vote carries a
@@ -29,29 +34,64 @@ pub struct ActiveTransfer {
     pub commit_ts: u64,
 }
 
+impl ActiveTransfer {
+    pub(super) fn new(
+        transfer: Rc<Transfer>,
+        client: NodeId,
+        participants: Vec<Participant>,
+        phase: CoordinatorPhase,
+    ) -> Self {
+        Self { transfer, client, participants, phase, commit_ts: NO_TIMESTAMP }
+    }
+
+    /// The participants whose yes vote or, under Calvin, acknowledgment is still missing.
+    pub(super) fn unconfirmed_shards(&self) -> impl Iterator<Item = NodeId> {
+        let unconfirmed = self.participants.iter().filter(|participant| !participant.has_confirmed);
+        unconfirmed.map(|participant| participant.shard)
+    }
+
+    pub(super) fn confirm(&mut self, shard: NodeId) {
+        for participant in &mut self.participants {
+            participant.has_confirmed |= participant.shard == shard;
+        }
+    }
+
+    pub(super) fn is_confirmed_by_all(&self) -> bool {
+        self.participants.iter().all(|participant| participant.has_confirmed)
+    }
+}
+
+/// A participant's answer to a prepare request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Vote {
+    /// `Committed` means yes, and any other outcome is the reason for a no.
+    pub(super) outcome: TransferOutcome,
+    /// A lower bound on the commit timestamp, or `NO_TIMESTAMP` if the participant sets none.
+    pub(super) min_commit_ts: u64,
+}
+
+/// What the coordinator of a transfer is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoordinatorPhase {
-    /// An earlier attempt may have run before the coordinator crashed, so the coordinator is asking
-    /// the shard of the primary lock for the outcome.
+    /// Percolator: the attempt may have run before the coordinator crashed, so the coordinator is
+    /// asking the primary shard, whose record decides, for the outcome.
     QueryingPrimary,
+    /// Percolator: waiting for the start timestamp.
     AwaitingStartTs,
+    /// Waiting for the participants' votes or, under Calvin, for their read results.
     Voting,
+    /// All participants have voted yes, and the oracle has been asked for the commit timestamp.
     AwaitingCommitTs,
     /// Spanner's commit wait: waiting until this commit timestamp is certainly in the past.
     CommitWait(u64),
-    /// Waiting for the participants' acknowledgements. The client already has its response.
+    /// Calvin: waiting for the participants' acknowledgments. The client already has its response.
     AwaitingAcks,
+    /// Percolator: waiting for the primary shard to log the commit.
     CommittingPrimary,
     /// Reached only with the planted bug `Bug::PrimaryLast`, which commits the secondaries first.
     CommittingSecondaries,
     /// Running a saga step. If the saga was recovered after a crash, later steps may have run too.
-    Executing {
-        step_index: usize,
-        is_recovered: bool,
-    },
+    Executing { step_index: usize, is_recovered: bool },
     /// Undoing a saga step.
-    Compensating {
-        step_index: usize,
-        reason: TransferOutcome,
-    },
+    Compensating { step_index: usize, reason: TransferOutcome },
 }

@@ -1,6 +1,10 @@
-//! Measured cost per bank transfer, compared with each commit protocol's theoretical cost.
+//! Compares the measured cost of a transfer with the cost that its protocol predicts, for the
+//! tables on the results page. The crate root defines the terms.
 //!
-//! A transfer is a transaction whose legs each debit or credit one account.
+//! The cost is the number of messages between nodes and of forced writes. For example, two-phase
+//! commit sends each of n shards a prepare and a decision, and gets a vote and an acknowledgment
+//! back, which makes 4n messages. Each shard forces two records and the coordinator one, which
+//! makes 2n + 1 writes.
 
 use super::Process;
 use super::ledger::GlobalLedger;
@@ -11,19 +15,31 @@ use shardlab_base::Duration;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_runtime::lab::LabView;
 
-/// Corbett et al., Spanner (OSDI 2012), table 4: participants, then mean and p99 latency in
-/// microseconds.
-pub const SPANNER_LATENCIES: [(u32, [u64; 2]); 5] = [
-    (1, [17_000, 75_000]),
-    (2, [24_500, 87_600]),
-    (5, [31_500, 104_500]),
-    (10, [30_000, 95_600]),
-    (25, [35_500, 100_400]),
+/// The latency of two-phase commit that a paper reports for one number of participants.
+#[derive(Clone, Copy, Debug)]
+pub struct PublishedLatency {
+    pub participants: u32,
+    pub mean: Duration,
+    pub p99: Duration,
+}
+
+/// From table 4 of Corbett et al., Spanner (OSDI 2012).
+pub const SPANNER_LATENCIES: [PublishedLatency; 5] = [
+    PublishedLatency { participants: 1, mean: Duration(17_000), p99: Duration(75_000) },
+    PublishedLatency { participants: 2, mean: Duration(24_500), p99: Duration(87_600) },
+    PublishedLatency { participants: 5, mean: Duration(31_500), p99: Duration(104_500) },
+    PublishedLatency { participants: 10, mean: Duration(30_000), p99: Duration(95_600) },
+    PublishedLatency { participants: 25, mean: Duration(35_500), p99: Duration(100_400) },
 ];
 
-const P99_PER_MILLE: u64 = 990;
-const ONE_PHASE_COST: [(&str, u32); 2] = [("0", 0), ("1", 1)];
+/// A predicted count: the text of a formula in the number of participants n, and its value.
+pub type Formula = (&'static str, u32);
 
+const P99_PER_MILLE: u64 = 990;
+/// A one-phase commit needs no messages between nodes, and one forced write.
+const ONE_PHASE_COST: [Formula; 2] = [("0", 0), ("1", 1)];
+
+/// The average cost of a committed transfer in one bank.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransferCost {
     /// The cluster name, or the protocol if unnamed.
@@ -32,9 +48,9 @@ pub struct TransferCost {
     pub participant_count_range: (u32, u32),
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub messages_and_writes: [Number; 2],
-    /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
-    /// size or Raft adds its messages.
-    pub formulas: Option<[(&'static str, u32); 2]>,
+    /// The predicted messages and forced writes without conflicts or faults. `None` if the protocol
+    /// has no formula, if transfers vary in size, or if Raft adds its messages.
+    pub formulas: Option<[Formula; 2]>,
     /// Includes retries and the waits of unfinished transfers.
     pub mean_and_p99_latency: [Duration; 2],
 }
@@ -42,25 +58,29 @@ pub struct TransferCost {
 /// Expected messages and forced writes, as (formula, value), for `n` participants. `debited_shards`
 /// is how many of them are debited, or `None` if that varies. Asking the timestamp oracle costs two
 /// messages; a coordinator on a shard saves the messages to that shard.
-fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[(&'static str, u32); 2]> {
-    let (uses_oracle, first_shard_coordinates) = (spec.has_oracle(), spec.first_shard_coordinates);
+fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[Formula; 2]> {
+    let uses_oracle = spec.has_oracle();
+    let on_shard = spec.first_shard_coordinates;
     // Forced writes per participant, plus one for the transfer as a whole.
-    let (two_writes_each, one_write_each) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
-    Some(match (spec.protocol, uses_oracle, first_shard_coordinates) {
-        (Protocol::TwoPhase, false, true) => [("4n − 4", 4 * n - 4), two_writes_each],
-        (Protocol::TwoPhase, false, false) => [("4n", 4 * n), two_writes_each],
-        (Protocol::TwoPhase, true, true) => [("4n − 2", 4 * n - 2), two_writes_each],
-        (Protocol::TwoPhase, true, false) => [("4n + 2", 4 * n + 2), two_writes_each],
-        (Protocol::Parallel, _, true) => [("3n − 3", 3 * n - 3), ("n", n)],
-        (Protocol::Parallel, _, false) => [("3n", 3 * n), ("n", n)],
+    let two_writes_each = ("2n + 1", 2 * n + 1);
+    let one_write_each = ("n + 1", n + 1);
+    Some(match spec.protocol {
+        Protocol::TwoPhase if uses_oracle && on_shard => [("4n − 2", 4 * n - 2), two_writes_each],
+        Protocol::TwoPhase if uses_oracle => [("4n + 2", 4 * n + 2), two_writes_each],
+        Protocol::TwoPhase if on_shard => [("4n − 4", 4 * n - 4), two_writes_each],
+        Protocol::TwoPhase => [("4n", 4 * n), two_writes_each],
+        // The decision is neither logged nor acknowledged.
+        Protocol::Parallel if on_shard => [("3n − 3", 3 * n - 3), ("n", n)],
+        Protocol::Parallel => [("3n", 3 * n), ("n", n)],
         // Two timestamps, a prewrite per shard, the primary's commit and one message per secondary.
-        (Protocol::Percolator, true, true) => [("3n + 1", 3 * n + 1), one_write_each],
-        (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), one_write_each],
-        (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), one_write_each],
-        (Protocol::Saga, _, false) => [("2n", 2 * n), one_write_each],
+        Protocol::Percolator if uses_oracle && on_shard => [("3n + 1", 3 * n + 1), one_write_each],
+        Protocol::Percolator if uses_oracle => [("3n + 5", 3 * n + 5), one_write_each],
+        // A request and a result per step.
+        Protocol::Saga if on_shard => [("2n − 2", 2 * n - 2), one_write_each],
+        Protocol::Saga => [("2n", 2 * n), one_write_each],
         // A request and an acknowledgment per shard. Each debited shard also sends its read result
         // to the other shards and the sequencer.
-        (Protocol::Calvin, ..) => match debited_shards? {
+        Protocol::Calvin => match debited_shards? {
             1 => [("3n", 3 * n), ("1", 1)],
             debited_shards if debited_shards + 1 == n => [("n² + n", n * n + n), ("1", 1)],
             _ => return None,
@@ -73,32 +93,30 @@ impl TransferCost {
     /// `None` until a transfer has committed.
     #[must_use]
     pub fn from_view(view: LabView<'_, Process>) -> Option<Self> {
-        let (spec, metrics) = (
-            view.spec.lab_spec.get::<Process>()?,
-            view.lab_metrics().filter(|it| it.committed() > 0)?,
-        );
+        let spec = view.spec.lab_spec.get::<Process>()?;
+        let metrics = view.lab_metrics().filter(|metrics| metrics.committed() > 0)?;
         let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
-        // `timelines` has one entry for each recent transfer.
+
+        // A formula applies only if the recent transfers all have the same shape.
+        let transfers = || metrics.timelines.iter().map(|timeline| &*timeline.transfer);
         let participant_counts =
-            metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
+            transfers().map(|transfer| settings.shards_of(&transfer.legs).len() as u32);
         let min_shards = participant_counts.clone().min()?;
         let max_shards = participant_counts.max()?;
         let is_uniform = min_shards == max_shards;
-        let mut debited_shards = metrics
-            .timelines
-            .iter()
-            .map(|it| settings.debited_shards(&it.transfer.legs).len() as u32);
+        let mut debited_counts =
+            transfers().map(|transfer| settings.debited_shards(&transfer.legs).len() as u32);
+        let first_count = debited_counts.next()?;
         let debited_shards =
-            debited_shards.next().filter(|first| debited_shards.all(|it| it == *first));
-        let name = Some(view.cluster.name())
-            .filter(|it| !it.is_empty())
-            .unwrap_or(spec.protocol.keyword());
-        let is_one_phase = metrics.timelines.iter().all(|it| settings.is_one_phase(&it.transfer));
+            debited_counts.all(|count| count == first_count).then_some(first_count);
+        let is_one_phase = transfers().all(|transfer| settings.is_one_phase(transfer));
         let formulas = if is_one_phase {
             Some(ONE_PHASE_COST)
         } else {
             formulas(spec, min_shards, debited_shards)
         };
+        let cluster_name = view.cluster.name();
+        let name = if cluster_name.is_empty() { spec.protocol.keyword() } else { cluster_name };
         let latency = metrics.latency(view.cluster.now());
         Some(Self {
             name: name.into(),

@@ -1,16 +1,9 @@
-//! Human-readable descriptions of messages, timers and trace events.
-//!
-//! The atomic commit lab simulates a bank. A *leg* is a debit or credit of one account, a *branch*
-//! is one shard's part of a transfer, and an *audit* sums all accounts. Accounts, clients and
-//! shards are displayed one-based.
-//!
-//! Steps and compensations belong to sagas. Under Calvin, transfers execute in sequence-number
-//! order, and each shard sends the others a *read result*: whether its accounts cover its debits.
-//! Under the escrow and counter protocols, every shard holds a *share* of one account's balance and
-//! gossips *counters* of how much it has withdrawn and how much it has granted to each peer.
+//! Describes messages, timers and trace events in words, for the event log and the timeline. The
+//! runtime calls these functions through `Lab::FORMAT`, and the crate root defines the terms.
+//! Accounts and clients are displayed one-based.
 
 use super::message::{AttemptId, BankEventKind, Leg, TimestampPurpose, TransferOutcome};
-use super::snapshot::LATEST;
+use super::snapshot::{AuditReply, LATEST};
 use super::{BankEvent, Message, Request, Timer};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -19,6 +12,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft as raft;
 
+/// Names an attempt by its client and its number, as in `transfer 2.7`.
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
     format!("transfer {}.{}", txn.client + 1, txn.attempt)
@@ -37,13 +31,14 @@ pub fn format_legs(legs: &[Leg]) -> String {
     };
     let amount: i64 = legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
     let (from, to) = (names(|leg| leg.delta < 0), names(|leg| leg.delta > 0));
-    match (from.is_empty(), to.is_empty()) {
-        (false, false) => format!("{amount} from {} to {}", from.join(" and "), to.join(" and ")),
-        (true, _) => format!("{amount} to {}", to.join(" and ")),
-        (false, true) => {
-            let debited: i64 = legs.iter().map(|leg| -leg.delta).sum();
-            format!("{debited} from {}", from.join(" and "))
-        }
+    // A branch, unlike a whole transfer, may have only credits or only debits.
+    if from.is_empty() {
+        format!("{amount} to {}", to.join(" and "))
+    } else if to.is_empty() {
+        let debited: i64 = legs.iter().map(|leg| -leg.delta).sum();
+        format!("{debited} from {}", from.join(" and "))
+    } else {
+        format!("{amount} from {} to {}", from.join(" and "), to.join(" and "))
     }
 }
 
@@ -74,6 +69,7 @@ pub(super) fn format_vote(outcome: TransferOutcome) -> &'static str {
     }
 }
 
+/// Describes a message after the name of its transfer or audit, as in `transfer 1.1: vote yes`.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
@@ -98,11 +94,11 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Compensate(branch) => {
             (branch.txn, format!("compensate {}", format_legs(&branch.legs)))
         }
-        Message::StepResult((txn, _), result) => {
-            (*txn, format!("step {}", format_outcome(*result)))
+        Message::StepResult(step, result) => {
+            (step.txn, format!("step {}", format_outcome(*result)))
         }
         Message::QueryVote(txn) => (*txn, String::from("query vote")),
-        Message::Compensated((txn, _)) => (*txn, String::from("step compensated")),
+        Message::Compensated(step) => (step.txn, String::from("step compensated")),
         Message::TimestampedVote { txn, outcome: result, min_commit_ts: timestamp } => {
             (*txn, format!("vote {}, timestamp {timestamp}", format_vote(*result)))
         }
@@ -111,7 +107,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         }
         Message::Read(read) => (read.audit, format!("read balances at timestamp {}", read.read_ts)),
         Message::Sum(response) => {
-            let (read, subtotal) = &**response;
+            let AuditReply { read, subtotal } = &**response;
             // `uncertain_ts` is 0 unless the read found a commit in its clock uncertainty interval.
             match subtotal.uncertain_ts {
                 0 => (read.audit, format!("subtotal {}", subtotal.sum)),
@@ -131,11 +127,10 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::ReadResult { txn, has_funds: true } => (*txn, String::from("sufficient funds")),
         Message::ReadResult { txn, has_funds: false } => (*txn, String::from("insufficient funds")),
         Message::QueryReadResult(txn) => (*txn, String::from("query read result")),
-        Message::Counters(counters) => {
-            let (summary, peer) = **counters;
+        Message::Counters(gossip) => {
             return format!(
                 "counters: {} withdrawn, {} granted to the recipient",
-                summary.withdrawn, peer.granted
+                gossip.summary.withdrawn, gossip.counters.granted
             );
         }
         Message::Raft(message) => return raft::display::describe_message(message),
@@ -178,6 +173,8 @@ pub fn request(request: &Request) -> String {
     }
 }
 
+/// Describes an event and picks its lane on the timeline. Most texts continue the name of the node,
+/// as in `n1 prepares transfer 1.1`.
 #[must_use]
 pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
     let name = if event.is_transfer_event() { txn_name(event.txn) } else { audit_name(event.txn) };
@@ -251,11 +248,9 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
         BankEventKind::AuditFailed => {
             (TimelineLane::Operation, "audit-failed", format!("{name} failed"))
         }
-        BankEventKind::LockWait(holder) => (
-            TimelineLane::Network,
-            "lock-wait",
-            format!("{name} waits for {}", self::txn_name(*holder)),
-        ),
+        BankEventKind::LockWait(holder) => {
+            (TimelineLane::Network, "lock-wait", format!("{name} waits for {}", txn_name(*holder)))
+        }
         BankEventKind::Sequenced(number) => {
             (TimelineLane::Network, "sequenced", format!("{name} gets sequence number {number}"))
         }
@@ -297,7 +292,7 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
 }
 
 /// Whether and how the page's timeline marks the event. `LabelledWithNode` names the node in the
-/// label. `TimelineMarker::Rejected` marks a refused operator command, not a "no" vote.
+/// label. `RejectedCommand` marks a refused operator command, not a "no" vote.
 #[must_use]
 pub fn marker(event: &BankEvent) -> TimelineMarker {
     match event.kind {

@@ -1,11 +1,17 @@
-//! Coordination-free withdrawals from one shared account, whose balance is divided among the
-//! shards. A withdrawal moves money from a shard's share to an account on that shard, in one write.
+//! Withdrawals from one shared account without coordination. The crate root defines the terms.
 //!
-//! Shards gossip grow-only counters, which tolerate loss and duplication. In the `counters`
-//! protocol, a shard pays while it believes that the global balance suffices, so the account can be
-//! overdrawn. In the `escrow` protocol, it pays only from its own share and grants part of it to
-//! shards that run low: a bounded counter (Balegas et al., 2015). A withdrawal may then fail
-//! although other shards have funds.
+//! If every transfer debits the same account, its lock makes them run one at a time. These
+//! protocols instead divide the balance into a share per shard. A withdrawal moves money from a
+//! shard's share to an account on that shard, in one local write. The shards gossip counters that
+//! only grow, so lost and duplicated messages do no harm.
+//!
+//! Under `counters`, a shard pays as long as it believes that the whole balance suffices. Under
+//! `escrow`, it pays only from its own share, and grants part of that to shards that run low. This
+//! is a bounded counter (Balegas et al., 2015).
+//!
+//! For example, two shards hold 50 each, and each is asked for 60 at the same moment. Under
+//! `counters`, both believe that 100 is left and pay, which overdraws the account by 20. Under
+//! `escrow`, both refuse, although the account could have covered one of the withdrawals.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
@@ -16,6 +22,7 @@ use shardlab_base::{Duration, NodeId};
 
 /// Index of the shared account. Scenarios count from 1 and call it account 1.
 pub const SHARED_ACCOUNT: u32 = 0;
+/// Shards gossip once per timeout, but no more often than this.
 const MIN_GOSSIP_INTERVAL: Duration = Duration::millis(20);
 
 /// Grow-only counters that a shard keeps for one peer.
@@ -36,16 +43,25 @@ pub struct ShareSummary {
     pub share: i64,
     /// Total withdrawn at this shard.
     pub withdrawn: i64,
+    /// Total withdrawn at the other shards, as far as this one has heard.
     pub peers_withdrawn: i64,
     /// Grants sent minus grants received.
     pub net_granted: i64,
+}
+
+/// The state of the shared account that a shard sends to one peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ShareGossip {
+    pub summary: ShareSummary,
+    /// The counters that the sender keeps for the recipient.
+    pub counters: PeerCounters,
 }
 
 impl DurableState {
     #[must_use]
     pub fn share_summary(&self) -> ShareSummary {
         ShareSummary {
-            share: self.accounts.get(&SHARED_ACCOUNT).map_or(0, |it| it.balance),
+            share: self.accounts.get(&SHARED_ACCOUNT).map_or(0, |account| account.balance),
             withdrawn: self.withdrawn,
             peers_withdrawn: self.peer_counters.values().map(|peer| peer.withdrawn).sum(),
             net_granted: self.peer_counters.values().map(|peer| peer.granted - peer.received).sum(),
@@ -54,20 +70,21 @@ impl DurableState {
 }
 
 impl BankNode {
+    /// Pays from this shard's share and responds to the client, without contacting another shard.
     pub(super) fn withdraw(&mut self, from: NodeId, transfer: &Rc<Transfer>, ctx: Ctx<'_, '_>) {
         let (txn, summary) = (transfer.txn, self.state.share_summary());
         let available = match self.settings.protocol {
             Protocol::Escrow => summary.share,
             _ => self.settings.initial_shared_balance - summary.withdrawn - summary.peers_withdrawn,
         };
-        // A leg is the change to one account's balance.
-        let (debit, credit) = match *transfer.legs {
+        // The scenario parser accepts no other shape of transfer under these protocols.
+        let (amount, credit) = match *transfer.legs {
             [debit, credit] if debit.account == SHARED_ACCOUNT => (-debit.delta, credit),
             _ => return,
         };
         // The payee's account is missing only if this shard has lost its disk.
         let refusal = if self.state.accounts.contains_key(&credit.account) {
-            (debit > available).then_some(TransferOutcome::InsufficientFunds)
+            (amount > available).then_some(TransferOutcome::InsufficientFunds)
         } else {
             Some(TransferOutcome::AccountMissing)
         };
@@ -110,31 +127,27 @@ impl BankNode {
     }
 
     fn send_counters(&mut self, to: NodeId, ctx: Ctx<'_, '_>) {
-        let peer = self.state.peer_counters.get(&to).copied().unwrap_or_default();
-        self.send(to, Message::Counters(Rc::new((self.state.share_summary(), peer))), ctx);
+        let counters = self.state.peer_counters.get(&to).copied().unwrap_or_default();
+        let gossip = ShareGossip { summary: self.state.share_summary(), counters };
+        self.send(to, Message::Counters(Rc::new(gossip)), ctx);
     }
 
     /// Merges a peer's counters and, under escrow, grants it funds if its share is under half of
     /// ours.
-    pub(super) fn reconcile(
-        &mut self,
-        from: NodeId,
-        counters: (ShareSummary, PeerCounters),
-        ctx: Ctx<'_, '_>,
-    ) {
-        let (their_summary, their_counters) = counters;
+    pub(super) fn reconcile(&mut self, from: NodeId, gossip: ShareGossip, ctx: Ctx<'_, '_>) {
+        let ShareGossip { summary: their_summary, counters: their_counters } = gossip;
         let previous = self.state.peer_counters.get(&from).copied().unwrap_or_default();
         let mut peer = PeerCounters {
             withdrawn: previous.withdrawn.max(their_summary.withdrawn),
             received: previous.received.max(their_counters.granted),
             ..previous
         };
-        // Grants in flight count toward the peer's share.
-        let (our_share, their_share) = (
-            self.state.share_summary().share,
-            their_summary.share + previous.granted - their_counters.received,
-        );
+        // Grants in flight count toward the peer's share, so that its need is not met twice.
+        let grants_in_flight = previous.granted - their_counters.received;
+        let their_share = their_summary.share + grants_in_flight;
+        let our_share = self.state.share_summary().share;
         if self.settings.protocol == Protocol::Escrow && their_share < our_share / 2 {
+            // Other shards may be granting too, so each covers only part of the difference.
             peer.granted += (our_share - their_share) / self.settings.shards.len() as i64;
         }
         if peer == previous {

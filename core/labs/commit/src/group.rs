@@ -1,16 +1,18 @@
 //! Runs a shard, coordinator or timestamp oracle as a Raft group, by primary-backup replication
-//! ([`shardlab_raft::primary_backup`]). The leader runs the `BankNode`, which implements the commit
-//! protocols, with the Raft log as its WAL. A group is addressed by the node ID of its first
-//! replica (`BankSettings::group_address`).
+//! ([`shardlab_raft::primary_backup`]). The crate root defines the terms.
 //!
-//! To the commit protocols, failover looks like a restart, so all of them run unchanged. The
-//! *incarnation*, which distinguishes the runs of a restarted node, is derived from the term.
+//! A commit protocol blocks while a node that it needs is down. Replication shortens that wait to
+//! an election. The leader runs the `BankNode`, called the *primary* here, with the Raft log as its
+//! WAL. A write counts as durable once its log entry commits. To the commit protocols a failover
+//! looks like a restart, so all of them run unchanged.
 //!
-//! A fence (a wait for earlier writes) becomes an empty log entry. A deposed leader cannot commit
-//! that entry, so it cannot answer from stale state, for example with a presumed abort.
+//! For example, the coordinator's leader replicates a commit record and crashes before announcing
+//! it. The next leader recovers a `BankNode` from the log, finds the record and tells the shards.
 //!
-//! The oracle's leader holds a lease, as in TiDB's Placement Driver. No other leader can exist
-//! during the lease, so a fence waits only for the entries already proposed.
+//! A fence becomes an empty log entry. A deposed leader cannot commit that entry, so it cannot
+//! answer from stale state, for example with a presumed abort. The oracle's leader holds a lease
+//! instead, as in TiDB's Placement Driver. No other leader can exist during the lease, so its
+//! fences wait only for the entries already proposed.
 
 use super::machine::{DiskWrite, Process};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Takeover, Timer};
@@ -27,7 +29,9 @@ use shardlab_base::{Duration, Time};
 use shardlab_raft::primary_backup::{PrimaryBackup, PrimaryEffect, RaftProcess, capture_effects};
 use shardlab_raft::{self as raft, App, Index, Membership, Payload};
 
+/// The size of the Raft log above which a replica compacts it into a snapshot.
 const COMPACTION_THRESHOLD_BYTES: u64 = 4 << 10;
+/// Limits the messages that wait for an election. The protocols tolerate the loss of the others.
 const MAX_BUFFERED_INPUTS: usize = 256;
 /// Leaves a margin for clock drift below the minimum election timeout of 150 ms.
 const ORACLE_LEASE: Duration = Duration::millis(120);
@@ -78,6 +82,7 @@ pub struct GroupMember {
 }
 
 impl RaftProcess<ReplicatedWal> for Process {
+    /// Runs the Raft node in a context of its own, and wraps its effects in this lab's types.
     fn with_raft<T>(
         ctx: &mut Context<'_, Self>,
         run: impl FnOnce(&mut Context<'_, raft::Node<ReplicatedWal>>) -> T,
@@ -130,6 +135,7 @@ impl GroupMember {
         }
     }
 
+    /// Handles one input, and then acts on whatever Raft has committed or decided as a result.
     pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
         self.replication.begin_step();
         match input {
@@ -214,7 +220,8 @@ impl GroupMember {
     }
 }
 
-/// Combines a step's WAL entries into one write, which takes the place of the first of them.
+/// Prepares a step's effects for replication. Its WAL entries are combined into one write, which
+/// takes the place of the first of them. Without a lease, a fence needs a write too.
 fn classify_effects(
     effects: Vec<Effect<Process>>,
     has_lease: bool,

@@ -1,20 +1,11 @@
-//! UI views of a bank's accounts and nodes.
-//!
-//! A bank is a cluster of the atomic commit lab: shards hold accounts, and transfers move money
-//! between them. An audit reads and sums all balances. Under the escrow and counter protocols, one
-//! *shared account* is split across all shards.
-//!
-//! A `Process::Node` is an unreplicated shard, coordinator or timestamp oracle. With replication,
-//! each is a Raft group of `Process::Replica`s, whose leader hosts the node. The `GlobalLedger`
-//! gathers the state of all of them; a group's `address` is the ID of its first replica.
-//!
-//! A transfer's `branch` is its part on one shard, and each of its `legs` debits or credits one
-//! account. `running_on` is the replica that currently hosts a node, if any.
+//! Builds the views of a bank that the UI shows: a few lines about one node for the inspector, and
+//! a `BankView` of all accounts, locks and recent transfers. The state comes from the
+//! `GlobalLedger`, so the accounts of a crashed shard remain visible. The crate root defines the
+//! terms.
 
 use super::clock::TimestampSource;
 use super::ledger::{GlobalLedger, NodeState};
 use super::machine::{BankDisk, ProcessConfig};
-use super::message::AttemptId;
 use super::metrics::TransferTimeline;
 use super::timeline::TransferView;
 use super::wal::DurableState;
@@ -68,7 +59,7 @@ pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk)
     match config {
         ProcessConfig::Clients(_) => None,
         ProcessConfig::Replica(..) => {
-            log.as_ref().map(|it| format!("Raft log up to index {}", it.log.last().index.0))
+            log.as_ref().map(|raft| format!("Raft log up to index {}", raft.log.last().index.0))
         }
         ProcessConfig::Node(_) => Some(format!(
             "{}, {}",
@@ -78,6 +69,7 @@ pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk)
     }
 }
 
+/// The state of one bank at the playback position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankView {
     pub name: String,
@@ -102,6 +94,7 @@ pub struct BankView {
     pub transfers: Vec<TransferView>,
 }
 
+/// A simulated node, which is either unreplicated or one replica of a Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankNodeView {
     pub name: String,
@@ -109,6 +102,7 @@ pub struct BankNodeView {
     pub is_leader: bool,
 }
 
+/// A shard with its replicas and its accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankShardView {
     pub nodes: Vec<BankNodeView>,
@@ -117,9 +111,10 @@ pub struct BankShardView {
     pub accounts: Vec<AccountView>,
 }
 
+/// An account with its balance and its lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AccountView {
-    /// One-based.
+    /// The account's number as scenarios write it, counted from 1.
     pub number: u32,
     pub balance: i64,
     /// How long a prepared transfer has held the account's lock.
@@ -149,28 +144,27 @@ fn shard_view(
     node_state: &NodeState<'_>,
 ) -> BankShardView {
     let (node, state) = (node_state.address, &node_state.state);
+    // `prepared_at` was read from the shard's own clock, so a lock's age must use that clock too.
     let now = view.cluster.clock(node_state.running_on.unwrap_or(node));
-    let prepared = |account: u32| {
-        let mut prepared_txns = state.prepared.iter();
-        prepared_txns.find(|(_, it)| it.branch.legs.iter().any(|leg| leg.account == account))
-    };
-    let account = |(account_index, account): (&u32, &super::wal::Account)| {
-        let prepared = prepared(*account_index);
-        let is_in_doubt =
-            |txn: AttemptId| view.lab_metrics().is_some_and(|it| it.is_in_doubt(txn, node));
-        AccountView {
+    let is_in_doubt =
+        |txn| view.lab_metrics().is_some_and(|metrics| metrics.is_in_doubt(txn, node));
+    let mut accounts = Vec::new();
+    for (&account_index, account) in &state.accounts {
+        let holder = state.lock_holder(account_index);
+        let prepared = holder.and_then(|txn| state.prepared.get(&txn));
+        accounts.push(AccountView {
             number: account_index + 1,
             balance: account.balance,
-            locked_for: prepared.map(|(_, prepared)| now.since(prepared.prepared_at)),
-            in_doubt: prepared.is_some_and(|(txn, _)| is_in_doubt(*txn)),
-        }
-    };
-    let accounts = state.accounts.iter().map(account).collect();
+            locked_for: prepared.map(|prepared| now.since(prepared.prepared_at)),
+            in_doubt: holder.is_some_and(is_in_doubt),
+        });
+    }
     // Calvin's queue holds all unfinished transfers; the prepared ones already have their locks.
     let queued_transfers = state.execution_queue.len().saturating_sub(state.prepared.len());
     BankShardView { nodes: replica_views(view, ledger, node_state), queued_transfers, accounts }
 }
 
+/// The view of the bank in `view`; `None` if that cluster is no bank.
 #[must_use]
 pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
     let spec = view.spec.lab_spec.get::<Process>()?;
@@ -192,26 +186,24 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         TimestampSource::Hybrid(_) => Some("hybrid clocks"),
         TimestampSource::CommitWait(_) => Some("commit wait"),
     };
+    let subtotals = metrics.last_audit.iter().flat_map(|audit| &audit.subtotals);
+    let deadlock = metrics.waits_for.deadlock();
     Some(BankView {
         name: view.spec.name.clone(),
         protocol: spec.protocol.keyword(),
         timestamp_source_label,
-        control_groups: control_groups.iter().map(|it| replica_views(view, &ledger, it)).collect(),
-        audit_subtotals: metrics
-            .last_audit
+        control_groups: control_groups
             .iter()
-            .flat_map(|it| &it.subtotals)
-            .map(|subtotal| subtotal.sum)
+            .map(|group| replica_views(view, &ledger, group))
             .collect(),
-        deadlocked_transfers: metrics
-            .waits_for
-            .deadlock()
-            .map(|(one, other)| [one, other].map(display::txn_name)),
+        audit_subtotals: subtotals.map(|subtotal| subtotal.sum).collect(),
+        deadlocked_transfers: deadlock
+            .map(|wait| [wait.waiter, wait.holder].map(display::txn_name)),
         shared_account: spec
             .protocol
             .has_shared_account()
             .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
-        shards: shards.iter().map(|it| shard_view(view, &ledger, it)).collect(),
+        shards: shards.iter().map(|shard| shard_view(view, &ledger, shard)).collect(),
         initial_total: ledger.settings.initial_total,
         observed_total: ledger.observed_total(),
         transfers: metrics.timelines.iter().rev().map(transfer).collect(),

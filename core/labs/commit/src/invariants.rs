@@ -1,12 +1,9 @@
-//! Bank invariants: conservation of money, atomicity, truthful responses and isolation.
+//! The invariants of a bank: money is conserved, transfers are atomic and isolated, and clients are
+//! told the truth. The crate root defines the terms.
 //!
-//! A transfer consists of *legs*, each a debit or credit of one account. An *audit* is a read-only
-//! transaction over the balances. The escrow and counter protocols split one *shared* account into a
-//! *share* per shard.
-//!
-//! This module turns the findings of the [`BankMonitor`] into verdicts. An invariant is untested
-//! unless the run gave it a chance to fail: a bank that aborts every transfer, for example, would
-//! trivially be atomic.
+//! The runtime calls this module to turn the findings of the [`BankMonitor`] into verdicts. An
+//! invariant is untested unless the run gave it a chance to fail. A bank that aborts every
+//! transfer, for example, would trivially be atomic.
 
 use super::metrics::BankMetrics;
 pub use super::monitor::BankMonitor;
@@ -18,20 +15,32 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable, Time};
 use shardlab_runtime::lab::{CheckInput, Invariant};
 
-/// Event sequence number and description of an invariant's first violation.
-pub(super) type FirstViolation = Option<(u32, String)>;
+/// A breach of an invariant. Earlier violations sort first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Violation {
+    /// The trace event that revealed it.
+    pub(super) seq: u32,
+    pub(super) description: String,
+}
+
+/// The first violation of an invariant; `None` as long as the invariant holds.
+pub(super) type FirstViolation = Option<Violation>;
 
 /// A lock counts as leaked if it is older than this, and if recovery has also had enough time to
 /// release it.
 const MAX_LOCK_AGE: Duration = Duration::seconds(1);
 
+/// A property that a scenario can expect of a bank. `keywords::INVARIANTS` has the help texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BankInvariant {
+    /// No money and no account appears or vanishes.
     TotalConserved,
+    /// A transfer takes effect on all of its shards or on none.
     Atomic,
     /// The outcome reported to a client is the actual outcome.
     TruthfulResponses,
     NoOverdraft,
+    /// No lock is stuck at the end of the run.
     LocksReleased,
     /// Every audit sees a consistent snapshot.
     ConsistentAudits,
@@ -61,7 +70,7 @@ fn excessive_lock_age(acquired_at: Option<Time>, now: Time) -> Option<Duration> 
 }
 
 impl BankInvariant {
-    fn violation(self, input: BankCheckInput<'_>) -> Option<(u32, String)> {
+    fn violation(self, input: BankCheckInput<'_>) -> FirstViolation {
         let monitor = input.monitor;
         match self {
             Self::TotalConserved if monitor.is_imbalance_in_doubt => None,
@@ -72,7 +81,7 @@ impl BankInvariant {
                     (money @ 1.., _) => format!("total is {money} too high"),
                     (money, _) => format!("total is {} too low", -money),
                 };
-                Some((monitor.imbalance_event, description))
+                Some(Violation { seq: monitor.imbalance_event, description })
             }
             Self::Atomic => monitor.atomicity.partial_commit.clone(),
             Self::TruthfulResponses => monitor.atomicity.false_response.clone(),
@@ -88,18 +97,15 @@ impl BankInvariant {
                     &monitor.audits.fractured_audit,
                     &monitor.audits.misordered_audit,
                 ];
+                let earliest = violations.into_iter().flatten().min().cloned();
                 // No serial execution changes the total.
-                violations
-                    .into_iter()
-                    .flatten()
-                    .min()
-                    .cloned()
-                    .or_else(|| Self::TotalConserved.violation(input))
+                earliest.or_else(|| Self::TotalConserved.violation(input))
             }
             Self::LocksReleased => {
                 let acquired_at = monitor.oldest_overdue_lock_since(input.now);
                 let lock_age = excessive_lock_age(acquired_at, input.now)?;
-                Some((monitor.last_event, format!("a lock has been held for {lock_age}")))
+                let description = format!("a lock has been held for {lock_age}");
+                Some(Violation { seq: monitor.last_event, description })
             }
         }
     }
@@ -180,19 +186,20 @@ impl Invariant<Process> for BankInvariant {
             Self::Serializable if monitor.serializability.exceeded_partial_limit => {
                 Some("the checker's limit on partly applied transfers was exceeded")
             }
-            Self::Serializable => (monitor.serializability.completed_transfers
-                + monitor.audits.audits_after_write
-                < 2)
-            .then_some("fewer than two transactions completed"),
+            Self::Serializable => {
+                let completed =
+                    monitor.serializability.completed_transfers + monitor.audits.audits_after_write;
+                (completed < 2).then_some("fewer than two transactions completed")
+            }
         }
     }
 
     fn describe(self, clusters: &[BankCheckInput<'_>], _: &NodeTable) -> String {
-        if let Some((_, description)) = clusters.iter().find_map(|input| self.violation(*input)) {
-            return description;
+        if let Some(violation) = clusters.iter().find_map(|input| self.violation(*input)) {
+            return violation.description;
         }
         let sum = |counter: fn(&BankMonitor) -> u64| {
-            clusters.iter().map(|it| counter(it.monitor)).sum::<u64>()
+            clusters.iter().map(|input| counter(input.monitor)).sum::<u64>()
         };
         let relies_on_final_state = clusters.iter().any(|input| {
             let coverage = &input.monitor.audits.coverage;
@@ -202,6 +209,7 @@ impl Invariant<Process> for BankInvariant {
             let final_state = if relies_on_final_state { " and the final state" } else { "" };
             format!("{}{final_state}", pluralize(count, "audit"))
         };
+        // The invariant held, so say how much evidence there is for that.
         let checked = match self {
             Self::TotalConserved => {
                 let totals = clusters.iter().filter_map(|input| input.monitor.initial_totals);
@@ -224,6 +232,7 @@ impl Invariant<Process> for BankInvariant {
                 format!("{} checked", pluralize(transfers + audits, "transaction"))
             }
         };
+        // Then list what the checkers had to leave out, each as a count and a noun.
         let unfinished = (sum(|monitor| monitor.atomicity.unfinished_count), "unfinished transfer");
         let failed_audits = (sum(|monitor| monitor.audits.failed_audits), "failed audit");
         let unanswered = (sum(|monitor| monitor.audits.unanswered_audits), "unanswered audit");
@@ -247,6 +256,7 @@ impl Invariant<Process> for BankInvariant {
 
     /// The sequence numbers of the trace events that show the violations.
     fn evidence(self, clusters: &[BankCheckInput<'_>]) -> Vec<u32> {
-        clusters.iter().filter_map(|input| self.violation(*input)).map(|(seq, _)| seq).collect()
+        let violations = clusters.iter().filter_map(|input| self.violation(*input));
+        violations.map(|violation| violation.seq).collect()
     }
 }

@@ -1,23 +1,19 @@
-//! Scenario keywords of the atomic commit lab, which simulates a bank, with their help texts.
-//!
-//! The text of an option ends with a usage example after the colon. Account 1 can model the *stock*
-//! of a product that every client buys. The `escrow` and `counters` protocols spread this contended
-//! balance over all shards.
-//! An *audit* is a read-only transaction that sums all balances. *Background* clients run a random
-//! workload, as opposed to the scenario's explicit commands.
-//!
-//! A `KeywordDoc` is a keyword and its text.
+//! The scenario keywords of the atomic commit lab, with their help texts. The runtime uses these
+//! tables to parse scenarios, to complete words in the editor and to print the reference. The crate
+//! root defines the terms.
 
 use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
+/// The keyword that declares a bank.
 pub const STATEMENTS: &[KeywordDoc] =
     &[("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
 
+/// The options of that statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
     ("shards", "number of shards: 3 shards"),
     ("accounts", "number of accounts and their initial balance: 12 accounts = 100"),
@@ -60,6 +56,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("timeout", "timeout for requests between nodes: timeout 250ms"),
 ];
 
+/// The actions that a scenario can schedule.
 pub const COMMANDS: &[CommandDoc] = &[
     command_doc!("pay", "transfer money between accounts", "pay 30 from 1 to 2"),
     command_doc!("audit", "sum the balances on all shards", "audit"),
@@ -81,6 +78,8 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("audited", "an audit completes"),
 ];
 
+/// Each metric's keyword, its help text and the sentence that reports it in a verdict. In that
+/// sentence, brackets enclose the plural ending, or the singular and plural forms.
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::count(
         "transferred",
@@ -167,7 +166,7 @@ pub const METRICS: &[MetricDoc] = &[
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
-/// Must be in the same order as `invariants::ALL`.
+/// The invariants that `expect` can name. They must be in the same order as `invariants::ALL`.
 pub const INVARIANTS: &[InvariantDoc] = &[
     InvariantDoc {
         keyword: "bank-total",

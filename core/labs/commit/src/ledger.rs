@@ -1,14 +1,16 @@
-//! An omniscient view of all nodes' state, for checkers and the UI. A running node is read from
-//! memory and a crashed one from disk. A Raft group is read from its leader, or else replayed from
-//! its most up-to-date log.
+//! An omniscient view of the state of all nodes, for the checkers and the UI. The crate root
+//! defines the terms.
 //!
-//! A transfer consists of legs, each a debit or credit of one account; a branch is one shard's part
-//! of a transfer. The escrow and counter protocols spread one shared account over all shards.
+//! A running node is read from memory, and a crashed one from its disk. A Raft group is read from
+//! its leader, or else replayed from its most up-to-date log.
 //!
-//! Totals are corrected for transfers in flight. A prepared branch counts as applied once any node
-//! has recorded the commit. `eventual_total` also leaves out the applied legs of unfinished sagas
-//! and Calvin transfers, since a finished transfer's legs sum to zero. `total_balance` is the sum of
-//! one node's balances.
+//! Adding up the balances is not enough to check that money is conserved, because shards apply a
+//! transfer at different moments. For example, n1 has committed a debit of 30 while n2 is still
+//! prepared to credit it, so the balances are 30 short. `observed_total` therefore counts a
+//! prepared branch as applied once any node has recorded the commit. A saga has no such locks, and
+//! readers do see the shortfall. `eventual_total` corrects for that too, by leaving out the applied
+//! legs of unfinished sagas and Calvin transfers. It may do so because the legs of a finished
+//! transfer sum to zero.
 
 use super::Process;
 use super::escrow::SHARED_ACCOUNT;
@@ -25,16 +27,19 @@ use shardlab_base::NodeId;
 use shardlab_raft::{self as raft, EntryData, Index};
 use shardlab_runtime::lab::ClusterView;
 
+/// The state of one shard, coordinator or oracle, whether it is a single node or a Raft group.
 pub(super) struct NodeState<'w> {
     /// The ID by which others address this node. A Raft group goes by its first replica's ID.
     pub(super) address: NodeId,
-    /// `None` if the node is down or the group has no leader.
+    /// The node that currently runs it; `None` if the node is down or the group has no leader.
     pub(super) running_on: Option<NodeId>,
     pub(super) state: Cow<'w, DurableState>,
 }
 
+/// The state of a whole bank at one instant, which no node of it could observe.
 pub(super) struct GlobalLedger<'w> {
     pub(super) settings: &'w BankSettings,
+    /// The shards come first.
     pub(super) nodes: Vec<NodeState<'w>>,
 }
 
@@ -56,16 +61,17 @@ fn surviving_log<'w>(
     (is_original || disk.log.last().index.0 > 0).then_some(disk)
 }
 
-/// Returns the group's leader, if it has one, and the group's state.
+/// The state of the Raft group with this `address`, which consists of `replicas`.
 fn group_state<'w>(
     cluster: &ClusterView<'w, Process>,
+    address: NodeId,
     replicas: &[NodeId],
     initial_state: &'w DurableState,
-) -> (Option<NodeId>, Cow<'w, DurableState>) {
+) -> NodeState<'w> {
     let disks = replicas.iter().filter_map(|replica| surviving_log(cluster, *replica));
     // Without any disk, the group has lost its accounts, as an unreplicated shard would have.
     let Some(latest_disk) = disks.max_by_key(|disk| disk.log.last()) else {
-        return (None, Cow::Owned(DurableState::default()));
+        return NodeState { address, running_on: None, state: Cow::Owned(DurableState::default()) };
     };
     // Only a leader has a primary, the shard or coordinator that the group runs. A leader whose
     // term is behind the latest log entry has been deposed.
@@ -74,10 +80,12 @@ fn group_state<'w>(
             && let Some(primary) = member.replication.primary()
             && member.replication.replica().node().term() >= latest_disk.log.last().term
         {
-            return (Some(*replica), Cow::Borrowed(primary.state()));
+            let state = Cow::Borrowed(primary.state());
+            return NodeState { address, running_on: Some(*replica), state };
         }
     }
-    (None, Cow::Owned(replay_log(&latest_disk, latest_disk.log.last().index, initial_state)))
+    let state = replay_log(&latest_disk, latest_disk.log.last().index, initial_state);
+    NodeState { address, running_on: None, state: Cow::Owned(state) }
 }
 
 /// The state that results from the disk's snapshot and its log entries up to `last_index`.
@@ -129,6 +137,7 @@ fn logged_state(cluster: &ClusterView<'_, Process>, shard: NodeId) -> Option<Dur
     Some(disk.state)
 }
 
+/// `None` for a node that holds no bank state, and for every replica of a group but the first.
 fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option<NodeState<'w>> {
     let (running_on, state) = match (cluster.config(address)?, cluster.machine(address)) {
         (_, Some(Process::Node(node))) => (Some(address), Cow::Borrowed(node.state())),
@@ -143,7 +152,7 @@ fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option
         (ProcessConfig::Replica(settings, initial_state), _)
             if settings.group_address(address) == address =>
         {
-            group_state(cluster, settings.replicas(address)?, initial_state)
+            return Some(group_state(cluster, address, settings.replicas(address)?, initial_state));
         }
         (ProcessConfig::Replica(..) | ProcessConfig::Clients(_), _) => return None,
     };
@@ -163,12 +172,13 @@ fn settings<'w>(cluster: &ClusterView<'w, Process>) -> Option<&'w BankSettings> 
 pub(super) fn may_be_partly_visible<'w>(
     cluster: &ClusterView<'w, Process>,
 ) -> impl Fn(AttemptId) -> bool + use<'w> {
-    let protocol = settings(cluster).map(|it| it.protocol).unwrap_or_default();
+    let protocol = settings(cluster).map(|settings| settings.protocol).unwrap_or_default();
     // `Queued` is a saga that responds to the client after its last debit.
     let applies_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
     let ledger = applies_early.then(|| GlobalLedger::from_cluster(cluster)).flatten();
     move |txn| {
-        protocol.has_shared_account() || ledger.as_ref().is_some_and(|it| it.is_in_flight(txn))
+        protocol.has_shared_account()
+            || ledger.as_ref().is_some_and(|ledger| ledger.is_in_flight(txn))
     }
 }
 
@@ -177,7 +187,7 @@ impl<'w> GlobalLedger<'w> {
         let settings = settings(cluster)?;
         Some(Self {
             settings,
-            nodes: cluster.nodes().filter_map(|it| node_state(cluster, it)).collect(),
+            nodes: cluster.nodes().filter_map(|node| node_state(cluster, node)).collect(),
         })
     }
 
@@ -204,8 +214,8 @@ impl<'w> GlobalLedger<'w> {
         let mut total: i64 = self.states().map(|state| state.total_balance).sum();
         for prepared in self.states().flat_map(|state| state.prepared.values()) {
             let branch = &prepared.branch;
-            if self.states().any(|it| it.has_committed(branch.txn)) {
-                total += branch.legs.iter().map(|leg| leg.delta).sum::<i64>();
+            if self.states().any(|state| state.has_committed(branch.txn)) {
+                total += branch.net_delta();
             }
         }
         total
@@ -219,15 +229,15 @@ impl<'w> GlobalLedger<'w> {
             _ => {}
         }
         let mut total = self.observed_total();
-        for transfer in self.states().flat_map(|state| state.sagas.values().map(|it| &it.transfer))
-        {
-            let is_applied = |leg: &&Leg| {
-                self.states().any(|state| {
-                    state.saga_steps.get(&(transfer.txn, leg.account))
-                        == Some(&SagaStepStatus::Applied)
-                })
-            };
-            total -= transfer.legs.iter().filter(is_applied).map(|leg| leg.delta).sum::<i64>();
+        for saga in self.states().flat_map(|state| state.sagas.values()) {
+            let txn = saga.transfer.txn;
+            for leg in &*saga.transfer.legs {
+                let mut statuses =
+                    self.states().filter_map(|state| state.step_status(txn, leg.account));
+                if statuses.any(|status| status == SagaStepStatus::Applied) {
+                    total -= leg.delta;
+                }
+            }
         }
         total
     }
@@ -262,11 +272,12 @@ impl<'w> GlobalLedger<'w> {
         prepared
             .map(|prepared| &prepared.branch)
             .filter(|branch| !is_decided(branch.txn) && is_applied(branch.txn))
-            .flat_map(|branch| branch.legs.iter().map(|leg| leg.delta))
+            .map(|branch| branch.net_delta())
             .sum()
     }
 
-    /// The sum without the effects of Calvin transfers that some participant has yet to acknowledge.
+    /// The sum without the effects of Calvin transfers that some participant has yet to
+    /// acknowledge.
     fn total_excluding_sequenced(&self) -> i64 {
         let mut total: i64 = self.states().map(|state| state.total_balance).sum();
         // A shard's queue still has the transfer if the sequencer has lost its log.
@@ -278,7 +289,7 @@ impl<'w> GlobalLedger<'w> {
         for (txn, sequenced) in &unfinished {
             for leg in &*sequenced.transfer.legs {
                 let shard = self.settings.shard_of(leg.account);
-                if self.nodes.iter().any(|it| it.address == shard && it.state.has_committed(*txn)) {
+                if self.state_of(shard).is_some_and(|state| state.has_committed(*txn)) {
                     total -= leg.delta;
                 }
             }
@@ -286,11 +297,13 @@ impl<'w> GlobalLedger<'w> {
         total
     }
 
+    /// The true balance of the shared account, given the withdrawals on all shards.
     pub(super) fn shared_balance(&self) -> i64 {
         self.settings.initial_shared_balance
             - self.states().map(|state| state.withdrawn).sum::<i64>()
     }
 
+    /// Whether some node's log shows that it is still working on `txn`.
     pub(super) fn is_in_flight(&self, txn: AttemptId) -> bool {
         self.states().any(|state| {
             state.prepared.contains_key(&txn)
@@ -300,7 +313,8 @@ impl<'w> GlobalLedger<'w> {
         })
     }
 
-    /// Whether the shard's state includes a write of `txn`. This searches the shard's whole history.
+    /// Whether the shard's state includes a write of `txn`. This searches the shard's whole
+    /// history.
     pub(super) fn has_applied(&self, shard: NodeId, txn: AttemptId) -> bool {
         self.state_of(shard)
             .is_some_and(|state| state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn))
@@ -308,11 +322,11 @@ impl<'w> GlobalLedger<'w> {
 
     /// For a shard known to have prepared `txn`: whether it has lost all record of it.
     pub(super) fn has_forgotten(&self, shard: NodeId, txn: AttemptId) -> bool {
-        self.nodes.iter().any(|it| it.address == shard && !it.state.has_seen(txn))
+        self.state_of(shard).is_some_and(|state| !state.has_seen(txn))
     }
 
-    /// For a shard known to have applied `txn`: whether it has lost the write. A shard that has lost
-    /// only its commit record is prepared again, and can still learn the outcome.
+    /// For a shard known to have applied `txn`: whether it has lost the write. A shard that has
+    /// lost only its commit record is prepared again, and can still learn the outcome.
     ///
     /// Attempt numbers cannot tell, because a shard may keep a later attempt of the same client.
     pub(super) fn has_lost_write(&self, shard: NodeId, txn: AttemptId) -> bool {
@@ -332,11 +346,9 @@ impl<'w> GlobalLedger<'w> {
     /// The number of applied `legs`; `None` if the transfer is not a saga or has not started.
     pub(super) fn applied_saga_legs(&self, txn: AttemptId, legs: &[Leg]) -> Option<usize> {
         let status =
-            |leg: &Leg| self.states().find_map(|it| it.saga_steps.get(&(txn, leg.account)));
-        legs.iter().any(|leg| status(leg).is_some()).then(|| {
-            let applied_legs =
-                legs.iter().filter(|leg| status(leg) == Some(&SagaStepStatus::Applied));
-            applied_legs.count()
-        })
+            |leg: &Leg| self.states().find_map(|state| state.step_status(txn, leg.account));
+        let has_started = legs.iter().any(|leg| status(leg).is_some());
+        let applied_legs = legs.iter().filter(|leg| status(leg) == Some(SagaStepStatus::Applied));
+        has_started.then(|| applied_legs.count())
     }
 }

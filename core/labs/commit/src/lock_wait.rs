@@ -1,10 +1,13 @@
-//! Lock waiting and distributed deadlocks.
+//! Waiting for locks, and the distributed deadlocks that result. The crate root defines the terms.
 //!
-//! A branch is one shard's part of a bank transfer; each of its legs locks one account.
+//! By default, a shard votes no when a branch meets a lock, and the client retries. Under the other
+//! policies, the shard queues the branch and tries it again when the lock's holder finishes.
 //!
 //! A shard acquires all locks of a branch at once, so every deadlock spans shards and is invisible
-//! to each of them. The coordinator's timeout breaks it. Preparing shards in a global order
-//! prevents deadlocks, at one round trip per shard.
+//! to each of them. For example, transfer A holds an account on n1 and waits on n2, while B holds
+//! the account on n2 and waits on n1. Each shard sees just one ordinary wait, and only the
+//! coordinator's timeout ends the deadlock. Preparing the shards in a global order prevents this,
+//! at the price of one round trip per shard.
 
 use super::message::{AttemptId, BankEventKind, Timer, TxnBranch};
 use super::node::{BankNode, Ctx};
@@ -13,16 +16,19 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
+/// What a shard does with a branch that needs a locked account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LockPolicy {
     /// Vote no on a conflict.
     #[default]
     NoWait,
+    /// Wait for the lock, at the risk of a deadlock.
     Wait,
     /// Wait, and acquire locks in shard order.
     Ordered,
 }
 
+/// A prepare request that is queued behind a lock.
 #[derive(Clone, Debug)]
 pub(super) struct LockWaiter {
     /// The sender of the blocked prepare request.
@@ -44,7 +50,7 @@ impl BankNode {
         }
         let holder = branch.legs.iter().find_map(|leg| self.state.lock_holder(leg.account));
         let Some(holder) = holder else { return false };
-        if self.waiters.iter().all(|it| it.branch.txn != branch.txn) {
+        if self.waiters.iter().all(|waiter| waiter.branch.txn != branch.txn) {
             self.waiters.push(LockWaiter { from, branch: branch.clone(), holder });
             self.emit(branch.txn, BankEventKind::LockWait(holder), ctx);
         }
@@ -55,7 +61,7 @@ impl BankNode {
     pub(super) fn wake_next_waiter(&mut self, ctx: Ctx<'_, '_>) {
         // `has_seen` is true once this attempt, or a later one by the same client, has prepared or
         // aborted on this shard. Merely waiting does not count.
-        self.waiters.retain(|it| !self.state.has_seen(it.branch.txn));
+        self.waiters.retain(|waiter| !self.state.has_seen(waiter.branch.txn));
         let is_unblocked = |waiter: &LockWaiter| !self.state.prepared.contains_key(&waiter.holder);
         let Some(index) = self.waiters.iter().position(is_unblocked) else { return };
         let LockWaiter { from, branch, .. } = self.waiters.remove(index);
@@ -71,6 +77,13 @@ impl BankNode {
     }
 }
 
+/// An edge of the waits-for graph.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LockWait {
+    pub(super) waiter: AttemptId,
+    pub(super) holder: AttemptId,
+}
+
 /// The global waits-for graph. Used for metrics only; no node can see it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WaitsForGraph {
@@ -81,12 +94,13 @@ pub(super) struct WaitsForGraph {
 }
 
 impl WaitsForGraph {
+    /// Updates the graph for an event that `shard` emitted about `txn`.
     pub(super) fn observe(&mut self, txn: AttemptId, shard: NodeId, kind: &BankEventKind) {
         match kind {
             BankEventKind::LockWait(holder) => {
                 self.edges.insert((txn, shard), *holder);
-                self.deadlock_count =
-                    Some(self.deadlock_count.unwrap_or(0) + u64::from(self.has_path(*holder, txn)));
+                let closes_cycle = self.has_path(*holder, txn);
+                *self.deadlock_count.get_or_insert(0) += u64::from(closes_cycle);
             }
             BankEventKind::Prepared | BankEventKind::Rejected(_) => {
                 self.edges.remove(&(txn, shard));
@@ -100,10 +114,12 @@ impl WaitsForGraph {
         }
     }
 
+    /// Forgets the waits on a shard that has lost its queue in a crash or failover.
     pub(super) fn remove_shard(&mut self, shard: NodeId) {
         self.edges.retain(|(_, edge_shard), _| *edge_shard != shard);
     }
 
+    /// Whether `from` waits for `to`, directly or indirectly. This is a breadth-first search.
     fn has_path(&self, from: AttemptId, to: AttemptId) -> bool {
         let (mut reached, mut index) = (Vec::from([from]), 0);
         while let Some(next) = reached.get(index).copied() {
@@ -117,9 +133,10 @@ impl WaitsForGraph {
         reached.contains(&to)
     }
 
-    /// One (waiter, holder) edge of a current cycle, if any.
-    pub(super) fn deadlock(&self) -> Option<(AttemptId, AttemptId)> {
-        let mut edges = self.edges.iter().map(|((waiter, _), holder)| (*waiter, *holder));
-        edges.find(|(waiter, holder)| self.has_path(*holder, *waiter))
+    /// One edge of a current cycle, if there is any.
+    pub(super) fn deadlock(&self) -> Option<LockWait> {
+        let mut waits =
+            self.edges.iter().map(|(&(waiter, _), &holder)| LockWait { waiter, holder });
+        waits.find(|wait| self.has_path(wait.holder, wait.waiter))
     }
 }

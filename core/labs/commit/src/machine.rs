@@ -1,8 +1,9 @@
-//! The lab's `Machine`, which dispatches to a standalone node, a Raft replica or the clients.
+//! The lab's `Machine`, which is the interface between the simulator and a node.
 //!
-//! The atomic commit lab models a sharded bank. A transfer consists of legs, each a debit or credit
-//! of one account, and a branch holds the legs of one shard. One process runs all clients, along
-//! with their "local coordinator" if the clients coordinate their own transfers.
+//! The simulator boots a `Process` from its configuration and its disk, and then passes it one
+//! input at a time. This module dispatches each input to an unreplicated node, a Raft replica or
+//! the clients. It also tells the simulator how writes change a disk and how large messages are.
+//! The crate root defines the terms.
 
 use super::clients::{self, Clients};
 use super::group::{GroupMember, ReplicatedWal};
@@ -17,13 +18,18 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{NodeEvent, Reply};
 
+/// The in-memory state of one simulated node, which a crash destroys.
 #[derive(Clone, Debug)]
 pub enum Process {
+    /// An unreplicated shard, coordinator or timestamp oracle.
     Node(Box<BankNode>),
+    /// One replica of such a node.
     Replica(Box<GroupMember>),
+    /// All clients and auditors, and their coordinator if they run their own.
     Clients(Box<Clients>),
 }
 
+/// The configuration from which the corresponding `Process` boots.
 #[derive(Clone, Debug)]
 pub enum ProcessConfig {
     Node(Rc<BankSettings>),
@@ -32,14 +38,16 @@ pub enum ProcessConfig {
     Clients(Rc<clients::ClientsConfig>),
 }
 
+/// The part of a node that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct BankDisk {
-    /// Used by unreplicated nodes.
+    /// The result of replaying the WAL of an unreplicated node.
     pub state: DurableState,
-    /// Used by replicas; `None` after a disk wipe.
+    /// The Raft state of a replica; `None` after a disk wipe.
     pub log: Option<Box<raft::Durable<ReplicatedWal>>>,
 }
 
+/// One write to a `BankDisk`: to its `state` or to its `log`.
 #[derive(Clone, Debug)]
 pub enum DiskWrite {
     Wal(WalEntry),
@@ -88,6 +96,7 @@ impl Machine for Process {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        // A coordinator on the clients' node shares its inputs with them.
         if let Self::Clients(clients) = self {
             clients.step_local_coordinator(&input, ctx);
         }
@@ -105,7 +114,7 @@ impl Machine for Process {
         }
     }
 
-    /// A torn WAL record is discarded.
+    /// Returns the part of a write that survives a crash. A torn WAL record is discarded whole.
     fn tear_write(write: DiskWrite, rng: &mut Rng) -> Option<DiskWrite> {
         match write {
             DiskWrite::Wal(_) => None,

@@ -1,20 +1,16 @@
-//! Messages, timers and trace events of the commit protocols.
+//! The messages, timers and trace events of the commit protocols. The crate root defines the terms.
 //!
-//! The workload is a bank: clients transfer money between sharded accounts, and audits are
-//! read-only transactions that sum all accounts. `tagged!` implements `Hash` with fixed variant
-//! numbers, which keeps trace hashes stable.
+//! All protocols share one `Message` type. Under two-phase commit, for example, a transfer consists
+//! of the client's `Transfer`, a `Prepare` and a `Vote` for each shard, the `Response` to the
+//! client, and a `Decision` and an `Ack` for each shard.
 //!
-//! A coordinator's *incarnation* distinguishes its runs: it is the boot time or, for a coordinator
-//! replicated by Raft, the term counted from zero and stored in a `Time`.
-//!
-//! In the escrow and counter protocols, one account's balance is divided among the shards, which
-//! pay withdrawals from it without coordinating. A shard's part of that balance is its *share*.
+//! `tagged!` implements `Hash` with fixed variant numbers, which keeps trace hashes stable.
 
 use super::auditors::AuditResult;
-use super::escrow::{PeerCounters, ShareSummary};
+use super::escrow::{ShareGossip, ShareSummary};
 use super::group::ReplicatedWal;
 use super::sequencer::SequencedTransfer;
-use super::snapshot::{AuditRead, Subtotal};
+use super::snapshot::{AuditRead, AuditReply};
 use super::spec::Protocol;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -40,6 +36,7 @@ impl AttemptId {
 pub struct Leg {
     /// Zero-based account index.
     pub account: u32,
+    /// The change to the balance, which is negative for a debit.
     pub delta: i64,
 }
 
@@ -47,6 +44,11 @@ impl Leg {
     #[must_use]
     pub fn new(account: u32, delta: i64) -> Self {
         Self { account, delta }
+    }
+
+    #[must_use]
+    pub fn is_debit(self) -> bool {
+        self.delta < 0
     }
 }
 
@@ -72,13 +74,25 @@ pub struct TxnBranch {
     pub start_ts: u64,
 }
 
-/// Identifies a saga step by its transfer and the first account that the step touches.
-pub type SagaStepId = (AttemptId, u32);
+/// Identifies a saga step by its transfer and an account that the step touches. Messages use the
+/// step's first account. The shard would not do, because it may run two steps of one saga.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SagaStepId {
+    pub txn: AttemptId,
+    pub account: u32,
+}
 
 impl TxnBranch {
+    /// The ID of this branch when it runs as a saga step.
     #[must_use]
     pub fn step_id(&self) -> SagaStepId {
-        (self.txn, self.legs.first().map_or(0, |leg| leg.account))
+        SagaStepId { txn: self.txn, account: self.legs.first().map_or(0, |leg| leg.account) }
+    }
+
+    /// The change that this branch makes to its shard's total balance.
+    #[must_use]
+    pub fn net_delta(&self) -> i64 {
+        self.legs.iter().map(|leg| leg.delta).sum()
     }
 }
 
@@ -119,6 +133,7 @@ impl Hash for TimestampPurpose {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// A message between clients, coordinators, shards and the timestamp oracle.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// A client request, with the coordinator incarnation that it addresses.
@@ -132,7 +147,9 @@ pub enum Message {
         outcome: TransferOutcome,
         incarnation: Time,
     },
+    /// Asks a shard to lock its branch and vote on it.
     Prepare(Rc<TxnBranch>),
+    /// Answers `Prepare`. `Committed` means yes, and any other outcome is the reason for a no.
     Vote(AttemptId, TransferOutcome),
     /// Tells a participant to commit or abort.
     Decision {
@@ -145,6 +162,7 @@ pub enum Message {
         txn: AttemptId,
         committed: bool,
     },
+    /// Asks the decider whether a transfer has committed.
     QueryOutcome(AttemptId),
     GetTimestamp(AttemptId, TimestampPurpose),
     Timestamp {
@@ -168,7 +186,8 @@ pub enum Message {
     },
     /// An audit's read of one shard, answered by `Sum` or `SnapshotTooOld`.
     Read(Rc<AuditRead>),
-    Sum(Rc<(AuditRead, Subtotal)>),
+    Sum(Rc<AuditReply>),
+    /// The shard has discarded the history that the audit's timestamp needs.
     SnapshotTooOld(AttemptId),
     /// Calvin: the sequence number at which an audit reads each shard.
     ReadPositions(AttemptId, Rc<Vec<u64>>),
@@ -179,10 +198,10 @@ pub enum Message {
         txn: AttemptId,
         has_funds: bool,
     },
+    /// Calvin: asks a shard to repeat its `ReadResult`.
     QueryReadResult(AttemptId),
-    /// Gossip of the escrow and counter protocols: the state of the sender's share, and its running
-    /// totals of the funds withdrawn at, granted to and received from the recipient.
-    Counters(Rc<(ShareSummary, PeerCounters)>),
+    /// The gossip of the escrow and counter protocols.
+    Counters(Rc<ShareGossip>),
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its Raft group's leader, with the new incarnation.
     NewLeader(Time),
@@ -217,6 +236,7 @@ tagged!(Message {
 });
 
 impl Message {
+    /// The message's label in traces.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -278,6 +298,7 @@ impl Message {
         }
     }
 
+    /// Whether silence after this message suggests that its recipient no longer leads its group.
     #[must_use]
     pub fn expects_reply(&self, protocol: Protocol) -> bool {
         match self {
@@ -310,7 +331,7 @@ impl Message {
     }
 }
 
-/// Input from the scenario.
+/// A command of the scenario, addressed to one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Transfer(Rc<[Leg]>),
@@ -323,14 +344,18 @@ pub enum Request {
 
 tagged!(Request { 0 Transfer(legs), 1 Resolve { commit }, 2 Audit });
 
+/// The timers of all kinds of node. Setting a timer again replaces its earlier deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
+    /// A background client begins its next transfer.
     NextTransfer {
         client_id: u32,
     },
+    /// A client's backoff after an aborted attempt has ended.
     Retry {
         client_id: u32,
     },
+    /// A client gives up waiting for its response.
     ClientTimeout {
         client_id: u32,
     },
@@ -345,6 +370,7 @@ pub enum Timer {
     },
     /// Retries the transfers that are waiting for a lock.
     WakeWaiters,
+    /// A shard sends its counters for the shared account to its peers.
     Gossip,
     Raft(raft::Timer),
 }
@@ -366,17 +392,20 @@ tagged!(Timer {
 pub struct BankEvent {
     pub txn: AttemptId,
     pub kind: BankEventKind,
+    /// Messages sent to other nodes, except for responses to clients.
     pub messages: u32,
     /// Log writes that had to reach the disk before the node could proceed.
     pub forced_writes: u32,
 }
 
 impl BankEvent {
+    /// An event that reports no messages and no forced writes.
     #[must_use]
     pub fn without_cost(txn: AttemptId, kind: BankEventKind) -> Self {
         Self { txn, kind, messages: 0, forced_writes: 0 }
     }
 
+    /// Whether `txn` identifies a transfer, as opposed to an audit or to nothing.
     #[must_use]
     pub fn is_transfer_event(&self) -> bool {
         let is_audit = matches!(
@@ -396,13 +425,16 @@ pub struct Takeover {
     /// Identifies the Raft group by the node ID of its first replica.
     pub group: NodeId,
     pub term: u32,
+    /// The transfers whose locks the new leader holds.
     pub prepared: Vec<AttemptId>,
 }
 
+/// What a node reports in the trace. The checkers, the metrics and the UI are built on these.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankEventKind {
     /// A client started an attempt.
     Requested(Rc<Transfer>),
+    /// A participant has locked its branch and voted yes.
     Prepared,
     /// A participant refused its branch for this reason.
     Rejected(TransferOutcome),
@@ -435,10 +467,11 @@ pub enum BankEventKind {
     /// may have preceded the audit, so the audit reads again at a later timestamp.
     AuditRestarted,
     AuditCompleted(Rc<AuditResult>),
+    /// The audit timed out, or its snapshot was too old.
     AuditFailed,
-    /// Blocked by the given lock holder.
+    /// A participant waits for a lock that the given transfer holds.
     LockWait(AttemptId),
-    /// Durably assigned this Calvin sequence number.
+    /// Calvin's sequencer has logged the transfer with this sequence number.
     Sequenced(u64),
     /// Escrow and counter protocols: this shard's share of the shared account changed.
     ShareChanged(Rc<ShareSummary>),

@@ -1,12 +1,11 @@
-//! Transfer metrics: throughput, latency, protocol cost, lock times and recent timelines.
+//! The metrics of a bank: throughput, latency, the cost of the protocol, lock times, and the
+//! timelines of recent transfers for the UI. The runtime passes every trace event to `BankMetrics`.
+//! The crate root defines the terms.
 //!
-//! A transfer moves money between bank accounts, and an audit sums all balances. Under the escrow
-//! and counter protocols, each shard holds a *share* of one shared account ("stock" in metric
-//! names) and may grant part of it to other shards.
-//!
-//! The *imbalance* is the error in the total balance that a reader would see, for example after a
-//! debit but before its credit. `seq` is an event's position in the trace. A *takeover* describes
-//! the prepared transfers that a shard's new Raft leader inherits.
+//! The *imbalance* is the error in the total balance that a reader would see. It is the sum of the
+//! applied legs of all transfers that no lock hides. For example, a saga that has debited 30 and
+//! not yet credited it causes an imbalance of 30. Two-phase commit causes none, because the reader
+//! would wait for the shard that is still prepared.
 
 use super::Process;
 use super::auditors::AuditResult;
@@ -20,11 +19,13 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{AttemptOutcome, ClusterView, MetricsCollector};
+use shardlab_runtime::lab::{AttemptOutcome, ClusterView, EventMeta, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 
+/// The number of recent attempts whose events are kept for the UI.
 const MAX_TIMELINES: usize = 12;
 
+/// The trace events of one attempt, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransferTimeline {
     pub transfer: Rc<Transfer>,
@@ -41,6 +42,7 @@ pub struct TimelineStep {
     pub kind: BankEventKind,
 }
 
+/// The locks that one transfer holds on one shard.
 #[derive(Clone, Copy, Debug)]
 struct HeldLock {
     since: Time,
@@ -49,6 +51,14 @@ struct HeldLock {
     in_doubt_since: Option<Time>,
 }
 
+/// The term in which a replica last took over its Raft group.
+#[derive(Clone, Copy, Debug)]
+struct LeaderTerm {
+    group: NodeId,
+    term: u32,
+}
+
+/// A transfer that some shards have locked or applied, and others have not finished.
 #[derive(Clone, Copy, Debug, Default)]
 struct PartialTransfer {
     /// Sum of the balance changes applied so far.
@@ -58,8 +68,9 @@ struct PartialTransfer {
 }
 
 impl PartialTransfer {
-    fn is_imbalanced(self) -> bool {
-        self.net_delta != 0 && self.locked_shard_count == 0
+    /// The error that this transfer causes in the total that a reader sees.
+    fn visible_delta(self) -> i64 {
+        if self.locked_shard_count == 0 { self.net_delta } else { 0 }
     }
 }
 
@@ -71,6 +82,7 @@ struct ImbalanceTracker {
     partials: BTreeMap<AttemptId, PartialTransfer>,
     /// Number of transfers that are visibly partial.
     visible_count: u32,
+    /// The time up to which `elapsed_imbalanced` and `series` are complete.
     updated_at: Time,
     elapsed_imbalanced: Duration,
     /// Combined balance change of the visibly partial transfers.
@@ -99,10 +111,11 @@ impl ImbalanceSeries {
 
     /// Records a constant error from the previous update until `at`.
     fn extend_to(&mut self, at: Time, imbalance: u64) {
+        // Merge neighboring buckets until `at` fits, so that the series has a bounded size.
         while at.0 / self.bucket_width().0 >= Self::MAX_BUCKETS {
             self.doublings += 1;
             self.peaks =
-                self.peaks.chunks(2).map(|pair| pair.iter().fold(0, |a, b| a.max(*b))).collect();
+                self.peaks.chunks(2).map(|pair| pair.iter().copied().fold(0, u64::max)).collect();
         }
         if let Some(last) = self.peaks.last_mut() {
             *last = imbalance.max(*last);
@@ -113,14 +126,13 @@ impl ImbalanceSeries {
 }
 
 impl ImbalanceTracker {
+    /// Changes the record of one transfer, and accounts for any change in what readers see.
     fn update(&mut self, txn: AttemptId, at: Time, update: impl FnOnce(&mut PartialTransfer)) {
         let partial = self.partials.entry(txn).or_default();
-        let visible_delta =
-            |partial: &PartialTransfer| if partial.is_imbalanced() { partial.net_delta } else { 0 };
-        let before = visible_delta(partial);
+        let before = partial.visible_delta();
         update(partial);
-        let (after, is_finished) =
-            (visible_delta(partial), partial.net_delta == 0 && partial.locked_shard_count == 0);
+        let after = partial.visible_delta();
+        let is_finished = partial.net_delta == 0 && partial.locked_shard_count == 0;
         if is_finished {
             self.partials.remove(&txn);
         }
@@ -132,6 +144,7 @@ impl ImbalanceTracker {
         }
     }
 
+    /// Records that the current imbalance has lasted until `at`.
     fn advance_to(&mut self, at: Time) {
         if at > self.updated_at {
             self.series.extend_to(at, self.magnitude());
@@ -150,6 +163,7 @@ impl ImbalanceTracker {
     }
 }
 
+/// Everything that is measured about one bank.
 #[derive(Clone, Debug, Default)]
 pub struct BankMetrics {
     /// Recent transfers, oldest first.
@@ -164,6 +178,7 @@ pub struct BankMetrics {
     max_lock_time: Duration,
     max_in_doubt_time: Duration,
     imbalance: ImbalanceTracker,
+    /// The first event in which a shard had to ask for an outcome.
     first_in_doubt_seq: Option<u32>,
     pub last_audit: Option<Rc<AuditResult>>,
     audit_latency: Histogram,
@@ -171,9 +186,10 @@ pub struct BankMetrics {
     failed_audits: u64,
     audit_restarts: u64,
     pub(super) waits_for: WaitsForGraph,
+    /// The latest summary that each shard has reported of the shared account.
     shares: BTreeMap<NodeId, ShareSummary>,
-    /// Group (named by its first replica) and latest term of every replica that has been leader.
-    leaders: BTreeMap<NodeId, (NodeId, u32)>,
+    /// Every replica that has been a leader.
+    leaders: BTreeMap<NodeId, LeaderTerm>,
 }
 
 impl BankMetrics {
@@ -187,6 +203,7 @@ impl BankMetrics {
         self.requests.latency.histogram(now)
     }
 
+    /// All messages that count toward the cost of transfers, including Raft's replication.
     pub(super) fn messages(&self) -> u64 {
         self.protocol_messages + self.replication_messages
     }
@@ -241,7 +258,8 @@ impl BankMetrics {
         self.locks.get(&(txn, node)).is_some_and(|lock| lock.in_doubt_since.is_some())
     }
 
-    fn append_to_timeline(&mut self, (node, at, seq): (NodeId, Time, u32), event: &BankEvent) {
+    fn append_to_timeline(&mut self, meta: EventMeta, event: &BankEvent) {
+        let EventMeta { node, at, seq } = meta;
         if let BankEventKind::Requested(transfer) = &event.kind {
             if self.timelines.len() == MAX_TIMELINES {
                 self.timelines.pop_front();
@@ -249,7 +267,8 @@ impl BankMetrics {
             self.timelines
                 .push_back(TransferTimeline { transfer: transfer.clone(), steps: Vec::new() });
         }
-        let matching = self.timelines.iter_mut().rev().find(|it| it.transfer.txn == event.txn);
+        let matching =
+            self.timelines.iter_mut().rev().find(|timeline| timeline.transfer.txn == event.txn);
         // Collapse repeated in-doubt queries into one step.
         let is_repeat = |timeline: &TransferTimeline| {
             event.kind == BankEventKind::InDoubt
@@ -293,11 +312,10 @@ impl BankMetrics {
     /// The ID under which `node`'s events are recorded: its Raft group's if it has been a leader,
     /// otherwise its own. Returns `None` for a superseded leader, whose events are ignored.
     fn logical_node(&self, node: NodeId) -> Option<NodeId> {
-        let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
-        self.leaders
-            .values()
-            .all(|&(other_group, other_term)| other_group != group || other_term <= term)
-            .then_some(group)
+        let Some(own) = self.leaders.get(&node) else { return Some(node) };
+        let is_superseded =
+            self.leaders.values().any(|other| other.group == own.group && other.term > own.term);
+        (!is_superseded).then_some(own.group)
     }
 
     /// Adds the timeline steps for locks that the previous leader took or released without tracing.
@@ -321,23 +339,22 @@ impl BankMetrics {
     /// The largest amount withdrawn from the shared account that some shard has not heard of.
     #[must_use]
     pub fn unseen_withdrawals(&self) -> u64 {
-        // `peers_withdrawn` is what a shard knows of the other shards' withdrawals.
-        let total_withdrawn: i64 = self.shares.values().map(|it| it.withdrawn).sum();
-        self.shares
-            .values()
-            .map(|it| total_withdrawn - it.withdrawn - it.peers_withdrawn)
-            .fold(0, i64::max)
-            .unsigned_abs()
+        let total_withdrawn: i64 = self.shares.values().map(|summary| summary.withdrawn).sum();
+        let known_to_each_shard =
+            self.shares.values().map(|summary| summary.withdrawn + summary.peers_withdrawn);
+        known_to_each_shard.map(|known| total_withdrawn - known).fold(0, i64::max).unsigned_abs()
     }
 
     /// How far the shared account is below zero. `net_granted` is a shard's grants sent minus those
     /// received, so adding it includes the grants that are still in transit.
     fn shared_overdraft(&self) -> u64 {
-        self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
+        let balance: i64 =
+            self.shares.values().map(|summary| summary.share + summary.net_granted).sum();
+        balance.min(0).unsigned_abs()
     }
 
-    /// The longest of `max_finished` and the open intervals, whose start `select` reads from a
-    /// lock.
+    /// The longest of `max_finished` and the intervals that are still open. `interval_start` reads
+    /// the start of such an interval from a lock.
     fn longest_interval(
         &self,
         now: Time,
@@ -365,11 +382,11 @@ impl MetricsCollector for BankMetrics {
         self.protocol_messages += u64::from(event.messages);
         self.forced_writes += u64::from(event.forced_writes);
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
-            self.leaders.insert(node, (takeover.group, takeover.term));
+            self.leaders.insert(node, LeaderTerm { group: takeover.group, term: takeover.term });
         }
         let Some(node) = self.logical_node(node) else { return };
         if event.is_transfer_event() {
-            self.append_to_timeline((node, at, seq), event);
+            self.append_to_timeline(EventMeta { node, at, seq }, event);
         }
         self.waits_for.observe(txn, node, &event.kind);
         match &event.kind {
@@ -406,10 +423,10 @@ impl MetricsCollector for BankMetrics {
                 self.last_audit = Some(audit.clone());
             }
             BankEventKind::ShareChanged(summary) => {
-                // A grant is missing from the total between being sent and being received. All share
-                // changes carry the same placeholder `txn`, so the two sides cancel out.
+                // A grant is missing from the total between being sent and being received. All
+                // share changes carry the same placeholder `txn`, so the two sides cancel out.
                 let previous_net_granted =
-                    self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
+                    self.shares.insert(node, **summary).map_or(0, |previous| previous.net_granted);
                 self.imbalance.update(txn, at, |partial| {
                     partial.net_delta += previous_net_granted - summary.net_granted;
                 });
@@ -432,6 +449,8 @@ impl MetricsCollector for BankMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
+        // Over several banks, counts are added up, and a time is that of the slowest bank. A metric
+        // is `None` if nothing that it measures has happened.
         let sum = |select: fn(&Self) -> u64| -> u64 { clusters.clone().map(select).sum() };
         let max_of = |select: &dyn Fn(&Self) -> Duration| {
             Number::time(clusters.clone().map(|metrics| select(metrics).0).max().unwrap_or(0))
@@ -443,47 +462,48 @@ impl MetricsCollector for BankMetrics {
             clusters.clone().any(predicate).then(|| Number::count(sum(select)))
         };
         match metric {
-            "audits" => count_if(|it| it.audits_begun > 0, |it| it.audit_latency.sample_count()),
-            "audit-restarts" => count_if(|it| it.audits_begun > 0, |it| it.audit_restarts),
-            "audit-time" => (sum(|it| it.audit_latency.sample_count()) > 0)
-                .then(|| max_of(&|it| it.audit_latency.mean())),
+            "audits" => {
+                count_if(|bank| bank.audits_begun > 0, |bank| bank.audit_latency.sample_count())
+            }
+            "audit-restarts" => count_if(|bank| bank.audits_begun > 0, |bank| bank.audit_restarts),
+            "audit-time" => (sum(|bank| bank.audit_latency.sample_count()) > 0)
+                .then(|| max_of(&|bank| bank.audit_latency.mean())),
             "deadlocks" => count_if(
-                |it| it.waits_for.deadlock_count.is_some(),
-                |it| it.waits_for.deadlock_count.unwrap_or(0),
+                |bank| bank.waits_for.deadlock_count.is_some(),
+                |bank| bank.waits_for.deadlock_count.unwrap_or(0),
             ),
-            "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::unseen_withdrawals),
-            "oversold" => count_if(|it| !it.shares.is_empty(), Self::shared_overdraft),
+            "stock-drift" => count_if(|bank| !bank.shares.is_empty(), Self::unseen_withdrawals),
+            "oversold" => count_if(|bank| !bank.shares.is_empty(), Self::shared_overdraft),
             "transferred" => Some(Number::count(committed)),
-            "conflicts" => Some(Number::count(sum(|it| it.requests.conflicts))),
-            "failed" => Some(Number::count(sum(|it| it.requests.failed()))),
-            "retries" => Some(Number::count(sum(|it| it.requests.retryable_aborts()))),
-            "refused-transfers" => Some(Number::count(sum(|it| it.requests.refused))),
+            "conflicts" => Some(Number::count(sum(|bank| bank.requests.conflicts))),
+            "failed" => Some(Number::count(sum(|bank| bank.requests.failed()))),
+            "retries" => Some(Number::count(sum(|bank| bank.requests.retryable_aborts()))),
+            "refused-transfers" => Some(Number::count(sum(|bank| bank.requests.refused))),
             "unfinished-transfers" => {
-                Some(Number::count(sum(|it| it.requests.latency.unfinished())))
+                Some(Number::count(sum(|bank| bank.requests.latency.unfinished())))
             }
             "starved-transfers" => Some(Number::count(
-                clusters.clone().map(|it| it.requests.latency.starved(now)).sum(),
+                clusters.clone().map(|bank| bank.requests.latency.starved(now)).sum(),
             )),
             "throughput" => {
-                Some(Number::rate(clusters.clone().map(|it| it.requests.throughput(now)).sum()))
+                Some(Number::rate(clusters.clone().map(|bank| bank.requests.throughput(now)).sum()))
             }
-            "latency" => if_committed(max_of(&|it| it.latency(now).mean())),
+            "latency" => if_committed(max_of(&|bank| bank.latency(now).mean())),
             // Quantiles are given in thousandths.
-            "p50" => if_committed(max_of(&|it| it.latency(now).quantile(500))),
-            "p99" => if_committed(max_of(&|it| it.latency(now).quantile(990))),
-            "lock-time" => Some(max_of(&|it| it.lock_time.mean())),
-            "longest-lock" => Some(max_of(&|it| {
-                it.longest_interval(now, |lock| Some(lock.since), it.max_lock_time)
+            "p50" => if_committed(max_of(&|bank| bank.latency(now).quantile(500))),
+            "p99" => if_committed(max_of(&|bank| bank.latency(now).quantile(990))),
+            "lock-time" => Some(max_of(&|bank| bank.lock_time.mean())),
+            "longest-lock" => Some(max_of(&|bank| {
+                bank.longest_interval(now, |lock| Some(lock.since), bank.max_lock_time)
             })),
-            "in-doubt-time" => Some(max_of(&|it| {
-                it.longest_interval(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
+            "in-doubt-time" => Some(max_of(&|bank| {
+                bank.longest_interval(now, |lock| lock.in_doubt_since, bank.max_in_doubt_time)
             })),
-            "inconsistent-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
+            "inconsistent-time" => Some(max_of(&|bank| bank.imbalance.imbalanced_time(now))),
             "transfer-messages" => per_commit(sum(Self::messages)),
-            "replication-messages" => {
-                per_commit(sum(|it| it.replication_messages)).filter(|it| it.millionths > 0)
-            }
-            "transfer-writes" => per_commit(sum(|it| it.forced_writes)),
+            "replication-messages" => per_commit(sum(|bank| bank.replication_messages))
+                .filter(|ratio| ratio.millionths > 0),
+            "transfer-writes" => per_commit(sum(|bank| bank.forced_writes)),
             _ => None,
         }
     }

@@ -1,13 +1,19 @@
-//! The monitor that feeds a bank's events to its checkers, and keeps the totals up to date.
+//! The monitor, which checks a bank while it runs. The crate root defines the terms.
 //!
-//! The `GlobalLedger` gives the monitor the state of all nodes. Events are identified by their trace
-//! sequence number.
+//! The runtime calls the monitor after every trace event and every fault. The monitor reads the
+//! state of all nodes into a `GlobalLedger`, and passes both to the checkers for atomicity, audits
+//! and serializability. It checks three simpler things itself: the total of the money, overdrafts,
+//! and the age of locks. `invariants.rs` turns the findings into verdicts.
+//!
+//! Events alone are not enough, because a node traces a write only once it is durable. A shard can,
+//! for example, commit a debit and crash before its event is emitted. After faults and at the end
+//! of the run, the monitor therefore consults the nodes' state as well.
 
 use super::Process;
 use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
 use super::display::txn_name;
-use super::invariants::FirstViolation;
+use super::invariants::{FirstViolation, Violation};
 use super::ledger::{GlobalLedger, NodeState};
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
@@ -27,14 +33,21 @@ use shardlab_sim::Fault;
 /// the outcome, and the others allow for the answer and one retransmission.
 const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
 
-/// The monitor's own record of a lock's age. The time that a shard records is of no use here, because
-/// its clock may drift.
+/// The monitor's own record of a lock's age. The time that a shard records is of no use here,
+/// because its clock may drift.
 #[derive(Clone, Copy, Debug)]
 struct LockTimes {
     acquired_at: Time,
-    /// The start of the lock's recovery time; `None` while its shard is not running. A stopped shard
-    /// cannot ask for the outcome, so the recovery time begins anew when the shard returns.
+    /// The start of the lock's recovery time; `None` while its shard is not running. A stopped
+    /// shard cannot ask for the outcome, so the recovery time begins anew when the shard returns.
     recoverable_since: Option<Time>,
+}
+
+/// A replica's leadership of its Raft group. Later terms sort last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Leadership {
+    term: u32,
+    leader: NodeId,
 }
 
 /// The quantities that a bank must conserve.
@@ -47,12 +60,13 @@ pub(super) struct Totals {
 /// The state of all checkers of one bank.
 #[derive(Clone, Debug, Default)]
 pub struct BankMonitor {
+    /// `None` until the first event.
     pub(super) initial_totals: Option<Totals>,
     /// Current totals minus `initial_totals`. The event `imbalance_event` last changed it.
     pub(super) imbalance: Totals,
     pub(super) imbalance_event: u32,
-    /// Set at the end: the imbalance vanishes if the shards that are in doubt about a partly applied
-    /// transfer commit it. They may, because the decision can still be on its way to them.
+    /// Set at the end: the imbalance vanishes if the shards that are in doubt about a partly
+    /// applied transfer commit it. They may, because the decision can still be on its way to them.
     pub(super) is_imbalance_in_doubt: bool,
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
@@ -66,6 +80,7 @@ pub struct BankMonitor {
     pub(super) has_lost_lock: bool,
     /// The latest event, at which the totals and `oldest_lock_since` were recomputed.
     pub(super) last_event: u32,
+    /// This and the next two counts show whether the run has tested an invariant at all.
     pub(super) prepare_count: u64,
     pub(super) shard_commit_count: u64,
     pub(super) response_count: u64,
@@ -83,8 +98,8 @@ pub struct BankMonitor {
     awaiting_recovery: BTreeMap<NodeId, Vec<AttemptId>>,
     /// The transfers that a node failed to recover from its log when it restarted.
     abandoned: BTreeSet<AttemptId>,
-    /// Latest term and leader of each Raft group, which is identified by its first replica.
-    leaders: BTreeMap<NodeId, (u32, NodeId)>,
+    /// The latest leader of each Raft group, by group address.
+    leaders: BTreeMap<NodeId, Leadership>,
 }
 
 /// Whether the node, or the leader of its Raft group, is up and not paused.
@@ -145,6 +160,7 @@ impl BankMonitor {
         Some(ledger)
     }
 
+    /// Passes an event to the audit and atomicity checkers, counts it, and looks for an overdraft.
     fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
         if self.atomicity.has_lost_acknowledged_transfer {
             self.audits.record_lost_transfer();
@@ -188,14 +204,41 @@ impl BankMonitor {
             _ => false,
         };
         if is_overdraft && self.overdrawn.is_none() {
-            self.overdrawn =
-                Some((meta.seq, format!("{} overdrew an account", txn_name(event.txn))));
+            let description = format!("{} overdrew an account", txn_name(event.txn));
+            self.overdrawn = Some(Violation { seq: meta.seq, description });
+        }
+    }
+
+    /// Checks the nodes' state again after a fault, which may have destroyed data or events.
+    fn track_fault(&mut self, meta: EventMeta, fault: Fault, ledger: &GlobalLedger<'_>) {
+        let had_lost_transfer = self.atomicity.has_lost_acknowledged_transfer;
+        self.atomicity.recheck_all(meta.seq, ledger);
+        // Even a plain crash loses data if a planted bug has kept that data off the disk.
+        if self.atomicity.has_lost_acknowledged_transfer && !had_lost_transfer {
+            self.audits.coverage.record_disk_loss(meta);
+        }
+        if matches!(fault, Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }) {
+            self.audits.coverage.record_disk_loss(meta);
+            self.has_lost_lock |= self.atomicity.has_lost_prepare();
+        }
+        let is_crash = matches!(fault, Fault::Crashed | Fault::Halted);
+        if is_crash && meta.node == ledger.settings.client_node {
+            self.audits.coverage.record_auditor_crash(meta);
+        }
+        // The surviving writes of a Raft group are known only once it has a new leader.
+        if is_crash
+            && ledger.settings.groups.is_empty()
+            && let Some(state) = ledger.state_of(meta.node)
+        {
+            let leg_count = |txn| self.atomicity.leg_count(txn);
+            self.serializability.recover(meta.seq, state, ledger, leg_count);
         }
     }
 
     /// Counts an applied transfer against the shared account, if there is one, and returns whether
     /// that account is now overdrawn. The ledger alone cannot tell, because it includes withdrawals
-    /// that other shards are still logging, and which a crash would undo before any client saw them.
+    /// that other shards are still logging, and which a crash would undo before any client saw
+    /// them.
     fn record_withdrawal(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
         if !ledger.settings.protocol.has_shared_account() {
             return false;
@@ -232,12 +275,12 @@ impl BankMonitor {
         );
         let shard = settings.group_address(meta.node);
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
-            let newest = self.leaders.entry(shard).or_insert((0, shard));
-            *newest = (takeover.term, meta.node).max(*newest);
+            let newest = self.leaders.entry(shard).or_insert(Leadership { term: 0, leader: shard });
+            *newest = Leadership { term: takeover.term, leader: meta.node }.max(*newest);
         }
         // A deposed leader may emit its events long after its successor has moved on.
         let is_stale_leader =
-            self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
+            self.leaders.get(&shard).is_some_and(|newest| newest.leader != meta.node);
         if matches!(event.kind, BankEventKind::BecameLeader(_))
             && !is_stale_leader
             && let Some(Process::Replica(member)) = cluster.machine(meta.node)
@@ -263,6 +306,7 @@ impl BankMonitor {
         }
     }
 
+    /// Brings `locks` and `oldest_lock_since` in line with the branches that are prepared now.
     fn update_lock_ages(
         &mut self,
         now: Time,
@@ -312,6 +356,7 @@ impl BankMonitor {
             && self.atomicity.false_response.is_none();
     }
 
+    /// Recomputes the imbalance, and blames the event `seq` if it has changed.
     fn update_totals(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
         // The eventual total is the one that results once all transfers in flight have finished.
         let (money, accounts) = (ledger.eventual_total(), ledger.account_count());
@@ -346,33 +391,7 @@ impl Monitor<Process> for BankMonitor {
                 self.track_event(meta, event, ledger);
                 self.check_serializability(meta, event, cluster, ledger);
             }
-            Observation::Fault(fault) => {
-                let had_lost_transfer = self.atomicity.has_lost_acknowledged_transfer;
-                self.atomicity.recheck_all(meta.seq, ledger);
-                // Even a plain crash loses data if a planted bug has kept that data off the disk.
-                if self.atomicity.has_lost_acknowledged_transfer && !had_lost_transfer {
-                    self.audits.coverage.record_disk_loss(meta);
-                }
-                if matches!(
-                    fault,
-                    Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }
-                ) {
-                    self.audits.coverage.record_disk_loss(meta);
-                    self.has_lost_lock |= self.atomicity.has_lost_prepare();
-                }
-                let is_crash = matches!(fault, Fault::Crashed | Fault::Halted);
-                if is_crash && meta.node == ledger.settings.client_node {
-                    self.audits.coverage.record_auditor_crash(meta);
-                }
-                // The surviving writes of a Raft group are known only once it has a new leader.
-                if is_crash
-                    && ledger.settings.groups.is_empty()
-                    && let Some(state) = ledger.state_of(meta.node)
-                {
-                    let leg_count = |txn| self.atomicity.leg_count(txn);
-                    self.serializability.recover(meta.seq, state, ledger, leg_count);
-                }
-            }
+            Observation::Fault(fault) => self.track_fault(meta, fault, ledger),
             Observation::WriteCompleted | Observation::Client(_) => {}
         }
         self.update_totals(meta.seq, ledger);
@@ -411,7 +430,8 @@ impl Monitor<Process> for BankMonitor {
             && ledger.has_overdraft()
             && GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.has_overdraft())
         {
-            self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));
+            let description = String::from("an account is overdrawn");
+            self.overdrawn = Some(Violation { seq: self.last_event, description });
         }
     }
 }

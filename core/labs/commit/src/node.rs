@@ -1,17 +1,25 @@
-//! The state machine shared by participants, coordinators and the timestamp oracle. Each protocol's
-//! module adds its handlers.
+//! The state machine of participants, coordinators and the timestamp oracle. The crate root defines
+//! the terms.
 //!
-//! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
-//! a branch is the legs on one shard. An auditor is a client that reads the total balance.
+//! This module dispatches each message and timer to the protocol in use, whose own module adds the
+//! handlers to `BankNode`. It also holds what the protocols share: logging, counting their cost,
+//! and the voting phase, in which the coordinator splits a transfer into branches, sends each shard
+//! a `Prepare` and collects the votes.
+//!
+//! Handlers never wait for the disk. They emit effects in order, and the simulator holds back
+//! whatever follows a write until that write is durable. For example, `log_forced` followed by
+//! `send` means that the message leaves only once the record is on disk.
 
 use super::bugs::Bug;
-use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
+use super::clock::NO_TIMESTAMP;
+use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant, Vote};
 use super::lock_wait::{LockPolicy, LockWaiter};
 use super::machine::{DiskWrite, Process};
 use super::message::{
     AttemptId, BankEvent, BankEventKind, Message, Request, Timer, TimestampPurpose, Transfer,
     TransferOutcome, TxnBranch,
 };
+use super::participant::Decision;
 use super::sequencer::SequencedTransfer;
 use super::settings::BankSettings;
 use super::snapshot::PendingRead;
@@ -23,9 +31,11 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Input};
 use shardlab_base::{Duration, NodeId, Time};
 
+/// A shard, coordinator or timestamp oracle. One node can play several of these roles at once.
 #[derive(Clone, Debug)]
 pub struct BankNode {
     pub(super) settings: Rc<BankSettings>,
+    /// The in-memory copy of the durable state, which includes the writes still in flight.
     pub(super) state: DurableState,
     /// Transfers that this node coordinates.
     pub(super) active_transfers: BTreeMap<AttemptId, ActiveTransfer>,
@@ -54,6 +64,7 @@ pub struct BankNode {
     unreported_writes: u32,
 }
 
+/// The context through which a handler reads the clocks and emits its effects.
 pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 /// Timestamps that the oracle reserves per log write.
@@ -62,6 +73,7 @@ const TIMESTAMP_BATCH: u64 = 1_000;
 const RECOVERY_DELAY: Duration = Duration::millis(1);
 
 impl BankNode {
+    /// Restores a node from its `durable` state. The caller must then call `recover`.
     pub(super) fn new(
         settings: &Rc<BankSettings>,
         durable: &DurableState,
@@ -122,6 +134,7 @@ impl BankNode {
             Input::Request { .. } => {}
             Input::WriteFailed(_) => ctx.halt(),
         }
+        // Any input may have released a lock for which a read is waiting.
         self.serve_reads(ctx);
     }
 
@@ -130,6 +143,7 @@ impl BankNode {
         &self.state
     }
 
+    /// The transfers that this node is coordinating.
     pub fn active(&self) -> impl Iterator<Item = &ActiveTransfer> {
         self.active_transfers.values()
     }
@@ -138,6 +152,7 @@ impl BankNode {
         self.settings.bugs.contains(&bug)
     }
 
+    /// Sends a message and counts it toward the protocol's cost.
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         self.unreported_messages += u32::from(to != ctx.id && message.is_protocol_message());
         ctx.send(to, message);
@@ -178,6 +193,7 @@ impl BankNode {
         self.batch = Some(Vec::new());
     }
 
+    /// Writes the records collected since `begin_batch`, which are already applied in memory.
     pub(super) fn end_batch(&mut self, ctx: Ctx<'_, '_>) {
         if let Some(records) = self.batch.take().filter(|records| !records.is_empty()) {
             let record = WalRecord::Batch(records.into());
@@ -227,11 +243,7 @@ impl BankNode {
         active.phase = CoordinatorPhase::Voting;
         let mut participants = active.participants.clone();
         if self.settings.locking == LockPolicy::Ordered {
-            let next = participants
-                .iter()
-                .filter(|participant| !participant.has_confirmed)
-                .map(|participant| participant.shard)
-                .min();
+            let next = active.unconfirmed_shards().min();
             participants.retain(|participant| Some(participant.shard) == next);
         }
         for Participant { shard, branch, .. } in participants {
@@ -240,17 +252,11 @@ impl BankNode {
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    fn on_vote(
-        &mut self,
-        from: NodeId,
-        txn: AttemptId,
-        (outcome, timestamp): (TransferOutcome, u64),
-        ctx: Ctx<'_, '_>,
-    ) {
-        self.last_timestamp = self.last_timestamp.max(timestamp);
+    fn on_vote(&mut self, from: NodeId, txn: AttemptId, vote: Vote, ctx: Ctx<'_, '_>) {
+        self.last_timestamp = self.last_timestamp.max(vote.min_commit_ts);
         if self.settings.protocol == Protocol::Parallel {
-            self.on_parallel_vote(from, txn, (outcome, timestamp), ctx);
-        } else if self.record_vote(from, txn, outcome, ctx) {
+            self.on_parallel_vote(from, txn, vote, ctx);
+        } else if self.record_vote(from, txn, vote.outcome, ctx) {
             self.assign_commit_timestamp(txn, ctx);
         }
     }
@@ -264,25 +270,18 @@ impl BankNode {
         outcome: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) -> bool {
-        let Some(active) = self
-            .active_transfers
-            .get_mut(&txn)
-            .filter(|active| active.phase == CoordinatorPhase::Voting)
-        else {
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return false };
+        if active.phase != CoordinatorPhase::Voting {
             return false;
-        };
+        }
         if outcome != TransferOutcome::Committed {
             self.abort(txn, outcome, ctx);
             return false;
         }
-        let is_new = active
-            .participants
-            .iter()
-            .any(|participant| participant.shard == from && !participant.has_confirmed);
-        for participant in &mut active.participants {
-            participant.has_confirmed |= participant.shard == from;
-        }
-        let all_voted = active.participants.iter().all(|participant| participant.has_confirmed);
+        let is_new = active.unconfirmed_shards().any(|shard| shard == from);
+        active.confirm(from);
+        let all_voted = active.is_confirmed_by_all();
+        // Under ordered locking, each yes vote lets the next shard prepare.
         let is_sequential = self.settings.locking == LockPolicy::Ordered;
         if is_new && !all_voted && is_sequential {
             self.send_prepares(txn, ctx);
@@ -295,13 +294,19 @@ impl BankNode {
         let Some(active) = self.active_transfers.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         for Participant { shard, .. } in active.participants {
-            // An abort has no commit timestamp, so 0 is a placeholder.
-            self.send(shard, Message::Decision { txn, commit: false, commit_ts: 0 }, ctx);
+            self.send(
+                shard,
+                Message::Decision { txn, commit: false, commit_ts: NO_TIMESTAMP },
+                ctx,
+            );
         }
         self.respond(active.client, txn, reason, ctx);
         self.emit(txn, BankEventKind::Decided { commit: false }, ctx);
     }
 
+    /// Answers a request as the timestamp oracle. Timestamps must keep increasing across a crash,
+    /// so the oracle logs an upper bound on them. It raises that bound by a batch at a time, which
+    /// saves a write for most requests.
     fn issue_timestamp(
         &mut self,
         to: NodeId,
@@ -338,11 +343,10 @@ impl BankNode {
         match self.settings.protocol {
             // Votes are durable and final, so collecting them again is safe.
             Protocol::Parallel => self.begin_two_phase(from, transfer, ctx),
-            Protocol::Percolator => {
-                // For an attempt from before a restart, only the outcome is looked up.
-                let is_new = incarnation == self.incarnation;
-                self.begin_percolator(from, transfer, is_new, ctx);
+            Protocol::Percolator if incarnation == self.incarnation => {
+                self.begin_percolator(from, transfer, ctx);
             }
+            Protocol::Percolator => self.look_up_percolator_outcome(from, transfer, ctx),
             // Had the earlier incarnation committed this attempt, the log would record it and
             // `try_begin` would have rejected it as a duplicate. Reporting failure is thus safe.
             _ if incarnation != self.incarnation => {
@@ -364,10 +368,11 @@ impl BankNode {
             Message::Transfer { transfer, incarnation } => {
                 self.on_transfer(from, transfer, incarnation, ctx);
             }
-            // A plain vote puts no lower bound on the commit timestamp.
-            Message::Vote(txn, outcome) => self.on_vote(from, txn, (outcome, 0), ctx),
-            Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp } => {
-                self.on_vote(from, txn, (outcome, timestamp), ctx);
+            Message::Vote(txn, outcome) => {
+                self.on_vote(from, txn, Vote { outcome, min_commit_ts: NO_TIMESTAMP }, ctx);
+            }
+            Message::TimestampedVote { txn, outcome, min_commit_ts } => {
+                self.on_vote(from, txn, Vote { outcome, min_commit_ts }, ctx);
             }
             Message::Ack { txn, committed } => match self.settings.protocol {
                 Protocol::Percolator => self.on_percolator_ack(from, txn, committed, ctx),
@@ -379,8 +384,8 @@ impl BankNode {
                 _ => self.on_outcome_query(from, txn, ctx),
             },
             Message::Prepare(branch) => self.prepare(from, &branch, ctx),
-            Message::Decision { txn, commit, commit_ts: timestamp } => {
-                self.on_decision(from, txn, (commit, timestamp), ctx);
+            Message::Decision { txn, commit, commit_ts } => {
+                self.on_decision(from, txn, Decision { commit, commit_ts }, ctx);
             }
             Message::ExecuteStep(branch) => self.execute_step(from, &branch, ctx),
             Message::Compensate(branch) => self.compensate_step(from, &branch, ctx),
@@ -404,7 +409,7 @@ impl BankNode {
                 self.on_read_result(from, txn, has_funds, ctx);
             }
             Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
-            Message::Counters(counters) => self.reconcile(from, *counters, ctx),
+            Message::Counters(gossip) => self.reconcile(from, *gossip, ctx),
             // These are addressed to clients or to the Raft replica that hosts this node.
             Message::Response { .. }
             | Message::Sum(_)

@@ -1,32 +1,41 @@
-//! Parallel commits (Taft et al., CockroachDB, 2020). Invariant: a transfer is committed exactly
-//! when all participants have durably prepared, whether or not any node knows it.
+//! Parallel commits (Taft et al., CockroachDB, 2020). The crate root defines the terms.
 //!
-//! The coordinator needs no log and responds one log write earlier than in two-phase commit. In
-//! exchange, an in-doubt participant must query all others; this is called *recovery*. A queried
-//! participant that has not prepared logs that it never will, which aborts the transfer. A
-//! coordinator that times out must query too: all may have prepared, so it cannot simply abort.
+//! Two-phase commit makes the client wait for two log writes in a row: the prepares, and then the
+//! decision. But the decision follows from the votes, so this protocol does not log it.
+//!
+//! Invariant: a transfer is committed exactly when all participants have durably prepared, whether
+//! or not any node knows it.
+//!
+//! In exchange, an in-doubt participant must query all the others, which is called *recovery*. A
+//! queried participant that has not prepared logs that it never will, and so aborts the transfer. A
+//! coordinator that times out must query too. It cannot simply abort, because all participants may
+//! have prepared.
+//!
+//! For example, suppose that n1 prepares and the coordinator crashes. When n1 times out, it asks n2
+//! for its vote. If n2 has prepared, n1 commits. Otherwise n2 logs an abort and votes no, and it
+//! will reject the `Prepare` should that still arrive.
 //!
 //! With hybrid clocks the commit timestamp is the maximum of the logged prepare timestamps, so
 //! every recovering node derives the same one, as in TiKV's async commit. CockroachDB instead
 //! stages a record with a preselected timestamp and falls back to the slow path if a write is
 //! pushed above it.
-//!
-//! A transfer is this lab's transaction, and a branch is one participant's part of it. Votes reuse
-//! `TransferOutcome`: `Committed` means yes, and any other value, such as `Expired`, means no.
-//! A participant `has_confirmed` once it has voted yes, and its `min_commit_ts` is its prepare
-//! timestamp. `BankNode::active_transfers` holds the transfers that the node coordinates.
 
+use super::clock::NO_TIMESTAMP;
+use super::coordinator::Vote;
 use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
-use super::wal::{DurableState, WalRecord};
+use super::participant::Decision;
+use super::wal::{DurableState, LoggedOutcome, WalRecord};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 impl DurableState {
-    /// The prepare or commit timestamp; 0 if there is neither.
+    /// The timestamp with which this shard prepared or committed `txn`, or else `NO_TIMESTAMP`.
     pub(super) fn logged_timestamp(&self, txn: AttemptId) -> u64 {
-        let prepare_ts = self.prepared.get(&txn).map(|it| it.min_commit_ts);
-        prepare_ts.or_else(|| *self.outcomes.get(&txn)?).unwrap_or(0)
+        if let Some(prepared) = self.prepared.get(&txn) {
+            return prepared.min_commit_ts;
+        }
+        self.outcomes.get(&txn).and_then(|outcome| outcome.commit_ts()).unwrap_or(NO_TIMESTAMP)
     }
 }
 
@@ -36,15 +45,15 @@ impl BankNode {
         &mut self,
         from: NodeId,
         txn: AttemptId,
-        (outcome, timestamp): (TransferOutcome, u64),
+        vote: Vote,
         ctx: Ctx<'_, '_>,
     ) {
         let Some(active) = self.active_transfers.get_mut(&txn) else {
-            return self.on_recovery_vote(from, txn, (outcome, timestamp), ctx);
+            return self.on_recovery_vote(from, txn, vote, ctx);
         };
-        active.commit_ts = active.commit_ts.max(timestamp);
+        active.commit_ts = active.commit_ts.max(vote.min_commit_ts);
         // `record_vote` returns true once all participants have voted yes.
-        if self.record_vote(from, txn, outcome, ctx) {
+        if self.record_vote(from, txn, vote.outcome, ctx) {
             self.commit_implicitly(txn, ctx);
         }
     }
@@ -64,14 +73,10 @@ impl BankNode {
         self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
     }
 
+    /// Asks for the missing votes, which forces each silent participant to take a side.
     pub(super) fn on_parallel_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active_transfers.get(&txn) else { return };
-        let shards_without_vote: Vec<NodeId> = active
-            .participants
-            .iter()
-            .filter(|participant| !participant.has_confirmed)
-            .map(|participant| participant.shard)
-            .collect();
+        let shards_without_vote: Vec<NodeId> = active.unconfirmed_shards().collect();
         for shard in shards_without_vote {
             self.send(shard, Message::QueryVote(txn), ctx);
         }
@@ -81,11 +86,11 @@ impl BankNode {
     /// Repeats this shard's vote, or durably aborts if it has not prepared.
     pub(super) fn on_vote_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let is_prepared = self.state.prepared.contains_key(&txn);
-        // A logged outcome is the commit timestamp, or `None` for an abort.
+        // A vote of `Committed` means yes, and `Expired` means no.
         let outcome = match self.state.outcomes.get(&txn) {
             _ if is_prepared => TransferOutcome::Committed,
-            Some(Some(_)) => TransferOutcome::Committed,
-            Some(None) => TransferOutcome::Expired,
+            Some(LoggedOutcome::Committed { .. }) => TransferOutcome::Committed,
+            Some(LoggedOutcome::Aborted) => TransferOutcome::Expired,
             None => {
                 // The kept outcome makes this shard reject a prepare that arrives later.
                 self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
@@ -107,9 +112,9 @@ impl BankNode {
         }
         let this_node = ctx.id;
         if *branch.shards == [this_node] {
-            // A sole participant's prepare implies the commit. The timestamp 0 is a placeholder:
-            // `on_recovery_vote` takes the maximum of the votes and the logged prepare timestamp.
-            return self.on_recovery_vote(this_node, txn, (TransferOutcome::Committed, 0), ctx);
+            // A sole participant's prepare implies the commit, at its logged prepare timestamp.
+            let yes = Vote { outcome: TransferOutcome::Committed, min_commit_ts: NO_TIMESTAMP };
+            return self.on_recovery_vote(this_node, txn, yes, ctx);
         }
         for shard in branch.shards.iter().filter(|shard| **shard != this_node) {
             self.send(*shard, Message::QueryVote(txn), ctx);
@@ -117,28 +122,24 @@ impl BankNode {
         self.emit(txn, BankEventKind::InDoubt, ctx);
     }
 
-    fn on_recovery_vote(
-        &mut self,
-        from: NodeId,
-        txn: AttemptId,
-        (outcome, timestamp): (TransferOutcome, u64),
-        ctx: Ctx<'_, '_>,
-    ) {
-        let Some(branch) = self.state.prepared.get(&txn).map(|it| it.branch.clone()) else {
+    /// Handles another participant's vote during recovery. One no vote aborts the branch at once,
+    /// whereas a commit needs a yes from every other participant.
+    fn on_recovery_vote(&mut self, from: NodeId, txn: AttemptId, vote: Vote, ctx: Ctx<'_, '_>) {
+        let Some(branch) = self.state.prepared.get(&txn).map(|prepared| prepared.branch.clone())
+        else {
             return;
         };
-        let votes = self.recovery_votes.entry(txn).or_default();
-        votes.insert(from, timestamp);
-        let others = branch.shards.iter().filter(|shard| **shard != ctx.id);
-        let all_voted = others.clone().all(|shard| votes.contains_key(shard));
-        if outcome == TransferOutcome::Committed && !all_voted {
+        let timestamps = self.recovery_votes.entry(txn).or_default();
+        timestamps.insert(from, vote.min_commit_ts);
+        let mut other_shards = branch.shards.iter().filter(|shard| **shard != ctx.id);
+        let all_voted = other_shards.all(|shard| timestamps.contains_key(shard));
+        let commit = vote.outcome == TransferOutcome::Committed;
+        if commit && !all_voted {
             return;
         }
-        // One no vote aborts the branch at once; a commit needs every other participant's yes.
-        let timestamp = votes.values().copied().fold(self.state.logged_timestamp(txn), u64::max);
-        if let Some(event_kind) =
-            self.finish_branch(txn, (outcome == TransferOutcome::Committed, timestamp), ctx)
-        {
+        let own_timestamp = self.state.logged_timestamp(txn);
+        let commit_ts = timestamps.values().copied().fold(own_timestamp, u64::max);
+        if let Some(event_kind) = self.finish_branch(txn, Decision { commit, commit_ts }, ctx) {
             self.emit(txn, event_kind, ctx);
         }
     }

@@ -1,23 +1,25 @@
-//! The participant role: prepares branches, holds their locks until the decision, and executes saga
-//! steps.
+//! The participant: a shard's side of the commit protocols. The crate root defines the terms.
 //!
-//! A branch is one shard's part of a bank transfer, and a leg debits or credits one account. A vote
-//! of `TransferOutcome::Committed` means yes. `ctx.fence()` holds back a repeated reply until the
-//! log record behind it is durable.
+//! A yes vote is a promise to commit on request, whatever happens in between. To keep it, a shard
+//! checks that its branch can succeed, locks the accounts and logs the branch before it votes. From
+//! then on it may not decide alone. It keeps the locks until the decision arrives, and asks for the
+//! outcome whenever its timer fires.
 //!
-//! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
-//! `Protocol::Parallel` is parallel commits, where a transfer is committed once every branch is
-//! prepared. `has_bug` tests for a planted bug, a deliberate mistake that the checkers must detect.
+//! For example, n1 prepares a debit of 30 from an account that holds 40. A second transfer from
+//! that account conflicts with the lock, so the money is still there when the decision arrives. If
+//! the coordinator is down for a minute, the account stays locked for that minute.
 //!
-//! A branch's `decider` is the node that knows the outcome: the coordinator or, under Percolator,
-//! the primary shard. `emit` records a trace event; `min_balance` in one is the lowest balance among
-//! the branch's accounts.
+//! A saga takes no locks. Its steps commit at once, and are compensated if the saga fails.
+//!
+//! Requests can be duplicated and reordered, so every handler is idempotent. A repeated reply
+//! follows a fence, because the record behind the first reply may not be durable yet.
 
 use super::bugs::Bug;
+use super::clock::NO_TIMESTAMP;
 use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
-use super::wal::{PreparedTxn, SagaStepStatus, WalRecord};
+use super::wal::{LoggedOutcome, PreparedTxn, SagaStepStatus, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -25,7 +27,16 @@ use shardlab_base::NodeId;
 /// How long a prepared shard waits for the decision, relative to the coordinator's timeout.
 const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
+/// How a prepared branch is to end.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Decision {
+    pub(super) commit: bool,
+    /// `NO_TIMESTAMP` if the protocol uses none. Ignored for an abort.
+    pub(super) commit_ts: u64,
+}
+
 impl BankNode {
+    /// Why this shard cannot run the branch now; `None` if it can.
     pub(super) fn rejection_reason(&self, branch: &TxnBranch) -> Option<TransferOutcome> {
         let checks_locks = !self.has_bug(Bug::UnlockAtPrepare);
         for leg in &*branch.legs {
@@ -35,20 +46,23 @@ impl BankNode {
             let Some(account) = self.state.accounts.get(&leg.account) else {
                 return Some(TransferOutcome::AccountMissing);
             };
-            // First committer wins. A `start_ts` of 0 disables this check.
-            if branch.start_ts > 0 && account.commit_ts > branch.start_ts {
+            // Under snapshot isolation, the first committer wins.
+            if branch.start_ts != NO_TIMESTAMP && account.commit_ts > branch.start_ts {
                 return Some(TransferOutcome::Conflict);
             }
-            if leg.delta < 0 && account.balance + leg.delta < 0 {
+            if leg.is_debit() && account.balance + leg.delta < 0 {
                 return Some(TransferOutcome::InsufficientFunds);
             }
         }
         None
     }
 
+    /// Locks and logs the branch and votes yes, or else votes no. Depending on the lock policy, a
+    /// branch that meets a lock waits instead.
     pub(super) fn prepare(&mut self, from: NodeId, branch: &Rc<TxnBranch>, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
         if self.state.prepared.contains_key(&txn) {
+            // The request is a duplicate, so repeat the yes vote.
             ctx.fence();
             return self.send_vote(from, txn, TransferOutcome::Committed, ctx);
         }
@@ -99,14 +113,16 @@ impl BankNode {
         }
     }
 
+    /// Carries out a decision, and acknowledges a commit if the protocol asks for that.
     pub(super) fn on_decision(
         &mut self,
         from: NodeId,
         txn: AttemptId,
-        (commit, commit_ts): (bool, u64),
+        decision: Decision,
         ctx: Ctx<'_, '_>,
     ) {
-        let finish_event = self.finish_branch(txn, (commit, commit_ts), ctx);
+        let commit = decision.commit;
+        let finish_event = self.finish_branch(txn, decision, ctx);
         let was_prepared = finish_event.is_some();
         if commit && !was_prepared {
             // A repeated commit is acknowledged only once the first one's record is durable.
@@ -125,8 +141,9 @@ impl BankNode {
             _ => true,
         };
         if commit && needs_ack {
-            // A Percolator primary may have aborted in the meantime; `outcomes` then holds `None`.
-            let committed = was_prepared || self.state.outcomes.get(&txn) != Some(&None);
+            // A Percolator primary may have aborted in the meantime, because its lock expired.
+            let has_aborted = self.state.outcomes.get(&txn) == Some(&LoggedOutcome::Aborted);
+            let committed = was_prepared || !has_aborted;
             self.send(from, Message::Ack { txn, committed }, ctx);
         }
         if let Some(kind) = finish_event {
@@ -139,9 +156,10 @@ impl BankNode {
     pub(super) fn finish_branch(
         &mut self,
         txn: AttemptId,
-        (commit, commit_ts): (bool, u64),
+        decision: Decision,
         ctx: Ctx<'_, '_>,
     ) -> Option<BankEventKind> {
+        let Decision { commit, commit_ts } = decision;
         let branch = self.state.prepared.get(&txn)?.branch.clone();
         ctx.cancel_timer(Timer::InDoubt(txn));
         // Under parallel commits, an in-doubt shard collects the other shards' votes here.
@@ -161,13 +179,14 @@ impl BankNode {
         } else {
             self.log_forced(commit_record, ctx);
         }
-        let delta = branch.legs.iter().map(|leg| leg.delta).sum();
-        Some(BankEventKind::Applied { delta, min_balance: self.state.min_balance(&branch.legs) })
+        let min_balance = self.state.min_balance(&branch.legs);
+        Some(BankEventKind::Applied { delta: branch.net_delta(), min_balance })
     }
 
     /// Queries the outcome, or aborts if this shard is the Percolator primary.
     pub(super) fn on_in_doubt_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(branch) = self.state.prepared.get(&txn).map(|it| it.branch.clone()) else {
+        let Some(branch) = self.state.prepared.get(&txn).map(|prepared| prepared.branch.clone())
+        else {
             return;
         };
         if self.settings.protocol == Protocol::Parallel {
@@ -181,8 +200,8 @@ impl BankNode {
         }
         if self.keeps_outcome(&branch, ctx) {
             // With the other protocols handled above, this shard is the Percolator primary.
-            let (commit, commit_ts) = (false, 0);
-            if let Some(kind) = self.finish_branch(txn, (commit, commit_ts), ctx) {
+            let abort = Decision { commit: false, commit_ts: NO_TIMESTAMP };
+            if let Some(kind) = self.finish_branch(txn, abort, ctx) {
                 self.emit(txn, kind, ctx);
             }
             return;
@@ -198,12 +217,15 @@ impl BankNode {
         if txns.is_empty() {
             return self.emit(AttemptId::NONE, BankEventKind::NothingToResolve, ctx);
         }
+        let decision = Decision { commit, commit_ts: NO_TIMESTAMP };
+        // The outcomes are traced after the batch, so that their events wait for its write.
         let mut finished = Vec::new();
         self.begin_batch();
         for txn in txns {
             self.emit(txn, BankEventKind::HeuristicDecision { commit }, ctx);
-            // A heuristic decision has no commit timestamp, so it passes 0.
-            finished.extend(self.finish_branch(txn, (commit, 0), ctx).map(|kind| (txn, kind)));
+            if let Some(kind) = self.finish_branch(txn, decision, ctx) {
+                finished.push((txn, kind));
+            }
         }
         self.end_batch(ctx);
         for (txn, kind) in finished {
@@ -214,24 +236,13 @@ impl BankNode {
     /// Commits a saga step immediately. Idempotent.
     pub(super) fn execute_step(&mut self, from: NodeId, branch: &Rc<TxnBranch>, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
-        match self.state.saga_steps.get(&branch.step_id()) {
-            Some(SagaStepStatus::Applied) => {
-                ctx.fence();
-                return self.send(
-                    from,
-                    Message::StepResult(branch.step_id(), TransferOutcome::Committed),
-                    ctx,
-                );
-            }
-            Some(SagaStepStatus::Compensated) => {
-                ctx.fence();
-                return self.send(
-                    from,
-                    Message::StepResult(branch.step_id(), TransferOutcome::Expired),
-                    ctx,
-                );
-            }
-            None => {}
+        if let Some(status) = self.state.saga_steps.get(&branch.step_id()) {
+            let outcome = match status {
+                SagaStepStatus::Applied => TransferOutcome::Committed,
+                SagaStepStatus::Compensated => TransferOutcome::Expired,
+            };
+            ctx.fence();
+            return self.send(from, Message::StepResult(branch.step_id(), outcome), ctx);
         }
         if let Some(reason) = self.rejection_reason(branch) {
             // Log the step as compensated, which bars it. Otherwise a duplicate request could
@@ -242,12 +253,8 @@ impl BankNode {
         }
         self.log_forced(WalRecord::StepApplied(branch.clone()), ctx);
         self.send(from, Message::StepResult(branch.step_id(), TransferOutcome::Committed), ctx);
-        let delta = branch.legs.iter().map(|leg| leg.delta).sum();
-        self.emit(
-            txn,
-            BankEventKind::Applied { delta, min_balance: self.state.min_balance(&branch.legs) },
-            ctx,
-        );
+        let min_balance = self.state.min_balance(&branch.legs);
+        self.emit(txn, BankEventKind::Applied { delta: branch.net_delta(), min_balance }, ctx);
     }
 
     /// Undoes a saga step, or bars it if it has not run. Idempotent.
@@ -265,16 +272,11 @@ impl BankNode {
         }
         self.log_forced(WalRecord::StepCompensated(branch.clone()), ctx);
         self.send(from, Message::Compensated(branch.step_id()), ctx);
+        // A step that never ran has changed no balance.
         if status.is_some() {
-            let delta: i64 = branch.legs.iter().map(|leg| leg.delta).sum();
-            self.emit(
-                txn,
-                BankEventKind::Compensated {
-                    delta: -delta,
-                    min_balance: self.state.min_balance(&branch.legs),
-                },
-                ctx,
-            );
+            let delta = -branch.net_delta();
+            let min_balance = self.state.min_balance(&branch.legs);
+            self.emit(txn, BankEventKind::Compensated { delta, min_balance }, ctx);
         }
     }
 }

@@ -1,27 +1,36 @@
-//! Percolator's commit protocol (Peng and Dabek, 2010). The coordinator logs nothing.
+//! Percolator's commit protocol (Peng and Dabek, 2010). The crate root defines the terms.
 //!
-//! Invariant: a transfer is committed exactly when its primary, the first shard, has logged the
-//! commit. A shard rejects the prewrite if an account changed after the start timestamp. The client
-//! gets its response once the primary commits; secondaries commit asynchronously.
+//! In two-phase commit, prepared shards are stuck for as long as the coordinator is down.
+//! Percolator moves the decision into one of the shards, so the coordinator logs nothing and is not
+//! needed for recovery. The first shard of a transfer is its *primary*, and the others are
+//! *secondaries*. The coordinator proceeds as follows:
 //!
-//! In the paper, later transactions clean up abandoned locks. Here a secondary queries the primary
-//! on a timer, and the primary aborts expired locks.
+//! 1. It gets a start timestamp.
+//! 2. It *prewrites* each branch, here with a `Prepare` message. A shard votes no if an account is
+//!    locked or has changed since the start timestamp.
+//! 3. It gets a commit timestamp and commits the primary.
+//! 4. It responds to the client, and tells the secondaries without waiting for them.
 //!
-//! A *transfer* is a transaction that moves money between accounts. Prewrites are sent as the
-//! prepare messages of two-phase commit. Only the planted bug `Bug::PrimaryLast`, which commits the
-//! secondaries before the primary, enters the phase `CommittingSecondaries`.
+//! Invariant: a transfer is committed exactly when its primary has logged the commit.
+//!
+//! For example, if the coordinator crashes after step 3, a secondary times out, asks the primary
+//! and commits. If it crashes after step 2, the primary's lock expires, the primary aborts, and the
+//! secondary learns that instead. In the paper, later transactions clean up abandoned locks,
+//! whereas here the shards use timers.
 
 use super::bugs::Bug;
+use super::clock::NO_TIMESTAMP;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase};
 use super::message::{
     AttemptId, BankEventKind, Message, Timer, TimestampPurpose, Transfer, TransferOutcome,
 };
 use super::node::{BankNode, Ctx};
-use super::wal::WalRecord;
+use super::wal::{LoggedOutcome, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// The shards to which a commit message goes.
 #[derive(Clone, Copy)]
 enum Recipients {
     Primary,
@@ -29,43 +38,38 @@ enum Recipients {
 }
 
 impl BankNode {
-    /// Starts coordinating a transfer for the client `from`. `is_new` is false if the request is a
-    /// retransmission that this coordinator may have handled before it restarted. Having no log, it
-    /// then only asks the primary for the outcome.
+    /// Starts a transfer. Its branches are formed later, because they carry the start timestamp.
     pub(super) fn begin_percolator(
         &mut self,
-        from: NodeId,
+        client: NodeId,
         transfer: Rc<Transfer>,
-        is_new: bool,
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        // A new transfer is divided among its shards later, once it has a start timestamp. An
-        // outcome query only needs to find the primary, so its timestamp is a placeholder. Without
-        // an explicit decider (the node that knows the outcome), the first shard takes that role.
-        let participants = if is_new {
-            Vec::new()
-        } else {
-            self.split_by_shard(&transfer, /* decider */ None, /* start_ts */ 0)
-        };
-        self.active_transfers.insert(
-            txn,
-            ActiveTransfer {
-                transfer,
-                client: from,
-                participants,
-                phase: CoordinatorPhase::QueryingPrimary,
-                commit_ts: 0,
-            },
-        );
-        if is_new {
-            self.request_timestamp(txn, CoordinatorPhase::AwaitingStartTs, ctx);
-        } else {
-            // In this phase, the timeout handler sends the query to the primary.
-            self.on_percolator_timeout(txn, ctx);
-        }
+        let phase = CoordinatorPhase::AwaitingStartTs;
+        self.active_transfers.insert(txn, ActiveTransfer::new(transfer, client, Vec::new(), phase));
+        self.request_timestamp(txn, phase, ctx);
     }
 
+    /// Handles a request that this coordinator may already have run before it restarted. Having no
+    /// log, it asks the primary for the outcome.
+    pub(super) fn look_up_percolator_outcome(
+        &mut self,
+        client: NodeId,
+        transfer: Rc<Transfer>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let txn = transfer.txn;
+        let participants = self.split_by_shard(&transfer, /* decider */ None, NO_TIMESTAMP);
+        let phase = CoordinatorPhase::QueryingPrimary;
+        self.active_transfers
+            .insert(txn, ActiveTransfer::new(transfer, client, participants, phase));
+        // In this phase, the timeout handler sends the query to the primary.
+        self.on_percolator_timeout(txn, ctx);
+    }
+
+    /// Enters `phase`, which awaits the start or the commit timestamp, and asks for that timestamp.
+    /// Two-phase commit also gets its commit timestamp this way if there is an oracle.
     pub(super) fn request_timestamp(
         &mut self,
         txn: AttemptId,
@@ -97,11 +101,9 @@ impl BankNode {
         let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::AwaitingStartTs => {
-                let participants = self.split_by_shard(
-                    &active.transfer.clone(),
-                    /* decider */ None,
-                    timestamp,
-                );
+                // Without an explicit decider, the first shard takes that role as the primary.
+                let participants =
+                    self.split_by_shard(&active.transfer, /* decider */ None, timestamp);
                 if let Some(active) = self.active_transfers.get_mut(&txn) {
                     active.participants = participants;
                 }
@@ -116,6 +118,7 @@ impl BankNode {
         }
     }
 
+    /// Asks the primary to commit. The planted bug `PrimaryLast` asks the secondaries first.
     pub(super) fn commit_percolator(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
         let primary_last = self.has_bug(Bug::PrimaryLast);
         let Some(active) = self.active_transfers.get_mut(&txn) else { return };
@@ -196,7 +199,6 @@ impl BankNode {
             // Undecided. The primary's own timer aborts the transfer if no commit arrives.
             return;
         }
-        // A known outcome is the commit timestamp, or `None` for an abort.
         let outcome = self.state.outcomes.get(&txn).copied();
         match outcome {
             // The primary never saw the transfer. Log a rollback and keep it in `outcomes`, so that
@@ -206,15 +208,14 @@ impl BankNode {
             // durable.
             Some(_) => ctx.fence(),
         }
-        let timestamp = outcome.flatten();
+        let timestamp = outcome.and_then(LoggedOutcome::commit_ts);
         let is_from_secondary = from != ctx.id && self.settings.shards.contains(&from);
-        let reply = match is_from_secondary {
-            true => Message::Decision {
-                txn,
-                commit: timestamp.is_some(),
-                commit_ts: timestamp.unwrap_or(0),
-            },
-            false => Message::Ack { txn, committed: timestamp.is_some() },
+        let committed = timestamp.is_some();
+        let reply = if is_from_secondary {
+            let commit_ts = timestamp.unwrap_or(NO_TIMESTAMP);
+            Message::Decision { txn, commit: committed, commit_ts }
+        } else {
+            Message::Ack { txn, committed }
         };
         self.send(from, reply, ctx);
     }
@@ -223,18 +224,16 @@ impl BankNode {
         let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::QueryingPrimary => {
-                let Some(primary) =
-                    active.participants.first().map(|participant| participant.shard)
-                else {
-                    return;
-                };
-                self.send(primary, Message::QueryOutcome(txn), ctx);
+                let Some(primary) = active.participants.first() else { return };
+                let primary_shard = primary.shard;
+                self.send(primary_shard, Message::QueryOutcome(txn), ctx);
             }
             // The primary may have committed, so aborting is unsafe.
             CoordinatorPhase::CommittingPrimary => self.send_commit(txn, Recipients::Primary, ctx),
             CoordinatorPhase::CommittingSecondaries => {
                 self.send_commit(txn, Recipients::Secondaries, ctx);
             }
+            // No shard has been told to commit yet.
             _ => return self.abort(txn, TransferOutcome::Expired, ctx),
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);

@@ -1,10 +1,15 @@
-//! Transfers as their clients see them: outcomes, latency and throughput.
+//! Measures transfers as their clients see them: outcomes, latency and throughput. `BankMetrics`
+//! passes every trace event to this module, and the crate root defines the terms.
 
 use super::message::{BankEvent, BankEventKind, TransferOutcome};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::metric::{CommonMetrics, RequestLatency, SeriesBucket};
 
-/// The counters count attempts, whereas `latency` spans all attempts of a transfer.
+/// Converts a count per microsecond into millionths per second.
+const RATE_SCALE: u128 = 1_000_000 * 1_000_000;
+
+/// The clients' view of a bank. The counters count attempts, whereas `latency` spans all attempts
+/// of a transfer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestMetrics {
     pub(super) latency: RequestLatency,
@@ -60,6 +65,7 @@ impl RequestMetrics {
         }
     }
 
+    /// Attempts that ended badly because of a fault, as opposed to a conflict or a lack of funds.
     pub(super) fn failed(&self) -> u64 {
         self.client_timeouts + self.fault_aborts
     }
@@ -71,10 +77,11 @@ impl RequestMetrics {
     /// Millionths of a commit per second, up to the end of the workload or any later commit.
     pub(super) fn throughput(&self, now: Time) -> u128 {
         let end = self.workload_end.map_or(now, |end| end.max(self.last_commit_at).min(now));
-        u128::from(self.latency.succeeded()) * 1_000_000_000_000 / u128::from(end.0.max(1))
+        u128::from(self.latency.succeeded()) * RATE_SCALE / u128::from(end.0.max(1))
     }
 }
 
+/// Counts an attempt in its time bucket of the throughput and latency charts.
 fn add_to_series(bucket: &mut SeriesBucket, outcome: TransferOutcome, latency: Duration) {
     if outcome == TransferOutcome::Committed {
         bucket.succeeded += 1;

@@ -1,7 +1,13 @@
-//! Routes messages to Raft leaders. Protocols address a group by its first replica.
+//! Routes messages to the leaders of Raft groups.
 //!
-//! Only leaders send on behalf of a group, so the last sender is the presumed leader. Once a
-//! request times out, messages are broadcast to all replicas until one answers.
+//! The commit protocols address a group by its first replica, but only the group's current leader
+//! can handle a message. Only leaders send on behalf of a group, so the router presumes that the
+//! last sender from each group still leads. Once a request has gone unanswered for a timeout, the
+//! router sends its messages to all replicas of the group until one of them answers.
+//!
+//! For example, suppose that n1 crashes and n4 takes over its shard. If n4's announcement is lost,
+//! the coordinator's `Prepare` goes to n1 in vain. A later one goes to every replica, and n4's vote
+//! makes n4 the presumed leader.
 
 use super::machine::Process;
 use super::message::Message;
@@ -12,22 +18,31 @@ use alloc::rc::Rc;
 use shardlab_base::machine::Effect;
 use shardlab_base::{NodeId, Time};
 
+/// Translates between the addresses of groups and the replicas that lead them.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderRouter {
     settings: Rc<BankSettings>,
-    /// By group: the presumed leader and the time of the oldest unanswered request.
-    leaders: BTreeMap<NodeId, (NodeId, Option<Time>)>,
+    /// Keyed by group address.
+    routes: BTreeMap<NodeId, Route>,
+}
+
+/// What the router knows about one group.
+#[derive(Clone, Copy, Debug)]
+struct Route {
+    presumed_leader: NodeId,
+    /// When the oldest request was sent since the group was last heard from.
+    unanswered_since: Option<Time>,
 }
 
 impl LeaderRouter {
     pub(super) fn new(settings: &Rc<BankSettings>) -> Self {
-        Self { settings: settings.clone(), leaders: BTreeMap::new() }
+        Self { settings: settings.clone(), routes: BTreeMap::new() }
     }
 
     /// Records the sender as leader and returns its group's address.
     pub(super) fn observe_sender(&mut self, from: NodeId) -> NodeId {
         let group = self.settings.group_address(from);
-        self.leaders.insert(group, (from, None));
+        self.routes.insert(group, Route { presumed_leader: from, unanswered_since: None });
         group
     }
 
@@ -46,13 +61,15 @@ impl LeaderRouter {
         }
     }
 
+    /// Sends a message to the group with the address `to`, or to that node if it is not replicated.
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         let Some(replicas) = self.settings.replicas(to) else { return ctx.send(to, message) };
         // A message to the sender's own group stays here, since the sender is that group's leader.
         if replicas.contains(&ctx.id) {
             return ctx.send(ctx.id, message);
         }
-        let (leader, unanswered_since) = self.leaders.entry(to).or_insert((to, None));
+        let Route { presumed_leader, unanswered_since } =
+            self.routes.entry(to).or_insert(Route { presumed_leader: to, unanswered_since: None });
         if unanswered_since.is_some_and(|since| ctx.now.since(since) >= self.settings.timeout) {
             for replica in replicas {
                 ctx.send(*replica, message.clone());
@@ -62,6 +79,6 @@ impl LeaderRouter {
         if message.expects_reply(self.settings.protocol) {
             unanswered_since.get_or_insert(ctx.now);
         }
-        ctx.send(*leader, message);
+        ctx.send(*presumed_leader, message);
     }
 }

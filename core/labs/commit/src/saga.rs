@@ -1,29 +1,43 @@
-//! Saga coordinator (Garcia-Molina and Salem, 1987). Steps commit one at a time; if one fails, the
-//! earlier ones are compensated in reverse order.
+//! The coordinator of a saga (Garcia-Molina and Salem, 1987). The crate root defines the terms.
 //!
-//! A bank transfer consists of *legs*, each a debit or credit of one account. A step is stored as a
-//! `Participant`: a shard and its *branch*, the legs that it executes.
+//! A saga avoids holding locks across shards by giving up isolation. It runs a transfer as a series
+//! of *steps*, each a local transaction that commits at once. If a step fails, the earlier ones are
+//! *compensated*, that is, undone in reverse order. In between, readers see a partial transfer.
 //!
-//! The coordinator logs only the start, the switch to compensation and the end. Recovery resends
-//! steps from the last logged point, and shards deduplicate them.
+//! For example, accounts on n1 and n2 each pay 10 to an account on n3. The debit on n1 commits, but
+//! n2 lacks the funds. The coordinator then has n1 refund its 10, and n3 is never contacted.
+//!
+//! The coordinator logs only the start, the switch to compensation and the end. After a crash it
+//! resends the steps from the last logged point, and the shards deduplicate them. It stores each
+//! step as a `Participant`, which is a shard and the legs that it executes.
 //!
 //! Invariant: a credit is never compensated, because it may already be spent. Steps with debits,
 //! which can fail, therefore run first. Only the last of them (the pivot) may also credit, since no
 //! later step can fail. A step with a credit is retried until it is answered.
 
+use super::clock::NO_TIMESTAMP;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
 use super::message::{
     AttemptId, BankEventKind, Leg, Message, SagaStepId, Timer, Transfer, TransferOutcome, TxnBranch,
 };
 use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
-use super::wal::WalRecord;
+use super::wal::{Compensation, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 fn has_debit(step: &Participant) -> bool {
-    step.branch.legs.iter().any(|leg| leg.delta < 0)
+    step.branch.legs.iter().any(|leg| leg.is_debit())
+}
+
+/// The step that the saga is executing or compensating.
+fn current_step(saga: &ActiveTransfer) -> Option<&Participant> {
+    match saga.phase {
+        CoordinatorPhase::Executing { step_index, .. }
+        | CoordinatorPhase::Compensating { step_index, .. } => saga.participants.get(step_index),
+        _ => None,
+    }
 }
 
 /// Moves the credits of all debiting shards but the last into separate final steps. Debiting shards
@@ -33,7 +47,7 @@ fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
     let mut deferred_credits = Vec::new();
     for Participant { shard, branch, .. } in steps.iter_mut().take(debit_steps.saturating_sub(1)) {
         let (debits, credits): (Vec<Leg>, Vec<Leg>) =
-            branch.legs.iter().partition(|leg| leg.delta < 0);
+            branch.legs.iter().copied().partition(|leg| leg.is_debit());
         if !credits.is_empty() {
             let step =
                 |legs: Vec<Leg>| Rc::new(TxnBranch { legs: legs.into(), ..(**branch).clone() });
@@ -50,70 +64,52 @@ fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
 }
 
 impl BankNode {
-    pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
-        self.log_forced(WalRecord::SagaStarted { client: from, transfer: transfer.clone() }, ctx);
+    pub(super) fn begin_saga(&mut self, client: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
+        self.log_forced(WalRecord::SagaStarted { client, transfer: transfer.clone() }, ctx);
         let txn = transfer.txn;
-        self.activate_saga(
-            from,
-            transfer,
-            CoordinatorPhase::Executing { step_index: 0, is_recovered: false },
-        );
+        let phase = CoordinatorPhase::Executing { step_index: 0, is_recovered: false };
+        self.activate_saga(client, transfer, phase);
         self.send_current_step(txn, ctx);
     }
 
-    fn activate_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
-        // Other commit protocols name the node that in-doubt participants ask for the outcome, and
-        // a snapshot timestamp. A saga needs neither.
-        let (decider, start_ts) = (None, 0);
-        let steps = order_steps(self.split_by_shard(&transfer, decider, start_ts));
-        self.active_transfers.insert(
-            transfer.txn,
-            ActiveTransfer { transfer, client: from, participants: steps, phase, commit_ts: 0 },
-        );
+    /// Divides the transfer into steps. They need not be logged, because the division is
+    /// deterministic.
+    fn activate_saga(&mut self, client: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
+        let txn = transfer.txn;
+        let steps =
+            order_steps(self.split_by_shard(&transfer, /* decider */ None, NO_TIMESTAMP));
+        self.active_transfers.insert(txn, ActiveTransfer::new(transfer, client, steps, phase));
     }
 
+    /// Restores the sagas in the log. Each one resumes when its timer fires.
     pub(super) fn recover_sagas(&mut self) {
         for saga in self.state.sagas.clone().values() {
-            let compensating = saga.compensation.map(|(index, reason)| {
-                CoordinatorPhase::Compensating { step_index: index, reason }
-            });
-            let phase = compensating
-                .unwrap_or(CoordinatorPhase::Executing { step_index: 0, is_recovered: true });
+            let phase = match saga.compensation {
+                Some(Compensation { step_index, reason }) => {
+                    CoordinatorPhase::Compensating { step_index, reason }
+                }
+                None => CoordinatorPhase::Executing { step_index: 0, is_recovered: true },
+            };
             self.activate_saga(saga.client, saga.transfer.clone(), phase);
         }
     }
 
+    /// Asks the shard of the current step to execute or to compensate it, depending on the phase.
     fn send_current_step(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active_transfers.get(&txn) else { return };
-        let (index, message): (usize, fn(_) -> Message) = match active.phase {
-            CoordinatorPhase::Compensating { step_index: index, .. } => {
-                (index, Message::Compensate)
-            }
-            CoordinatorPhase::Executing { step_index: index, .. } => (index, Message::ExecuteStep),
-            _ => return,
+        let Some(Participant { shard, branch, .. }) = current_step(active).cloned() else { return };
+        let message = match active.phase {
+            CoordinatorPhase::Compensating { .. } => Message::Compensate(branch),
+            _ => Message::ExecuteStep(branch),
         };
-        let Some(Participant { shard, branch, .. }) = active.participants.get(index).cloned()
-        else {
-            return;
-        };
-        self.send(shard, message(branch), ctx);
+        self.send(shard, message, ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     /// The saga, if `step` is its current step. `None` means that a reply for `step` is stale.
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
-        let (txn, _first_account) = step;
-        let active = self.active_transfers.get(&txn)?;
-        let (CoordinatorPhase::Executing { step_index: index, .. }
-        | CoordinatorPhase::Compensating { step_index: index, .. }) = active.phase
-        else {
-            return None;
-        };
-        active
-            .participants
-            .get(index)
-            .is_some_and(|participant| participant.branch.step_id() == step)
-            .then_some(active)
+        let active = self.active_transfers.get(&step.txn)?;
+        (current_step(active)?.branch.step_id() == step).then_some(active)
     }
 
     fn advance_saga(&mut self, txn: AttemptId, phase: CoordinatorPhase, ctx: Ctx<'_, '_>) {
@@ -143,7 +139,7 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let Some(active) = self.saga_at_step(step) else { return };
-        let (txn, _) = step;
+        let txn = step.txn;
         let CoordinatorPhase::Executing { step_index: index, is_recovered } = active.phase else {
             return;
         };
@@ -166,6 +162,7 @@ impl BankNode {
                     ctx,
                 );
             }
+            // The step failed and changed nothing, so only the steps before it need undoing.
             _ if index == 0 => self.end_saga(txn, outcome, ctx),
             _ => self.start_compensation(txn, index - 1, outcome, ctx),
         }
@@ -173,7 +170,7 @@ impl BankNode {
 
     pub(super) fn on_compensated(&mut self, step: SagaStepId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.saga_at_step(step) else { return };
-        let (txn, _) = step;
+        let txn = step.txn;
         match active.phase {
             CoordinatorPhase::Compensating { step_index: 0, reason } => {
                 self.end_saga(txn, reason, ctx);
@@ -209,7 +206,7 @@ impl BankNode {
         let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::Executing { step_index: index, is_recovered: false }
-                if active.participants[index].branch.legs.iter().all(|leg| leg.delta < 0) =>
+                if active.participants[index].branch.legs.iter().all(|leg| leg.is_debit()) =>
             {
                 // The unanswered step may have run, so it is compensated too.
                 self.start_compensation(txn, index, TransferOutcome::Expired, ctx);

@@ -1,8 +1,15 @@
-//! The sequence diagram of one transfer, reconstructed from the trace.
+//! The sequence diagram of one transfer, reconstructed from the trace for the UI.
+//!
+//! The diagram has a vertical *lifeline* for each node involved, and a row for each message,
+//! protocol step or fault. The messages and faults come from a scan of the trace since the transfer
+//! began, and the steps from its `TransferTimeline`. Retransmissions are folded into one row, so a
+//! shard that asks a crashed coordinator twenty times yields one arrow with a count of 20.
 //!
 //! The replicas of a Raft group share one lifeline, and their replication traffic is omitted.
 
 mod labels;
+
+use self::labels::{MessageLabel, StepLabel};
 
 use crate::ledger::GlobalLedger;
 use crate::message::BankEventKind;
@@ -17,22 +24,26 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::session::Session;
 use shardlab_sim::trace::{Fault, SimEventKind};
 
+/// Bounds the scan of the trace, because a blocked transfer can last for the rest of the run.
 const MAX_SCANNED_EVENTS: u32 = 40_000;
 const MAX_ROWS: usize = 80;
 
+/// The sequence diagram of one attempt at a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SequenceView {
-    /// The client first and the shards last.
+    /// The node and title of each lifeline, with the client first and the shards last.
     pub lifelines: Vec<(NodeId, String)>,
     pub rows: Vec<SequenceRow>,
     /// Some later events are missing.
     pub is_truncated: bool,
 }
 
+/// One message, step or fault in the diagram.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SequenceRow {
     /// Time since the transfer began.
     pub elapsed: Duration,
+    /// The lifeline on which the row is drawn, or from which its arrow starts.
     pub node: NodeId,
     pub label: String,
     pub kind: RowKind,
@@ -40,6 +51,7 @@ pub struct SequenceRow {
     pub count: u32,
 }
 
+/// What a row shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum RowKind {
     Message {
@@ -47,6 +59,7 @@ pub enum RowKind {
         tone: Tone,
         delivery: Delivery,
     },
+    /// Something that a node did locally. `is_logged` means that it involved a log write.
     Step {
         is_logged: bool,
         lock: Option<LockChange>,
@@ -57,6 +70,7 @@ pub enum RowKind {
     ReplicaFault,
 }
 
+/// Whether a message is good or bad news for the transfer, which determines its color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Tone {
     Neutral,
@@ -64,6 +78,7 @@ pub enum Tone {
     Failure,
 }
 
+/// What has become of a message by the playback position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Delivery {
     InFlight,
@@ -71,6 +86,7 @@ pub enum Delivery {
     Lost,
 }
 
+/// How a step changes the transfer's locks on its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum LockChange {
     Acquired,
@@ -89,7 +105,8 @@ impl RowKind {
 pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<SequenceView> {
     let view = session.lab_view::<Process>(cluster)?;
     let timelines = &view.lab_metrics()?.timelines;
-    let timeline = timelines.iter().rfind(|it| display::txn_name(it.transfer.txn) == name)?;
+    let timeline =
+        timelines.iter().rfind(|timeline| display::txn_name(timeline.transfer.txn) == name)?;
     let (first, last) = (timeline.steps.first()?, timeline.steps.last()?);
     let ledger = GlobalLedger::from_cluster(&view.cluster)?;
     let now_seq = session.playback_run().world.next_event_seq();
@@ -104,28 +121,45 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     let is_finished = builder.is_finished();
     let mut rows =
         merge_retries(builder.rows.into_values().filter(|row| nodes.contains(&row.node)));
+    // Faults after the end of the transfer have nothing to do with it.
     while is_finished && rows.last().is_some_and(|row| row.kind.is_fault()) {
         rows.pop();
     }
-    let is_truncated =
-        rows.len() > MAX_ROWS || end_seq < if is_finished { last.seq } else { now_seq };
+    let needed_seq = if is_finished { last.seq } else { now_seq };
+    let is_truncated = rows.len() > MAX_ROWS || end_seq < needed_seq;
     rows.truncate(MAX_ROWS);
     let title = |node| if node == first.node { "client".into() } else { session.node_name(node) };
     let lifelines = nodes.into_iter().map(|node| (node, title(node))).collect();
     Some(SequenceView { lifelines, rows, is_truncated })
 }
 
+/// The place of a row in the diagram.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RowKey {
+    /// The trace event at which the row is placed.
+    seq: u32,
+    /// Orders the rows that are placed at the same event.
+    order: u32,
+}
+
+impl RowKey {
+    /// The place of the row that shows the event `seq` itself.
+    fn of_event(seq: u32) -> Self {
+        Self { seq, order: 0 }
+    }
+}
+
+/// Collects the rows of one transfer's diagram.
 struct Builder<'a, 'w> {
     session: &'a Session,
     ledger: &'a GlobalLedger<'w>,
     timeline: &'a TransferTimeline,
     start: Time,
-    /// Keyed by trace sequence number, and then by order among the rows placed at that event.
-    rows: BTreeMap<(u32, u32), SequenceRow>,
+    rows: BTreeMap<RowKey, SequenceRow>,
 }
 
 impl Builder<'_, '_> {
-    fn insert(&mut self, key: (u32, u32), at: Time, node: NodeId, label: &str, kind: RowKind) {
+    fn insert(&mut self, key: RowKey, at: Time, node: NodeId, label: &str, kind: RowKind) {
         let (elapsed, node) = (at.since(self.start), self.ledger.settings.group_address(node));
         self.rows.insert(key, SequenceRow { elapsed, node, label: label.into(), kind, count: 1 });
     }
@@ -135,22 +169,25 @@ impl Builder<'_, '_> {
         event.is_some_and(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }))
     }
 
+    /// Adds the rows for the trace event `seq`, if it is a fault or a message of this transfer. The
+    /// result only serves to return early.
     fn add_event(&mut self, seq: u32) -> Option<()> {
         let event = self.session.timeline().trace().get(seq)?;
         let (at, node) = (event.at, event.node);
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
-                let (txn, label, tone) = labels::message(message.get::<Process>()?)?;
+                let MessageLabel { txn, label, tone } = labels::message(message.get::<Process>()?)?;
                 if txn != self.timeline.transfer.txn || !self.is_in_cluster(node) {
                     return None;
                 }
+                // The message had to wait for a log write, which gets a row of its own.
                 if self.is_disk_write(event.cause) {
                     let kind = RowKind::Step { is_logged: true, lock: None };
-                    self.insert((event.cause, 0), at, node, "write", kind);
+                    self.insert(RowKey::of_event(event.cause), at, node, "write", kind);
                 }
                 let to = self.ledger.settings.group_address(*to);
                 self.insert(
-                    (seq, 0),
+                    RowKey::of_event(seq),
                     at,
                     node,
                     label,
@@ -172,13 +209,14 @@ impl Builder<'_, '_> {
 
     /// Attempt IDs are unique only within a cluster.
     fn is_in_cluster(&self, node: NodeId) -> bool {
-        let cluster = |node| self.session.playback_run().nodes.get(node).map(|it| it.cluster);
+        let cluster = |node| self.session.playback_run().nodes.get(node).map(|info| info.cluster);
         self.timeline.steps.first().is_some_and(|step| cluster(step.node) == cluster(node))
     }
 
+    /// Records the fate of a message. If the network duplicated it, one delivered copy suffices.
     fn set_delivery(&mut self, send_seq: u32, outcome: Delivery) {
         if let Some(RowKind::Message { delivery, .. }) =
-            self.rows.get_mut(&(send_seq, 0)).map(|row| &mut row.kind)
+            self.rows.get_mut(&RowKey::of_event(send_seq)).map(|row| &mut row.kind)
             && *delivery != Delivery::Delivered
         {
             *delivery = outcome;
@@ -187,33 +225,42 @@ impl Builder<'_, '_> {
 
     fn add_fault(&mut self, seq: u32, at: Time, node: NodeId, verb: &str, kind: RowKind) {
         if self.ledger.settings.replicas(node).is_none() {
-            return self.insert((seq, 0), at, node, verb, kind);
+            return self.insert(RowKey::of_event(seq), at, node, verb, kind);
         }
         let label = format!("{} {verb}", self.session.node_name(node));
-        self.insert((seq, 0), at, node, &label, RowKind::ReplicaFault);
+        self.insert(RowKey::of_event(seq), at, node, &label, RowKind::ReplicaFault);
     }
 
+    /// Adds a row for each protocol step in the transfer's timeline.
     fn add_steps(&mut self) {
         for step in &self.timeline.steps {
-            let Some((label, lock)) = labels::step(&step.kind) else { continue };
+            let Some(StepLabel { label, lock }) = labels::step(&step.kind) else { continue };
             let Some(event) = self.session.timeline().trace().get(step.seq) else { continue };
             let SimEventKind::Traced(traced) = &event.kind else { continue };
             let follows_write = self.is_disk_write(event.cause);
             if follows_write {
                 // The step describes the write better than the generic row does.
-                self.rows.remove(&(event.cause, 0));
+                self.rows.remove(&RowKey::of_event(event.cause));
             }
             let is_replicated = self.ledger.settings.replicas(step.node).is_some()
-                && traced.get::<Process>().is_some_and(|it| it.forced_writes > 0);
+                && traced.get::<Process>().is_some_and(|bank_event| bank_event.forced_writes > 0);
             let kind = RowKind::Step { is_logged: follows_write || is_replicated, lock };
             // A node traces a step after sending the messages that result from it, so the row goes
             // at their common cause.
             let cause = self.session.timeline().trace().get(event.cause);
-            let position = cause.filter(|it| it.at == step.at).map_or(step.seq, |it| it.seq);
-            self.insert((position, step.seq), step.at, step.node, &label, kind);
+            let position =
+                cause.filter(|cause| cause.at == step.at).map_or(step.seq, |cause| cause.seq);
+            self.insert(
+                RowKey { seq: position, order: step.seq },
+                step.at,
+                step.node,
+                &label,
+                kind,
+            );
         }
     }
 
+    /// The nodes involved in the transfer, in the order in which they are drawn.
     fn lifelines(&self, client: NodeId) -> Vec<NodeId> {
         let mut nodes = self.ledger.settings.shards_of(&self.timeline.transfer.legs);
         nodes.push(client);
@@ -224,7 +271,9 @@ impl Builder<'_, '_> {
             }
         }
         nodes.sort_by_key(|node| {
-            (*node != client, self.ledger.settings.shards.contains(node), *node)
+            let is_server = *node != client;
+            let is_shard = self.ledger.settings.shards.contains(node);
+            (is_server, is_shard, *node)
         });
         nodes.dedup();
         nodes
@@ -247,7 +296,8 @@ fn merge_retries(rows: impl Iterator<Item = SequenceRow>) -> Vec<SequenceRow> {
             matches!(row.kind, RowKind::Message { .. })
                 && (other.node, other.kind, &other.label) == (row.node, row.kind, &row.label)
         };
-        let mut since_fault = merged.iter_mut().rev().take_while(|it| !it.kind.is_fault());
+        let mut since_fault =
+            merged.iter_mut().rev().take_while(|earlier| !earlier.kind.is_fault());
         match since_fault.find(is_original) {
             Some(original) => original.count += 1,
             None => merged.push(row),

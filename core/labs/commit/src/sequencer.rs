@@ -1,11 +1,17 @@
-//! Calvin's sequencer (Thomson et al., 2012). It logs each bank transfer with a sequence number.
-//! That log record is the only disk write that a client waits for.
+//! Calvin's sequencer (Thomson et al., 2012). `calvin.rs` explains how the shards use its order,
+//! and the crate root defines the terms.
 //!
-//! The sequencer decides no outcomes. It retransmits a transfer until every participant has logged
-//! the result. Calvin runs a sequencer per node and merges their batches by epoch; here there is
-//! a single sequencer without epochs, which leaves any batching of log writes to its disk.
+//! Shards can do without a vote if they all run the same transfers in the same order. The sequencer
+//! fixes that order by logging each transfer with the next sequence number, and this record is the
+//! only disk write that a client waits for. The sequencer decides no outcomes. It learns them from
+//! the shards, and retransmits a transfer until every participant has logged the result.
 //!
-//! The sequencer reuses the two-phase commit coordinator's types. `Timer::CoordinatorTimeout` is
+//! A shard receives only its own transfers, so a gap in the numbers tells it nothing. Each transfer
+//! therefore names its predecessor on each shard. For example, if transfers 5 and 8 touch n1, but 6
+//! and 7 do not, then 8 names 5. If n1 has not seen 5, it waits.
+//!
+//! Calvin runs a sequencer per node and merges their batches by epoch. Here there is a single
+//! sequencer without epochs. It reuses the coordinator's types, and `Timer::CoordinatorTimeout` is
 //! its retransmission timer.
 
 use super::coordinator::{ActiveTransfer, CoordinatorPhase};
@@ -16,16 +22,20 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// The sequencer refuses transfers while this many are unacknowledged, so that its backlog stays
+/// bounded when a shard is down.
 const MAX_IN_FLIGHT: usize = 256;
 
+/// A transfer together with its place in the global order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SequencedTransfer {
     pub transfer: Rc<Transfer>,
     /// One-based position in the global order.
     pub sequence: u64,
-    /// Each participating shard with the sequence number of its previous transfer, or 0. A shard
-    /// receives only its own transfers, so it needs this to detect a missing one.
+    /// Each participating shard with the sequence number of its previous transfer, or 0 if there is
+    /// none.
     pub predecessors: Vec<(NodeId, u64)>,
+    /// The node to which the shards report their results.
     pub sequencer: NodeId,
 }
 
@@ -34,6 +44,7 @@ impl BankNode {
         self.state.last_sequence.get(&shard).copied().unwrap_or(0)
     }
 
+    /// Gives a client's transfer the next sequence number, logs it and sends it to its shards.
     pub(super) fn sequence_transfer(
         &mut self,
         from: NodeId,
@@ -61,20 +72,13 @@ impl BankNode {
     /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known
     /// yet.
     pub(super) fn track_sequenced_transfer(&mut self, sequenced: &SequencedTransfer) {
-        let (transfer, client) = (sequenced.transfer.clone(), self.settings.client_node);
-        // No node is named to resolve in-doubt outcomes, because each shard computes them itself.
-        let (decider, start_ts) = (None, sequenced.sequence);
-        let participants = self.split_by_shard(&transfer, decider, start_ts);
-        self.active_transfers.insert(
-            transfer.txn,
-            ActiveTransfer {
-                transfer,
-                client,
-                participants,
-                phase: CoordinatorPhase::Voting,
-                commit_ts: 0,
-            },
-        );
+        let transfer = sequenced.transfer.clone();
+        // No decider is named, because each shard computes the outcome itself.
+        let participants =
+            self.split_by_shard(&transfer, /* decider */ None, sequenced.sequence);
+        let client = self.settings.client_node;
+        let active = ActiveTransfer::new(transfer, client, participants, CoordinatorPhase::Voting);
+        self.active_transfers.insert(sequenced.transfer.txn, active);
     }
 
     /// Sends a transfer to the participants that have not acknowledged it.
@@ -83,30 +87,29 @@ impl BankNode {
         let (Some(sequenced), Some(active)) = (sequenced, self.active_transfers.get(&txn)) else {
             return;
         };
-        for participant in
-            active.participants.clone().into_iter().filter(|participant| !participant.has_confirmed)
-        {
-            self.send(participant.shard, Message::Execute(sequenced.clone()), ctx);
+        let shards: Vec<NodeId> = active.unconfirmed_shards().collect();
+        for shard in shards {
+            self.send(shard, Message::Execute(sequenced.clone()), ctx);
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     /// Tells the client the outcome, at most once. Only insufficient funds can abort a transfer.
     pub(super) fn report_outcome(&mut self, txn: AttemptId, commit: bool, ctx: Ctx<'_, '_>) {
-        let Some(active) =
-            self.active_transfers.get_mut(&txn).filter(|it| it.phase == CoordinatorPhase::Voting)
-        else {
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
+        if active.phase != CoordinatorPhase::Voting {
             return;
-        };
+        }
         active.phase = CoordinatorPhase::AwaitingAcks;
-        let (client, outcome) = (
-            active.client,
-            if commit { TransferOutcome::Committed } else { TransferOutcome::InsufficientFunds },
-        );
+        let client = active.client;
+        let outcome =
+            if commit { TransferOutcome::Committed } else { TransferOutcome::InsufficientFunds };
         self.respond(client, txn, outcome, ctx);
         self.emit(txn, BankEventKind::Decided { commit }, ctx);
     }
 
+    /// Handles a shard's report that it has logged the outcome. The report also tells the outcome,
+    /// in case the read results were lost.
     pub(super) fn on_calvin_ack(
         &mut self,
         from: NodeId,
@@ -116,10 +119,8 @@ impl BankNode {
     ) {
         self.report_outcome(txn, commit, ctx);
         let Some(active) = self.active_transfers.get_mut(&txn) else { return };
-        for participant in &mut active.participants {
-            participant.has_confirmed |= participant.shard == from;
-        }
-        if active.participants.iter().all(|participant| participant.has_confirmed) {
+        active.confirm(from);
+        if active.is_confirmed_by_all() {
             self.active_transfers.remove(&txn);
             // Forget the debited shards' reports of whether they had sufficient funds.
             self.funds_checks.remove(&txn);

@@ -1,27 +1,29 @@
-//! Online serializability checker. It uses only the order in which shards read and write accounts,
-//! not locks or timestamps.
+//! An online serializability checker. It uses only the order in which shards read and write
+//! accounts, not locks or timestamps. The crate root defines the terms.
 //!
-//! A bank transfer reads every account it writes, so all dependencies are on an account's last
-//! writer. Three anomalies remain (Adya, 1999):
+//! A transfer reads every account it writes, so all dependencies are on an account's last writer.
+//! Three anomalies remain (Adya, 1999):
 //!
 //! - Lost update: an account changes between a shard's prepare and its commit.
 //! - G1a: a saga step is compensated after another transfer has read it. A reader that was refused
-//!   for insufficient funds counts too, if the restored balances would have sufficed and its
-//!   client learned of the refusal. Otherwise the attempt merely aborted, and its read had no effect.
+//!   for insufficient funds counts too, if the restored balances would have sufficed and its client
+//!   learned of the refusal. Otherwise the attempt merely aborted, and its read had no effect.
 //! - G1c: a transfer precedes another on one account and follows it on another.
 //!
-//! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
-//! come can close a cycle. The checker therefore keeps the transitive successors of partly applied
-//! transfers instead of a full graph. A crash can lose the event of a durable write, so the checker
-//! then reads the missing prepares, commits and saga steps from the shard's state (`recover`).
+//! A run has too many transfers to keep its dependency graph. But dependencies into a transfer
+//! arise only when it writes, so only a *partial* transfer, one with some legs applied and others
+//! still to come, can close a cycle. The checker therefore keeps just the transitive *successors*
+//! of each partial transfer, which are the accounts and transfers that must come after it.
 //!
-//! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
-//! of its legs are applied.
+//! For example, saga A debits x, which makes x a successor of A. Then B writes x and y, so A
+//! inherits y as a successor. When A finally credits y, it writes an account that already comes
+//! after it, and the checker reports G1c.
 //!
-//! An `AttemptId` identifies one attempt at a transfer; the checker treats each as a transaction.
+//! A crash can lose the event of a durable write. The checker then reads the missing prepares,
+//! commits and saga steps from the shard's state (`recover`).
 
 use super::display::txn_name;
-use super::invariants::FirstViolation;
+use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::wal::{DurableState, SagaStepStatus};
@@ -30,7 +32,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Beyond this limit the check is inconclusive.
+/// Bounds the work per event. With more partial transfers at once, the check is inconclusive.
 const MAX_PARTIAL_TRANSFERS: usize = 256;
 
 /// Something that must come after a partial transfer in any serial order.
@@ -74,14 +76,32 @@ impl Refusal {
     }
 }
 
+/// A transfer that has applied only some of its legs.
 #[derive(Clone, Debug, Default)]
 struct PartialTxn {
     applied_legs: usize,
+    /// Everything that must come after this transfer, each with the write that caused that.
     successors: BTreeMap<Successor, DependencyOrigin>,
     /// The first fully applied transfer that depends on this one.
     committed_successor: Option<AttemptId>,
     /// An anomaly that involves this transfer. It is reported only if all legs get applied.
     pending_anomaly: Option<String>,
+}
+
+impl PartialTxn {
+    /// Takes on the successors of a transfer that this one, `own_txn`, precedes.
+    ///
+    /// Each successor keeps its earliest origin, except that a write by `own_txn` is never
+    /// replaced. That is because `undo` removes successors by origin, and compensating another
+    /// transfer must leave this one's own writes in place.
+    fn inherit_successors(&mut self, own_txn: AttemptId, later: &Self) {
+        for (successor, origin) in &later.successors {
+            let earliest = self.successors.entry(*successor).or_insert(*origin);
+            if earliest.txn != own_txn {
+                *earliest = (*origin).min(*earliest);
+            }
+        }
+    }
 }
 
 /// A balance that a shard read at prepare, kept until the transfer is applied or aborted there.
@@ -92,6 +112,7 @@ struct PreparedRead {
     overwritten_by: Option<AttemptId>,
 }
 
+/// Finds the first serializability anomaly among the transfers of one bank.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SerializabilityChecker {
     reads: Vec<PreparedRead>,
@@ -99,6 +120,7 @@ pub(super) struct SerializabilityChecker {
     refusals: BTreeMap<AttemptId, Refusal>,
     /// Logical clock: advances whenever a shard applies legs of a transfer.
     logical_clock: u64,
+    /// The number of transfers that have applied all their legs.
     pub(super) completed_transfers: u64,
     pub(super) exceeded_partial_limit: bool,
     pub(super) anomaly: FirstViolation,
@@ -139,7 +161,7 @@ impl SerializabilityChecker {
                 None
             }
             BankEventKind::Aborted => {
-                self.reads.retain(|it| it.txn != txn || !accounts.contains(&it.account));
+                self.reads.retain(|read| read.txn != txn || !accounts.contains(&read.account));
                 None
             }
             BankEventKind::Applied { .. } => self
@@ -150,6 +172,7 @@ impl SerializabilityChecker {
                 None
             }
             BankEventKind::Compensated { min_balance, .. } => {
+                // For a single account, the event has the exact balance after the compensation.
                 let restored_balance = |account| match accounts.len() {
                     1 => min_balance,
                     _ => current_balance(account),
@@ -160,7 +183,7 @@ impl SerializabilityChecker {
             _ => None,
         };
         self.exceeded_partial_limit = self.partials.len() > MAX_PARTIAL_TRANSFERS;
-        self.anomaly = anomaly.map(|description| (seq, description));
+        self.anomaly = anomaly.map(|description| Violation { seq, description });
     }
 
     /// Processes the trace event numbered `seq`, in which the client of `txn` stops waiting for it.
@@ -171,13 +194,14 @@ impl SerializabilityChecker {
             && self.anomaly.is_none()
         {
             refusal.is_known_to_client = true;
-            self.anomaly = refusal.aborted_read(txn).map(|description| (seq, description));
+            self.anomaly =
+                refusal.aborted_read(txn).map(|description| Violation { seq, description });
         }
     }
 
     /// Processes the writes that a shard made durable, but whose events were lost in a crash or a
-    /// change of leader. `state` must not include writes whose events are still to come. `leg_count`
-    /// counts a transfer's legs on all shards, if they are known.
+    /// change of leader. `state` must not include writes whose events are still to come.
+    /// `leg_count` counts a transfer's legs on all shards, if they are known.
     pub(super) fn recover(
         &mut self,
         seq: u32,
@@ -237,7 +261,7 @@ impl SerializabilityChecker {
                 continue;
             }
             for leg in legs {
-                match state.saga_steps.get(&(txn, leg.account)) {
+                match state.step_status(txn, leg.account) {
                     Some(SagaStepStatus::Applied) if !self.has_written(txn, leg.account) => {
                         missed_legs.insert((txn, leg.account), (*leg, legs.len()));
                     }
@@ -279,9 +303,11 @@ impl SerializabilityChecker {
             if !accounts.contains(&read.account) {
                 return true;
             }
-            if read.txn == txn {
-                lost_update =
-                    lost_update.or(read.overwritten_by.map(|other| (other, read.account)));
+            if read.txn == txn
+                && lost_update.is_none()
+                && let Some(other) = read.overwritten_by
+            {
+                lost_update = Some((other, read.account));
             }
             read.overwritten_by.get_or_insert(txn);
             read.txn != txn
@@ -317,20 +343,12 @@ impl SerializabilityChecker {
         for (other_txn, other) in self.partials.iter_mut() {
             // `other` precedes `txn` through an earlier write of `txn` or through this one.
             let precedes_account =
-                |it: &u32| other.successors.contains_key(&Successor::Account(*it));
+                |account: &u32| other.successors.contains_key(&Successor::Account(*account));
             let precedes_write = accounts.iter().any(precedes_account);
             if other.successors.remove(&Successor::Transfer(txn)).is_none() && !precedes_write {
                 continue;
             }
-            // `other` precedes `txn`, so it inherits the successors of `txn`. Each keeps its
-            // earliest origin, except that a write by `other` itself is never replaced: `undo`
-            // removes successors by origin, and compensating another transfer must leave that one.
-            for (successor, origin) in current.successors.iter() {
-                let earliest = other.successors.entry(*successor).or_insert(*origin);
-                if earliest.txn != *other_txn {
-                    *earliest = (*origin).min(*earliest);
-                }
-            }
+            other.inherit_successors(*other_txn, &current);
             if is_complete {
                 other.committed_successor.get_or_insert(txn);
             } else {
@@ -352,7 +370,7 @@ impl SerializabilityChecker {
         mut debits: Vec<Leg>,
         current_balance: impl Fn(u32) -> i64,
     ) {
-        debits.retain(|leg| leg.delta < 0);
+        debits.retain(|leg| leg.is_debit());
         // With several debits, the event does not tell which accounts lacked the funds.
         if debits.len() > 1 {
             debits.retain(|debit| current_balance(debit.account) + debit.delta < 0);
@@ -375,8 +393,8 @@ impl SerializabilityChecker {
         }
     }
 
-    /// Reports a transfer that was refused only because of the step on `accounts` that `txn` has now
-    /// compensated.
+    /// Reports a transfer that was refused only because of the step on `accounts` that `txn` has
+    /// now compensated.
     fn check_refusals(
         &mut self,
         txn: AttemptId,
@@ -413,14 +431,17 @@ impl SerializabilityChecker {
         if let Some(other) = current.committed_successor {
             return Some(describe_aborted_read(other));
         }
+        // A partial reader is an anomaly only if it goes on to commit. The dependencies that the
+        // undone writes created no longer exist.
         for (other, partial) in self.partials.iter_mut() {
             if current.successors.contains_key(&Successor::Transfer(*other)) {
                 partial.pending_anomaly.get_or_insert_with(|| describe_aborted_read(*other));
             }
             partial.successors.retain(|_, origin| origin.txn != txn);
         }
-        let is_undone =
-            |successor: &Successor| accounts.iter().any(|it| *successor == Successor::Account(*it));
+        let is_undone = |successor: &Successor| {
+            accounts.iter().any(|account| *successor == Successor::Account(*account))
+        };
         current.successors.retain(|successor, origin| origin.txn == txn && !is_undone(successor));
         current.applied_legs = current.applied_legs.saturating_sub(accounts.len());
         if current.applied_legs > 0 {
@@ -434,7 +455,7 @@ impl SerializabilityChecker {
 /// `delta`; otherwise the step ran only the debits or only the credits, as its sign tells.
 fn retain_step_legs(legs: &mut Vec<Leg>, delta: i64) {
     if legs.iter().map(|leg| leg.delta).sum::<i64>() != delta {
-        legs.retain(|leg| (leg.delta < 0) == (delta < 0));
+        legs.retain(|leg| leg.is_debit() == (delta < 0));
     }
 }
 
@@ -459,8 +480,9 @@ mod tests {
             let mut remaining: Vec<Vec<(u32, bool)>> = Vec::new();
             for _ in 0..rng.between(2, 5) {
                 let first = rng.below(ACCOUNTS);
-                let accounts = (first..first + rng.between(1, 3)).map(|it| (it % ACCOUNTS) as u32);
-                remaining.push(accounts.map(|it| (it, false)).collect());
+                let accounts =
+                    (first..first + rng.between(1, 3)).map(|number| (number % ACCOUNTS) as u32);
+                remaining.push(accounts.map(|account| (account, false)).collect());
             }
             let leg_counts: Vec<usize> = remaining.iter().map(Vec::len).collect();
             let (mut checker, mut history) =
@@ -478,7 +500,7 @@ mod tests {
                 });
             }
             let mut values = [ABSENT; ACCOUNTS as usize];
-            while remaining.iter().any(|it| !it.is_empty()) {
+            while remaining.iter().any(|accounts| !accounts.is_empty()) {
                 let txn_index = rng.below(remaining.len() as u64) as usize;
                 let position = rng.below(remaining[txn_index].len().max(1) as u64) as usize;
                 // Usually write right after reading, so that lost updates do not mask cycles.
@@ -539,10 +561,11 @@ mod tests {
                 let (stride, is_aborted) = (rng.between(1, ACCOUNTS - 1), rng.below(3) == 0);
                 let accounts = (0..size - u64::from(is_aborted))
                     .map(|position| ((first + position * stride) % ACCOUNTS) as u32);
-                let compensations = accounts.clone().filter(|_| is_aborted).map(|it| (it, true));
+                let compensations =
+                    accounts.clone().filter(|_| is_aborted).map(|account| (account, true));
                 sagas.push((
                     size as usize,
-                    compensations.chain(accounts.rev().map(|it| (it, false))).collect(),
+                    compensations.chain(accounts.rev().map(|account| (account, false))).collect(),
                 ));
                 let outcome = if is_aborted { TxnOutcome::Aborted } else { TxnOutcome::Committed };
                 let (client, accesses) = (history.symbols.intern(&format!("c{index}")), Vec::new());
@@ -560,10 +583,10 @@ mod tests {
                 let txn_index = rng.below(sagas.len() as u64) as usize;
                 let Some((account, is_compensation)) = sagas[txn_index].1.pop() else { continue };
                 let [key, value] = [format!("a{account}"), format!("v{txn_index}")]
-                    .map(|it| history.symbols.intern(&it));
+                    .map(|name| history.symbols.intern(&name));
                 let versions = &mut versions[account as usize];
                 if is_compensation {
-                    versions.retain(|it| *it != value);
+                    versions.retain(|version| *version != value);
                 } else {
                     let read = MicroOp::ReadRegister {
                         key,

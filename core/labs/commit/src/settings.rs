@@ -1,5 +1,5 @@
-//! Static configuration shared by all nodes of a bank, the cluster on which the atomic commit
-//! protocols run money transfers. A transfer consists of legs: each debits or credits one account.
+//! The configuration that all nodes of a bank share, and the lookups that depend only on it, such
+//! as which shard holds an account. The crate root defines the terms.
 
 use super::bugs::Bug;
 use super::clock::TimestampSource;
@@ -10,10 +10,11 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
+/// The fixed layout and options of one bank, which `build.rs` derives from the scenario.
 #[derive(Clone, Debug)]
 pub struct BankSettings {
     pub protocol: Protocol,
-    /// Accounts are assigned to these round-robin.
+    /// The address of each shard. Accounts are assigned to the shards round-robin.
     pub shards: Rc<[NodeId]>,
     /// The timestamp oracle, if there is one.
     pub oracle: Option<NodeId>,
@@ -23,8 +24,7 @@ pub struct BankSettings {
     pub groups: Vec<Vec<NodeId>>,
     /// The node that hosts all clients.
     pub client_node: NodeId,
-    /// Initial balance of the first account. Under the `escrow` and `counters` protocols, this is
-    /// the *shared account*: every transfer debits it, and any shard can execute that debit.
+    /// The initial balance of the first account, which may be the shared account.
     pub initial_shared_balance: i64,
     /// Initial sum of all balances.
     pub initial_total: i64,
@@ -45,13 +45,14 @@ impl BankSettings {
         self.shards[self.shard_index_of(account)]
     }
 
+    /// The participants that hold an account which `legs` debits.
     #[must_use]
     pub fn debited_shards(&self, legs: &[Leg]) -> Vec<NodeId> {
-        let debits: Vec<Leg> = legs.iter().filter(|leg| leg.delta < 0).copied().collect();
+        let debits: Vec<Leg> = legs.iter().filter(|leg| leg.is_debit()).copied().collect();
         self.shards_of(&debits)
     }
 
-    /// The participants, in leg order.
+    /// The participants of a transfer, in the order of their first legs.
     #[must_use]
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
         let mut shards = Vec::new();
@@ -66,6 +67,7 @@ impl BankSettings {
         shards
     }
 
+    /// The members of the Raft group to which `node` belongs; `None` if it is not replicated.
     #[must_use]
     pub fn replicas(&self, node: NodeId) -> Option<&[NodeId]> {
         self.groups.iter().map(Vec::as_slice).find(|group| group.contains(&node))

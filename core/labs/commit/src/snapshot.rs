@@ -1,8 +1,13 @@
-//! Snapshot reads of a shard's total balance.
+//! A shard's side of snapshot reads. `auditors.rs` has the other side, and the crate root defines
+//! the terms.
 //!
-//! A read takes no locks, but waits for the bank transfers that hold locks when it arrives, since
-//! they may commit below its timestamp. Transfers that prepare later commit above it. A past state
-//! is reconstructed by subtracting newer commits from the current sum.
+//! An audit must see each transfer on all of its shards or on none, although it reaches the shards
+//! at different moments. It therefore asks each for its total balance as of one timestamp. The
+//! shard reconstructs that total by subtracting newer commits from the current one. For example, if
+//! it holds 430 after a credit of 30 at timestamp 12, then a read at 10 returns 400.
+//!
+//! A read takes no locks, but waits for the transfers that are prepared when it arrives, since they
+//! may commit below its timestamp. Transfers that prepare later commit above it.
 //!
 //! With clock-based timestamps a shard logs each new highest read timestamp, so that the commit
 //! timestamps it proposes stay above it after a crash. Production systems avoid that write with
@@ -23,7 +28,7 @@ use shardlab_base::hash::StableHasher;
 /// Read timestamp that selects the current state.
 pub const LATEST: u64 = u64::MAX;
 
-/// One shard's part of an *audit*, a read-only transaction that sums all accounts.
+/// An audit's request to one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuditRead {
     pub audit: AttemptId,
@@ -33,7 +38,14 @@ pub struct AuditRead {
     pub uncertainty_limit: u64,
 }
 
-/// One shard's answer to an [`AuditRead`].
+/// A shard's reply to an audit. It repeats the request, because a restarted audit reads twice.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct AuditReply {
+    pub read: AuditRead,
+    pub subtotal: Subtotal,
+}
+
+/// One shard's total balance in a snapshot. The fields after `uncertain_ts` serve only the checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subtotal {
     pub sum: i64,
@@ -52,8 +64,9 @@ pub struct Subtotal {
     pub lacks_predecessor: bool,
 }
 
-/// The writes that a read saw, identified by their positions in the order in which the shard applied
-/// them. A count would not do, because a snapshot may leave out one write and include a later one.
+/// The writes that a read saw, identified by their positions in the order in which the shard
+/// applied them. A count would not do, because a snapshot may leave out one write and include a
+/// later one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VisibleWrites {
     /// The position of the shard's next write at the time of the read.
@@ -63,6 +76,7 @@ pub struct VisibleWrites {
 }
 
 impl VisibleWrites {
+    /// The position of the earliest write that the read did not see.
     pub(super) fn first_missing(&self) -> u64 {
         self.hidden.first().copied().unwrap_or(self.end)
     }
@@ -96,15 +110,17 @@ pub(super) fn record_attempt(highest_attempts: &mut BTreeMap<u32, u32>, txn: Att
     *highest = txn.attempt.max(*highest);
 }
 
+/// A read that a shard has received and not yet answered.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRead {
     from: NodeId,
     query: AuditRead,
+    /// The transfers that were prepared when the read arrived.
     blockers: Vec<AttemptId>,
 }
 
 impl DurableState {
-    /// `None` if the needed versions have been evicted.
+    /// The total as of the query's timestamp; `None` if the needed commits have been evicted.
     fn subtotal(&self, query: AuditRead) -> Option<Subtotal> {
         let mut subtotal = Subtotal {
             sum: self.total_balance,
@@ -124,6 +140,7 @@ impl DurableState {
                 subtotal.lacks_predecessor |= predecessor_ts > query.read_ts;
                 continue;
             }
+            // The commit is newer than the snapshot, so take it back out.
             subtotal.visible_writes.hidden.push(position);
             subtotal.sum -= delta;
             subtotal.write_count -= 1;
@@ -137,13 +154,12 @@ impl DurableState {
 }
 
 impl BankNode {
+    /// Registers a read. `serve_reads` answers it, in this same step if nothing blocks it.
     pub(super) fn on_audit_read(&mut self, from: NodeId, query: AuditRead, ctx: Ctx<'_, '_>) {
-        let pending = self
-            .pending_reads
-            .get(&query.audit.client)
-            .map(|it| (it.query.audit, it.query.read_ts));
-        // Ignore a duplicate of the client's pending read, or an older read.
-        if pending >= Some((query.audit, query.read_ts)) {
+        // Ignore a duplicate of the auditor's pending read, or an older read.
+        if let Some(pending) = self.pending_reads.get(&query.audit.client)
+            && (pending.query.audit, pending.query.read_ts) >= (query.audit, query.read_ts)
+        {
             return;
         }
         if self.settings.clock != TimestampSource::Oracle
@@ -163,7 +179,7 @@ impl BankNode {
                 // Calvin's timestamps are sequence numbers: wait until every transfer up to
                 // `read_ts` has arrived and finished.
                 state.max_timestamp < query.read_ts
-                    || state.execution_queue.iter().any(|it| it.sequence <= query.read_ts)
+                    || state.execution_queue.iter().any(|queued| queued.sequence <= query.read_ts)
             } else {
                 blockers.iter().any(|txn| state.prepared.contains_key(txn))
             };
@@ -171,7 +187,7 @@ impl BankNode {
                 // The fence delays the reply until this node's pending log writes are durable.
                 ctx.fence();
                 let reply = match state.subtotal(*query) {
-                    Some(subtotal) => Message::Sum(Rc::new((*query, subtotal))),
+                    Some(subtotal) => Message::Sum(Rc::new(AuditReply { read: *query, subtotal })),
                     None => Message::SnapshotTooOld(query.audit),
                 };
                 ctx.send(*from, reply);

@@ -1,11 +1,6 @@
-//! Options of the `transfers` statement, such as `3 shards, 12 accounts = 100, 4 clients,
-//! two-phase`.
-//!
-//! The statement declares a *bank*: accounts spread over shards, with clients that transfer money
-//! between them and *auditors* that sum all balances. Accounts are numbered from 1. *Background*
-//! clients generate requests on their own, in addition to those that a scenario scripts.
-//!
-//! `reader.count(description, min, max)` parses an integer within those bounds.
+//! Parses and validates the options of the `transfers` statement, which declares a bank. An example
+//! is `3 shards, 12 accounts = 100, 4 clients, two-phase`. `build.rs` turns the resulting `Spec`
+//! into nodes, and the crate root defines the terms.
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
@@ -17,6 +12,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::CommonConfig;
 use shardlab_runtime::scenario::removed;
 
+// These limits keep a run small enough to simulate and draw in a browser.
 pub const MAX_SHARDS: u64 = 32;
 pub const MAX_ACCOUNTS: u64 = 2_000;
 pub const MAX_CLIENTS: u64 = 200;
@@ -26,6 +22,7 @@ const MAX_AUDITORS: u64 = 16;
 const MAX_SHARDS_PER_TXN: u64 = 16;
 const MIN_TIMEOUT: Duration = Duration::millis(1);
 
+/// The way in which a bank makes a transfer take effect on several shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
     /// Two-phase commit with presumed abort.
@@ -47,6 +44,7 @@ pub enum Protocol {
     Counters,
 }
 
+/// Each protocol with its scenario keyword and help text.
 pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (
         Protocol::TwoPhase,
@@ -97,10 +95,12 @@ impl Protocol {
 
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        PROTOCOLS.iter().find(|(it, _)| *it == self).map_or("", |(_, (keyword, _))| keyword)
+        let entry = PROTOCOLS.iter().find(|(protocol, _)| *protocol == self);
+        entry.map_or("", |(_, (keyword, _))| keyword)
     }
 }
 
+/// A bank as its `transfers` statement declares it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     pub protocol: Protocol,
@@ -132,9 +132,8 @@ pub struct Spec {
 
 impl Default for Spec {
     fn default() -> Self {
-        let (protocol, workload_end) = (Protocol::default(), Time::NEVER);
         Self {
-            protocol,
+            protocol: Protocol::default(),
             shards: 3,
             replicas: 1,
             timestamp_source: TimestampSource::Oracle,
@@ -148,7 +147,7 @@ impl Default for Spec {
             shards_per_txn: 2,
             first_shard_coordinates: false,
             client_coordinates: false,
-            workload_end,
+            workload_end: Time::NEVER,
         }
     }
 }
@@ -162,6 +161,8 @@ impl Spec {
             && !self.protocol.has_shared_account()
     }
 
+    /// Whether there is a timestamp oracle. Percolator needs timestamps for every transfer, whereas
+    /// two-phase commit needs them only for snapshot reads.
     #[must_use]
     pub fn has_oracle(&self) -> bool {
         let for_audits = self.protocol == Protocol::TwoPhase && self.snapshot_reads;
@@ -252,32 +253,36 @@ impl Spec {
         Ok(true)
     }
 
+    /// Parses the next option if it names a protocol. Returns whether it did.
+    fn parse_protocol(&mut self, reader: &mut Reader<'_, '_>) -> bool {
+        let next_word = reader.peek_text();
+        let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, (keyword, _))| *keyword == next_word)
+        else {
+            return false;
+        };
+        reader.next_token();
+        // Warn only if the earlier protocol was written on this line, rather than the default.
+        let previous = self.protocol.keyword();
+        let was_written = reader.line().tokens[..reader.position()]
+            .windows(2)
+            .any(|pair| pair[0].raw == previous && pair[1].raw == ",");
+        if previous != next_word && was_written {
+            reader.warn(format!(
+                "`{next_word}` overrides `{previous}`; declare one bank per protocol to \
+                 compare them"
+            ));
+        }
+        self.protocol = *protocol;
+        true
+    }
+
+    /// Parses one of the comma-separated options. `common` holds those that all labs share.
     pub fn parse_option(
         &mut self,
         reader: &mut Reader<'_, '_>,
         common: &mut CommonConfig,
     ) -> ParseResult<()> {
-        let next_word = reader.peek_text();
-        if let Some((protocol, _)) =
-            PROTOCOLS.iter().find(|(_, (keyword, _))| *keyword == next_word)
-        {
-            reader.next_token();
-            let previous = self.protocol.keyword();
-            // Warn only if the earlier protocol was written on this line, rather than the default.
-            if previous != next_word
-                && reader.line().tokens[..reader.position()]
-                    .windows(2)
-                    .any(|pair| (pair[0].raw, pair[1].raw) == (previous, ","))
-            {
-                reader.warn(format!(
-                    "`{next_word}` overrides `{previous}`; declare one bank per protocol to \
-                     compare them"
-                ));
-            }
-            self.protocol = *protocol;
-            return Ok(());
-        }
-        if self.parse_concurrency_or_stock_option(reader)? {
+        if self.parse_protocol(reader) || self.parse_concurrency_or_stock_option(reader)? {
             return Ok(());
         }
         // The second spelling is a legacy alias.
@@ -305,7 +310,11 @@ impl Spec {
             }
             return Ok(());
         }
-        // The remaining options are a count followed by a noun, as in `3 shards`.
+        self.parse_counted_option(reader)
+    }
+
+    /// Parses a count followed by a noun, as in `3 shards`.
+    fn parse_counted_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let noun = reader.peek_second();
         if let Some(token) = noun {
             removed::reject(reader, token)?;

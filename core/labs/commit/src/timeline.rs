@@ -1,5 +1,6 @@
-//! Timeline view of a bank transfer (a distributed transaction), with one lane per participant, and
-//! text summaries of the bank. Times are relative to the transfer's start.
+//! Summarizes recent transfers and the whole bank in sentences, for the UI. A transfer gets one
+//! *lane* per participant, such as "voted yes; prepared for 2 ms, then committed". `inspect.rs`
+//! builds these views from the recorded events, and the crate root defines the terms.
 
 use super::display;
 use super::inspect::BankView;
@@ -11,31 +12,38 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId, NodeTable, Time};
 
-/// The status as known to the client.
+/// The status of an attempt, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum TransferStatus {
     InFlight,
     Committed,
     Aborted,
+    /// The client timed out, so the attempt may or may not have committed.
     Unknown,
 }
 
+/// One attempt at a transfer, as the list of recent transfers shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TransferView {
     pub name: String,
+    /// The payment, such as `30 from 1 to 2`.
     pub description: String,
     pub status: TransferStatus,
+    /// The client's outcome and how long it took.
     pub summary: String,
     pub lanes: Vec<ParticipantLane>,
 }
 
+/// What one shard has done with a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ParticipantLane {
+    /// The name of the shard.
     pub name: String,
     pub was_in_doubt: bool,
     pub summary: String,
 }
 
+/// Summarizes the events of `node`. Times are measured from `start`, when the attempt began.
 fn lane(
     timeline: &TransferTimeline,
     node: NodeId,
@@ -67,8 +75,7 @@ fn lane(
     // A participant may be a Raft group. Its failover is recorded among this transfer's steps only
     // if the new leader no longer holds the transfer's locks, so the failover ends the interval.
     let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
-    let lock_interval = prepared_at.map(|from| (from, until));
-    let locked_for = lock_interval.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
+    let locked_for = prepared_at.map(|from| Duration(until.0.saturating_sub(from.0)));
     let summary = match (rejection, locked_for) {
         (Some(reason), _) => format!("voted {}", display::format_vote(reason)),
         // Calvin can lock and apply in the same instant.
@@ -100,6 +107,7 @@ fn lane(
 }
 
 impl TransferView {
+    /// Builds the view as of `now`, with a lane for each of the participating `shards`.
     #[must_use]
     pub fn from_timeline(
         timeline: &TransferTimeline,
@@ -128,7 +136,6 @@ impl TransferView {
             shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
         Self {
             name: display::txn_name(timeline.transfer.txn),
-            // A leg is the debit or credit of one account.
             description: display::format_legs(&timeline.transfer.legs),
             status,
             summary,
@@ -137,14 +144,21 @@ impl TransferView {
     }
 }
 
+/// The result of the last audit, in words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditSummary {
+    pub text: String,
+    /// Whether the audit found the bank's initial total.
+    pub is_consistent: bool,
+}
+
 impl BankView {
+    /// A sentence or two on the bank's locks and on any error in its total.
     #[must_use]
     pub fn summary(&self) -> String {
         let accounts = || self.shards.iter().flat_map(|shard| &shard.accounts);
         let locked = accounts().filter(|account| account.locked_for.is_some()).count();
         let in_doubt = accounts().filter(|account| account.in_doubt).count();
-        // `total` is the initial sum of all balances, which transfers must preserve.
-        // `observed_total` is the sum that a reader would see now.
         let imbalance = match self.observed_total - self.initial_total {
             0 => String::new(),
             surplus if surplus > 0 => format!(" The observed total is {surplus} too high."),
@@ -155,9 +169,8 @@ impl BankView {
             (count, 0) => format!("Locked accounts: {count}."),
             (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
         };
-        // The escrow and counter protocols have one account, shown as number 1, that all shards
-        // share. `unseen_withdrawals` is the amount that the least up-to-date shard has not heard
-        // of.
+        // A deadlock matters most. A bank with a shared account takes no locks, so its summary says
+        // how far the least informed shard is behind instead.
         match (&self.deadlocked_transfers, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((balance, 0))) => {
@@ -172,13 +185,13 @@ impl BankView {
         }
     }
 
-    /// Describes the last audit (a read of all balances) and returns whether its total was correct.
+    /// `None` until an audit has completed.
     #[must_use]
-    pub fn audit_summary(&self) -> Option<(String, bool)> {
+    pub fn audit_summary(&self) -> Option<AuditSummary> {
         let subtotals: Vec<String> = self.audit_subtotals.iter().map(ToString::to_string).collect();
         let (sum, total) = (self.audit_subtotals.iter().sum::<i64>(), self.initial_total);
         let mismatch = if sum == total { String::new() } else { format!(", not {total}") };
-        let summary = format!("The last audit found {} = {sum}{mismatch}.", subtotals.join(" + "));
-        (!subtotals.is_empty()).then_some((summary, sum == total))
+        let text = format!("The last audit found {} = {sum}{mismatch}.", subtotals.join(" + "));
+        (!subtotals.is_empty()).then_some(AuditSummary { text, is_consistent: sum == total })
     }
 }

@@ -1,39 +1,41 @@
-//! Coordinator of two-phase commit with presumed abort (Mohan et al., 1986). Only commits are
-//! logged. Each transaction is a transfer between bank accounts.
+//! The coordinator of two-phase commit with presumed abort (Mohan et al., 1986). The other side is
+//! in `participant.rs`, and the crate root defines the terms.
+//!
+//! Several shards cannot change their disks at the same instant, so the protocol makes a single
+//! write decide. In the first phase, every shard locks its accounts, logs that it is able to
+//! commit, and votes. If all vote yes, the coordinator logs the commit. In the second phase, it
+//! repeats that decision until every shard has acknowledged it. A no vote or a missing vote aborts
+//! the transfer. Aborts are never logged, because a transfer without a record is *presumed* to have
+//! aborted.
+//!
+//! For example, suppose that n1 and n2 vote yes and the coordinator crashes. Both shards keep their
+//! locks and ask for the outcome until it is back. If its commit record reached the disk, it
+//! answers "commit". Otherwise it knows nothing of the transfer and answers "abort".
 //!
 //! Invariant: the commit record is durable before the decision is sent, and is kept until all
 //! participants acknowledge it. An unknown transfer can therefore be reported as aborted.
 
 use super::bugs::Bug;
+use super::clock::NO_TIMESTAMP;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase};
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
-use super::wal::WalRecord;
+use super::wal::{UnackedCommit, WalRecord};
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 
 impl BankNode {
+    /// Starts the voting phase, with this node as the decider. `node.rs` collects the votes.
     pub(super) fn begin_two_phase(
         &mut self,
-        from: NodeId,
+        client: NodeId,
         transfer: Rc<Transfer>,
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        // In-doubt participants ask the decider for the outcome. Two-phase commit takes no start
-        // timestamp.
-        let (decider, start_ts) = (Some(ctx.id), 0);
-        let participants = self.split_by_shard(&transfer, decider, start_ts);
-        self.active_transfers.insert(
-            txn,
-            ActiveTransfer {
-                transfer,
-                client: from,
-                participants,
-                phase: CoordinatorPhase::Voting,
-                commit_ts: 0,
-            },
-        );
+        let participants = self.split_by_shard(&transfer, Some(ctx.id), NO_TIMESTAMP);
+        let active = ActiveTransfer::new(transfer, client, participants, CoordinatorPhase::Voting);
+        self.active_transfers.insert(txn, active);
         self.send_prepares(txn, ctx);
     }
 
@@ -48,7 +50,8 @@ impl BankNode {
         }
         // The record adds the transfer to `unacked_commits`, and an `Ended` record removes it.
         // Messages sent after this point are held back until the record is durable.
-        self.log_forced(WalRecord::CommitDecision(txn, Rc::new((shards.clone(), timestamp))), ctx);
+        let commit = UnackedCommit { shards: shards.clone(), commit_ts: timestamp };
+        self.log_forced(WalRecord::CommitDecision(txn, Rc::new(commit)), ctx);
         if !reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
@@ -75,8 +78,12 @@ impl BankNode {
         }
     }
 
+    /// Forgets the commit once every participant has acknowledged it. Single acknowledgments are
+    /// not logged, so a restarted coordinator announces the commit to all participants again.
     pub(super) fn on_commit_ack(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some((shards, _)) = self.state.unacked_commits.get_mut(&txn) else { return };
+        let Some(UnackedCommit { shards, .. }) = self.state.unacked_commits.get_mut(&txn) else {
+            return;
+        };
         *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
         if shards.is_empty() {
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
@@ -89,7 +96,7 @@ impl BankNode {
         if self.active_transfers.contains_key(&txn) {
             return;
         }
-        let timestamp = self.state.unacked_commits.get(&txn).map(|(_, commit_ts)| *commit_ts);
+        let timestamp = self.state.unacked_commits.get(&txn).map(|commit| commit.commit_ts);
         // The commit record may not be durable yet; the fence holds back the reply until it is.
         ctx.fence();
         self.send(
@@ -97,7 +104,7 @@ impl BankNode {
             Message::Decision {
                 txn,
                 commit: timestamp.is_some(),
-                commit_ts: timestamp.unwrap_or(0),
+                commit_ts: timestamp.unwrap_or(NO_TIMESTAMP),
             },
             ctx,
         );
@@ -107,13 +114,13 @@ impl BankNode {
     pub(super) fn on_two_phase_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         // Does nothing if the transfer has already been decided.
         self.abort(txn, TransferOutcome::Expired, ctx);
-        let Some((shards, timestamp)) = self.state.unacked_commits.get(&txn).cloned() else {
-            return;
-        };
+        let Some(commit) = self.state.unacked_commits.get(&txn) else { return };
+        let UnackedCommit { shards, commit_ts } = commit.clone();
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
+        // On a slow disk, the timer can fire before the commit record is durable.
         ctx.fence();
         for shard in &*shards {
-            self.send(*shard, Message::Decision { txn, commit: true, commit_ts: timestamp }, ctx);
+            self.send(*shard, Message::Decision { txn, commit: true, commit_ts }, ctx);
         }
     }
 }

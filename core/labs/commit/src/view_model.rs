@@ -1,5 +1,5 @@
-//! Owned, serializable data for the UI of the atomic commit lab, in which each cluster is a bank
-//! that transfers money between sharded accounts.
+//! The functions through which the UI reads the atomic commit lab. They return owned, serializable
+//! data, so the UI holds no reference into the simulation. The crate root defines the terms.
 
 use crate::Process;
 use crate::cost::TransferCost;

@@ -1,15 +1,17 @@
-//! A node's durable state and its write-ahead log. The in-memory and on-disk copies apply the same
-//! records.
+//! A node's durable state and its write-ahead log (WAL). The crate root defines the terms.
 //!
-//! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
-//! a branch is the legs on one shard. An attempt is one try at a transfer, numbered per client.
+//! A node must keep its promises across a crash. It therefore expresses each lasting change as a
+//! `WalRecord`. `DurableState::apply` applies the record to the copy of the state in memory at
+//! once, and to the copy on disk when the write completes. A restarted node begins with the copy on
+//! disk.
 //!
-//! One state type serves all commit protocols, each of which uses only some fields:
-//! - A saga applies one branch per step, and compensates (undoes) them if a later step fails.
-//! - In Calvin, a sequencer numbers the transfers, and shards execute them in that order.
-//! - The escrow and counter protocols divide one shared account among all shards, which pay from
-//!   their shares without coordination. Under escrow, a shard can grant funds to a peer.
+//! For example, a shard logs `Prepared` before it votes yes, which adds its branch to `prepared`
+//! and thereby locks the accounts. `Committed` later changes the balances and removes the branch.
+//! If the shard crashes in between, it restarts with the locks still held.
+//!
+//! One state type serves all roles and all protocols, each of which uses only some of its fields.
 
+use super::clock::NO_TIMESTAMP;
 use super::escrow::{PeerCounters, SHARED_ACCOUNT};
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
 use super::sequencer::SequencedTransfer;
@@ -30,9 +32,8 @@ const MAX_RECENT_COMMITS: usize = 512;
 // Values for the `sign` argument of `apply_legs`.
 const APPLY: i64 = 1;
 const UNDO: i64 = -1;
-/// The commit timestamp in protocols that use none.
-const NO_TIMESTAMP: u64 = 0;
 
+/// The latest version of a bank account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Account {
     pub balance: i64,
@@ -50,6 +51,7 @@ pub struct PreparedTxn {
     pub min_commit_ts: u64,
 }
 
+/// What a shard has done with a saga step. The shard keeps this to recognize duplicate requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SagaStepStatus {
     Applied,
@@ -77,13 +79,52 @@ pub struct AppliedLeg {
     pub account: u32,
 }
 
+/// How a finished transfer ended on a shard that remembers the outcome for other nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoggedOutcome {
+    Committed { commit_ts: u64 },
+    Aborted,
+}
+
+impl LoggedOutcome {
+    /// `None` if the transfer aborted.
+    #[must_use]
+    pub fn commit_ts(self) -> Option<u64> {
+        match self {
+            Self::Committed { commit_ts } => Some(commit_ts),
+            Self::Aborted => None,
+        }
+    }
+
+    #[must_use]
+    pub fn is_committed(self) -> bool {
+        self != Self::Aborted
+    }
+}
+
+/// The coordinator's record of a commit that it must keep announcing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnackedCommit {
+    /// The participants that have yet to acknowledge the commit.
+    pub shards: Rc<[NodeId]>,
+    pub commit_ts: u64,
+}
+
 /// The coordinator's record of an unfinished saga.
 #[derive(Clone, Debug)]
 pub struct SagaState {
     pub client: NodeId,
     pub transfer: Rc<Transfer>,
-    /// Once aborted: the first step to compensate, and the reason.
-    pub compensation: Option<(usize, TransferOutcome)>,
+    /// `None` unless the saga has aborted.
+    pub compensation: Option<Compensation>,
+}
+
+/// The decision to undo a saga.
+#[derive(Clone, Copy, Debug)]
+pub struct Compensation {
+    /// The step to undo first. The earlier steps follow in reverse order.
+    pub step_index: usize,
+    pub reason: TransferOutcome,
 }
 
 /// State recovered after a crash, for every role a node can play.
@@ -92,15 +133,16 @@ pub struct DurableState {
     pub accounts: BTreeMap<u32, Account>,
     /// Sum of the balances in `accounts`.
     pub total_balance: i64,
+    /// The prepared branches. They also serve as the lock table.
     pub prepared: BTreeMap<AttemptId, PreparedTxn>,
     /// Highest attempt number seen from each client. Prepares up to it are rejected as stale.
     pub last_seen_attempt: BTreeMap<u32, u32>,
-    /// Outcomes that other nodes may query: the commit timestamp, or `None` if aborted.
-    pub outcomes: BTreeMap<AttemptId, Option<u64>>,
+    /// The outcomes that other nodes may ask this shard for.
+    pub outcomes: BTreeMap<AttemptId, LoggedOutcome>,
     /// Keyed by attempt and account, with an entry for each account that a step touches.
     pub saga_steps: BTreeMap<SagaStepId, SagaStepStatus>,
-    /// Coordinator: the participants yet to acknowledge, and the commit timestamp.
-    pub unacked_commits: BTreeMap<AttemptId, (Rc<[NodeId]>, u64)>,
+    /// Coordinator: the commits that some participant has yet to acknowledge.
+    pub unacked_commits: BTreeMap<AttemptId, UnackedCommit>,
     /// Coordinator: unfinished sagas.
     pub sagas: BTreeMap<AttemptId, SagaState>,
     /// Coordinator: highest attempt number begun for each client, to deduplicate requests.
@@ -119,6 +161,7 @@ pub struct DurableState {
     /// Each client's highest attempt among the writes that are not in `recent_commits`, and which
     /// every read therefore sees. Only the audit checker uses it.
     pub settled_attempts: BTreeMap<u32, u32>,
+    /// The latest commits that have timestamps, in the order in which they were applied.
     pub recent_commits: VecDeque<RecentCommit>,
     /// Highest timestamp evicted from `recent_commits`.
     pub gc_horizon: u64,
@@ -132,6 +175,7 @@ pub struct DurableState {
     pub withdrawn: i64,
     /// For each other shard: its withdrawals from the shared account and the funds exchanged.
     pub peer_counters: BTreeMap<NodeId, PeerCounters>,
+    /// The log sequence number of the next record.
     pub next_lsn: u64,
 }
 
@@ -150,6 +194,7 @@ impl Hash for WalEntry {
     }
 }
 
+/// One atomic change to a `DurableState`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalRecord {
     Prepared(PreparedTxn),
@@ -172,8 +217,8 @@ pub enum WalRecord {
     StepApplied(Rc<TxnBranch>),
     /// A saga step was compensated, or barred from ever running.
     StepCompensated(Rc<TxnBranch>),
-    /// The coordinator's commit point: participants and commit timestamp.
-    CommitDecision(AttemptId, Rc<(Rc<[NodeId]>, u64)>),
+    /// The coordinator's decision to commit, which is the commit point of two-phase commit.
+    CommitDecision(AttemptId, Rc<UnackedCommit>),
     SagaStarted {
         client: NodeId,
         transfer: Rc<Transfer>,
@@ -205,6 +250,7 @@ pub enum WalRecord {
 }
 
 impl WalRecord {
+    /// The simulated size of the record on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         // A participant ID is charged the same size as a leg.
@@ -215,10 +261,7 @@ impl WalRecord {
             | Self::OnePhaseCommitted { transfer, .. }
             | Self::Withdrawn(transfer) => transfer.legs.len(),
             Self::Sequenced(sequenced) | Self::Queued(sequenced) => sequenced.transfer.legs.len(),
-            Self::CommitDecision(_, commit) => {
-                let (participants, _) = &**commit;
-                participants.len()
-            }
+            Self::CommitDecision(_, commit) => commit.shards.len(),
             Self::Batch(records) => return records.iter().map(Self::bytes).sum(),
             Self::Committed { .. }
             | Self::Aborted { .. }
@@ -247,13 +290,13 @@ impl DurableState {
                 self.mark_seen(prepared.branch.txn);
                 self.prepared.insert(prepared.branch.txn, prepared.clone());
             }
-            WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome } => {
-                self.execution_queue.retain(|it| it.transfer.txn != *txn);
+            WalRecord::Committed { txn, commit_ts, keep_outcome } => {
+                self.execution_queue.retain(|queued| queued.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
-                    self.apply_legs(*txn, &prepared.branch.legs, APPLY, *timestamp);
+                    self.apply_legs(*txn, &prepared.branch.legs, APPLY, *commit_ts);
                 }
                 if *keep_outcome {
-                    self.outcomes.insert(*txn, Some(*timestamp));
+                    self.outcomes.insert(*txn, LoggedOutcome::Committed { commit_ts: *commit_ts });
                 }
             }
             WalRecord::OnePhaseCommitted { transfer, commit_ts } => {
@@ -261,11 +304,11 @@ impl DurableState {
                 self.apply_legs(transfer.txn, &transfer.legs, APPLY, *commit_ts);
             }
             WalRecord::Aborted { txn, keep_outcome } => {
-                self.execution_queue.retain(|it| it.transfer.txn != *txn);
+                self.execution_queue.retain(|queued| queued.transfer.txn != *txn);
                 self.mark_seen(*txn);
                 self.prepared.remove(txn);
                 if *keep_outcome {
-                    self.outcomes.insert(*txn, None);
+                    self.outcomes.insert(*txn, LoggedOutcome::Aborted);
                 }
             }
             WalRecord::StepApplied(branch) => {
@@ -290,9 +333,10 @@ impl DurableState {
                     SagaState { client: *client, transfer: transfer.clone(), compensation: None };
                 self.sagas.insert(transfer.txn, saga);
             }
-            WalRecord::SagaAborted { txn, step_index: step, reason } => {
+            WalRecord::SagaAborted { txn, step_index, reason } => {
                 if let Some(saga) = self.sagas.get_mut(txn) {
-                    saga.compensation = Some((*step, *reason));
+                    saga.compensation =
+                        Some(Compensation { step_index: *step_index, reason: *reason });
                 }
             }
             WalRecord::Ended(txn) => {
@@ -322,11 +366,9 @@ impl DurableState {
             }
             WalRecord::Reconciled { peer, counters } => {
                 let previous = self.peer_counters.insert(*peer, **counters).unwrap_or_default();
-                self.adjust_balance(
-                    SHARED_ACCOUNT,
-                    (counters.received - previous.received) - (counters.granted - previous.granted),
-                    NO_TIMESTAMP,
-                );
+                let newly_received = counters.received - previous.received;
+                let newly_granted = counters.granted - previous.granted;
+                self.adjust_balance(SHARED_ACCOUNT, newly_received - newly_granted, NO_TIMESTAMP);
             }
             WalRecord::Batch(records) => records.iter().for_each(|record| self.apply(record)),
         }
@@ -338,6 +380,8 @@ impl DurableState {
         commits.chain(self.sagas.keys()).chain(self.unacked_sequenced.keys()).copied()
     }
 
+    /// Makes this shard reject any later prepare for this attempt, or for an earlier one of its
+    /// client.
     pub fn mark_seen(&mut self, txn: AttemptId) {
         record_attempt(&mut self.last_seen_attempt, txn);
     }
@@ -356,13 +400,19 @@ impl DurableState {
         is_new
     }
 
+    /// The status of the saga step that touches `account`; `None` if this shard has not seen it.
+    pub(super) fn step_status(&self, txn: AttemptId, account: u32) -> Option<SagaStepStatus> {
+        self.saga_steps.get(&SagaStepId { txn, account }).copied()
+    }
+
     fn set_step_status(&mut self, branch: &TxnBranch, step_status: SagaStepStatus) {
         for leg in &*branch.legs {
-            self.saga_steps.insert((branch.txn, leg.account), step_status);
+            self.saga_steps
+                .insert(SagaStepId { txn: branch.txn, account: leg.account }, step_status);
         }
     }
 
-    /// `sign` is `APPLY` or `UNDO`.
+    /// Changes the balances as one write. `sign` is `APPLY` or `UNDO`.
     fn apply_legs(&mut self, txn: AttemptId, legs: &[Leg], sign: i64, timestamp: u64) {
         let before = self.total_balance;
         let accounts = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
@@ -373,6 +423,7 @@ impl DurableState {
                 self.applied_legs.push(AppliedLeg { txn, account: leg.account });
             }
         }
+        // The rest is bookkeeping for snapshot reads and for the audit checker.
         let position = self.net_write_count;
         self.net_write_count = position.saturating_add_signed(sign);
         self.write_count += 1;
@@ -406,6 +457,7 @@ impl DurableState {
         }
     }
 
+    /// The simulated size of the state on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let active = self.prepared.len() + self.unacked_commits.len() + self.sagas.len();
@@ -413,6 +465,7 @@ impl DurableState {
         self.accounts.len() as u64 * ACCOUNT_BYTES + (active + sequenced) as u64 * HEADER_BYTES
     }
 
+    /// The lowest balance among the accounts of `legs`, by which the monitor detects overdrafts.
     #[must_use]
     pub fn min_balance(&self, legs: &[Leg]) -> i64 {
         let balances = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
@@ -427,16 +480,20 @@ impl DurableState {
             .map(|branch| branch.txn)
     }
 
+    /// Whether this node still has a record that `txn` committed. Most nodes forget finished
+    /// transfers.
     #[must_use]
     pub fn has_committed(&self, txn: AttemptId) -> bool {
-        self.unacked_commits.contains_key(&txn) || matches!(self.outcomes.get(&txn), Some(Some(_)))
+        self.unacked_commits.contains_key(&txn)
+            || self.outcomes.get(&txn).is_some_and(|outcome| outcome.is_committed())
     }
 
+    /// The initial state of a shard, given the balance of each of its accounts.
     #[must_use]
     pub fn with_accounts(accounts: impl Iterator<Item = (u32, i64)>) -> Self {
         let mut state = Self::default();
         for (account, balance) in accounts {
-            state.accounts.insert(account, Account { balance, commit_ts: 0 });
+            state.accounts.insert(account, Account { balance, commit_ts: NO_TIMESTAMP });
             state.total_balance += balance;
         }
         state

@@ -105,9 +105,9 @@ fn status(bank: &BankView) -> impl IntoView + use<> {
         () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
-    let audit = bank.audit_summary().map(|(label, is_consistent)| {
-        let class = if is_consistent { "muted" } else { "state fault" };
-        view! { <p class=class data-role="audit">{label}</p> }
+    let audit = bank.audit_summary().map(|audit| {
+        let class = if audit.is_consistent { "muted" } else { "state fault" };
+        view! { <p class=class data-role="audit">{audit.text}</p> }
     });
     view! {
         <p class=format!("state {class}") data-role="transfers-state">{bank.summary()}</p>

@@ -76,9 +76,10 @@ fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
     let measured = costs.iter().map(|cost| {
         row(&cost.name, cost.participant_count_range, cost.mean_and_p99_latency.map(|time| time.0))
     });
-    let published = SPANNER_LATENCIES
-        .iter()
-        .map(|(shards, times)| row("Spanner (published)", (*shards, *shards), *times));
+    let published = SPANNER_LATENCIES.iter().map(|latency| {
+        let shards = (latency.participants, latency.participants);
+        row("Spanner (published)", shards, [latency.mean.0, latency.p99.0])
+    });
     measured.chain(published).collect()
 }
 

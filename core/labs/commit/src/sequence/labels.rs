@@ -1,4 +1,5 @@
-//! Short labels for the rows of a sequence diagram.
+//! The short labels that `sequence.rs` puts on the rows of a sequence diagram. Commands to a
+//! participant are in capitals, as in textbook diagrams, and queries end in a question mark.
 
 use super::LockChange;
 use super::Tone::{self, Failure, Neutral, Success};
@@ -8,12 +9,26 @@ use crate::message::{AttemptId, BankEventKind, Message};
 use alloc::format;
 use alloc::string::String;
 
+/// How the diagram shows a message.
+pub(super) struct MessageLabel {
+    /// The attempt to which the message belongs.
+    pub(super) txn: AttemptId,
+    pub(super) label: &'static str,
+    pub(super) tone: Tone,
+}
+
+/// How the diagram shows a node's local step.
+pub(super) struct StepLabel {
+    pub(super) label: String,
+    pub(super) lock: Option<LockChange>,
+}
+
 /// `None` for a message that belongs to no transfer.
-pub(super) fn message(message: &Message) -> Option<(AttemptId, &'static str, Tone)> {
+pub(super) fn message(message: &Message) -> Option<MessageLabel> {
     let either = |txn: &AttemptId, succeeded: bool, success, failure| {
         if succeeded { (*txn, success, Success) } else { (*txn, failure, Failure) }
     };
-    Some(match message {
+    let (txn, label, tone) = match message {
         Message::Transfer { transfer, .. } => (transfer.txn, "transfer", Neutral),
         Message::Response { txn, outcome, .. } => {
             either(txn, *outcome == Committed, "committed", "aborted")
@@ -33,21 +48,22 @@ pub(super) fn message(message: &Message) -> Option<(AttemptId, &'static str, Ton
         Message::Timestamp { txn, purpose: Commit, .. } => (*txn, "commit ts", Neutral),
         Message::ExecuteStep(branch) => (branch.txn, "EXECUTE", Neutral),
         Message::Execute(sequenced) => (sequenced.transfer.txn, "EXECUTE", Neutral),
-        Message::StepResult((txn, _), outcome) => {
-            either(txn, *outcome == Committed, "done", "failed")
+        Message::StepResult(step, outcome) => {
+            either(&step.txn, *outcome == Committed, "done", "failed")
         }
         Message::Compensate(branch) => (branch.txn, "COMPENSATE", Failure),
-        Message::Compensated((txn, _)) => (*txn, "undone", Neutral),
+        Message::Compensated(step) => (step.txn, "undone", Neutral),
         Message::ReadResult { txn, has_funds } => either(txn, *has_funds, "funds OK", "no funds"),
         Message::QueryReadResult(txn) => (*txn, "funds?", Neutral),
         _ => return None,
-    })
+    };
+    Some(MessageLabel { txn, label, tone })
 }
 
 /// `None` for a step that a message already shows.
-pub(super) fn step(kind: &BankEventKind) -> Option<(String, Option<LockChange>)> {
+pub(super) fn step(kind: &BankEventKind) -> Option<StepLabel> {
     let decision = |commit: &bool| if *commit { "commit" } else { "abort" };
-    Some(match kind {
+    let (label, lock): (String, _) = match kind {
         BankEventKind::Prepared => ("prepared".into(), Some(LockChange::Acquired)),
         BankEventKind::InDoubt => ("in doubt".into(), Some(LockChange::InDoubt)),
         BankEventKind::Applied { delta, .. } => {
@@ -63,5 +79,6 @@ pub(super) fn step(kind: &BankEventKind) -> Option<(String, Option<LockChange>)>
         BankEventKind::LockWait(_) => ("waits for lock".into(), None),
         BankEventKind::Sequenced(number) => (format!("position {number}"), None),
         _ => return None,
-    })
+    };
+    Some(StepLabel { label, lock })
 }

@@ -61,9 +61,10 @@ fn replicated_protocols_have_expected_latency_messages_and_writes() {
             let replication = metric(&session, "replication-messages");
             assert_eq!(metric(&session, "transfer-messages"), messages + replication, "{scenario}");
             assert_eq!(metric(&session, "transfer-writes"), forced_writes, "{scenario}");
-            let transfer_events = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
+            let transfer_events =
+                events(&session).into_iter().filter(|event| event.at.0 >= 200_000);
             let appends = transfer_events
-                .filter(|it| it.kind == "sent" && it.text.contains("append"))
+                .filter(|event| event.kind == "sent" && event.text.contains("append"))
                 .count() as i64;
             // Each append has a reply. A heartbeat round can add an empty probe and its reply.
             assert!(
@@ -90,9 +91,10 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
     // Crash from the transfer's start at 30 ms. Options that set a short timeout get a longer
     // window, which includes its expiry.
     let window_end_micros = if options.contains("timeout") { 90_000 } else { 60_000 };
-    let window_events = baseline.iter().filter(|it| (30_000..window_end_micros).contains(&it.at.0));
+    let window_events =
+        baseline.iter().filter(|event| (30_000..window_end_micros).contains(&event.at.0));
     let mut crash_points: Vec<_> = window_events
-        .flat_map(|it| [(&it.node_name, it.at.0), (&it.node_name, it.at.0 + 1)])
+        .flat_map(|event| [(&event.node_name, event.at.0), (&event.node_name, event.at.0 + 1)])
         .collect();
     crash_points.retain(|(node, _)| !node.is_empty());
     crash_points.sort_unstable();
@@ -115,7 +117,10 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
             // The later transfer always adds 1. The interrupted one adds 40 if it committed.
             assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
-            let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
+            let sums = bank
+                .shards
+                .iter()
+                .map(|shard| shard.accounts.iter().map(|account| account.balance).sum());
             assert_eq!(bank.audit_subtotals, sums.collect::<Vec<i64>>(), "{scenario}");
             if balance == 141 {
                 committed_runs += 1;
@@ -372,6 +377,6 @@ fn incompatible_options_are_rejected() {
     ] {
         let diagnostics =
             Session::open(LABS, &format!("transfers 3 shards, {options}\nend 1s\n")).diagnostics();
-        assert!(diagnostics.iter().any(|it| !it.is_warning), "{options}");
+        assert!(diagnostics.iter().any(|diagnostic| !diagnostic.is_warning), "{options}");
     }
 }

@@ -16,7 +16,8 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 /// The unreliable network of DSLabs drops a fifth of all messages.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
-/// The lossy network defeats most audits, so the loss ends before the one that follows the last commit.
+/// The lossy network defeats most audits, so the loss ends before the one that follows the last
+/// commit.
 const FINAL_AUDIT: &str = "at 5s lose 0%\nat 5500ms audit\n";
 
 fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {

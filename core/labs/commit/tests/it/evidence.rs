@@ -1,4 +1,5 @@
-//! The least evidence that each invariant of this lab accepts, and violations that no event reveals.
+//! The least evidence that each invariant of this lab accepts, and violations that no event
+//! reveals.
 
 use shardlab_runtime::session::Outcome;
 use shardlab_testkit::evidence::{EmptiestRun, assert_all_need_evidence, verdict_on};

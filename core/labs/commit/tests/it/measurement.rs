@@ -152,7 +152,7 @@ fn nemesis_crashes_every_role() {
                 .snapshot()
                 .nodes
                 .iter()
-                .any(|it| &*it.name == name && it.power == PowerState::Down)
+                .any(|node| &*node.name == name && node.power == PowerState::Down)
         });
         assert!(is_hit, "{scenario}");
     }

@@ -198,7 +198,7 @@ const FAULTS_END: Time = Time(7_000_000);
 fn extend_for_late_message(scenario: &str) -> Option<String> {
     let mut session = run_events(LABS, scenario, /* event limit */ u32::MAX);
     session.seek(FAULTS_END);
-    let last_arrival = session.snapshot().in_flight.iter().map(|it| it.due).max()?;
+    let last_arrival = session.snapshot().in_flight.iter().map(|message| message.due).max()?;
     let extra_seconds =
         Some(last_arrival.since(FAULTS_END).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
     let end = session.end().0 / 1_000_000;
@@ -219,9 +219,10 @@ fn has_recovered(session: &mut Session) -> bool {
         .lab_views::<Process>()
         .find_map(inspect::bank)
         .expect("the scenario declares a bank");
-    let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
+    let sums =
+        bank.shards.iter().map(|shard| shard.accounts.iter().map(|account| account.balance).sum());
     let sums: Vec<i64> = sums.collect();
-    let is_idle = bank.shards.iter().all(|it| it.queued_transfers == 0);
+    let is_idle = bank.shards.iter().all(|shard| shard.queued_transfers == 0);
     let accounts = bank.shards.iter().flat_map(|shard| &shard.accounts);
     let mut account_numbers: Vec<u32> = accounts.map(|account| account.number).collect();
     account_numbers.sort_unstable();
@@ -232,8 +233,13 @@ fn has_recovered(session: &mut Session) -> bool {
         && bank.audit_subtotals == sums
 }
 
-/// Returns the number of committed transfers and the violations.
-fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
+/// The number of transfers that committed in a run, and the invariants that it violated.
+struct RunResult {
+    committed: u64,
+    failures: Vec<String>,
+}
+
+fn run_scenario(scenario: &str) -> RunResult {
     let mut session = run(LABS, scenario);
     let [committed] = counters(&session, ["transferred"]);
     let verdicts = session.verdicts().into_iter();
@@ -243,25 +249,27 @@ fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
         committed > 10 && !scenario.contains("escrow") && !scenario.contains("counters");
     let must_be_tested =
         |invariant: &str| expects_serializability && invariant.contains("serializable-transfers");
-    let failures = verdicts
-        .filter(|it| it.holds != Some(true) && (!it.is_untested() || must_be_tested(&it.text)));
-    let mut failures: Vec<_> = failures.map(|it| format!("{}: {}", it.text, it.reason)).collect();
+    let failures = verdicts.filter(|verdict| {
+        verdict.holds != Some(true) && (!verdict.is_untested() || must_be_tested(&verdict.text))
+    });
+    let mut failures: Vec<_> =
+        failures.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect();
     let may_be_stale = scenario.contains("skew") && !scenario.contains("fresh-audits");
     if scenario.contains("auditors") && !may_be_stale && !has_recovered(&mut session) {
         failures.push(NOT_RECOVERED.into());
     }
-    (committed, failures)
+    RunResult { committed, failures }
 }
 
 fn violations(scenario: &str) -> Vec<String> {
-    let (_, failures) = run_scenario(scenario);
+    let RunResult { failures, .. } = run_scenario(scenario);
     failures
 }
 
 /// Like `run_scenario`, but gives the cluster its full recovery period after the last fault, which
 /// may be a message that is still in flight. Only the failure to recover can be excused that way.
-fn run_with_full_recovery_period(scenario: &str) -> (u64, Vec<String>) {
-    let (committed, failures) = run_scenario(scenario);
+fn run_with_full_recovery_period(scenario: &str) -> RunResult {
+    let RunResult { committed, failures } = run_scenario(scenario);
     let is_liveness_failure =
         |failure: &String| failure.starts_with("no-orphaned-locks") || failure == NOT_RECOVERED;
     if !failures.is_empty()
@@ -270,7 +278,7 @@ fn run_with_full_recovery_period(scenario: &str) -> (u64, Vec<String>) {
     {
         return run_scenario(&longer);
     }
-    (committed, failures)
+    RunResult { committed, failures }
 }
 
 /// The difference between the true total and the total that a reader would see at the end. The
@@ -296,7 +304,7 @@ fn run_is_extended_only_for_in_flight_message() {
         |seed| fault_scenario(seed, BANKS[7], "").replace(FAULT_MIXES[2], FAULT_MIXES[0]);
     // Seed 2797 leaves a very slow message in flight when the faults end; seed 7 does not.
     assert_ne!(violations(&scenario_for(2_797)), [""; 0]);
-    let (_, failures) = run_with_full_recovery_period(&scenario_for(2_797));
+    let RunResult { failures, .. } = run_with_full_recovery_period(&scenario_for(2_797));
     assert_eq!(failures, [""; 0]);
     assert_eq!(extend_for_late_message(&scenario_for(7)), None);
 }
@@ -343,7 +351,8 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
         if exposes_partial_state { scenario } else { scenario + "expect inconsistent-time = 0ms\n" }
     };
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
-        let (transfers, violations) = run_with_full_recovery_period(&scenario_for(seed));
+        let RunResult { committed: transfers, failures: violations } =
+            run_with_full_recovery_period(&scenario_for(seed));
         ([transfers], violations)
     });
     // The runs must average over 50 committed transfers, unless a single seed is being replayed.
@@ -401,8 +410,9 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
     ] {
         let violations_for =
             |seed| violations(&audited_scenario(seed, options, &format!("{extra}\n")));
-        let failing_seed =
-            (1..=60).find(|seed| violations_for(*seed).iter().any(|it| it.contains(invariant)));
+        let failing_seed = (1..=60).find(|seed| {
+            violations_for(*seed).iter().any(|violation| violation.contains(invariant))
+        });
         println!("{options}, {extra}: found with seed {failing_seed:?}");
         let seed = failing_seed
             .unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 seeds"));

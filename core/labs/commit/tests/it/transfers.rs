@@ -113,8 +113,8 @@ fn cost_formulas_and_imbalance_match_measurements() {
         "parallel, hybrid 2ms",
         "calvin",
     ];
-    // `cost.shards` is the minimum and maximum participant count. `cost.formulas` predicts the
-    // messages and the writes, each as a formula's text and its value.
+    // `participant_count_range` is the minimum and maximum participant count. `cost.formulas`
+    // predicts the messages and the writes, each as a formula's text and its value.
     for (options, shards) in variants.into_iter().flat_map(|options| [(options, 2), (options, 5)]) {
         let session = run(LABS, &single_transfer(options, shards, "end 1s\n"));
         let cost = session
@@ -176,8 +176,9 @@ fn cost_formulas_and_imbalance_match_measurements() {
 /// The time of each event at a node from the transfer's start (10 ms), and the microsecond after.
 pub(crate) fn crash_points(session: &Session, node: &str) -> Vec<u64> {
     let node_events =
-        events(session).into_iter().filter(|it| it.node_name == node && it.at.0 >= 10_000);
-    let mut crash_points: Vec<u64> = node_events.flat_map(|it| [it.at.0, it.at.0 + 1]).collect();
+        events(session).into_iter().filter(|event| event.node_name == node && event.at.0 >= 10_000);
+    let mut crash_points: Vec<u64> =
+        node_events.flat_map(|event| [event.at.0, event.at.0 + 1]).collect();
     crash_points.sort_unstable();
     crash_points.dedup();
     crash_points
@@ -245,7 +246,7 @@ fn only_saga_and_queued_protocols_are_not_serializable() {
         let is_saga = ["saga", "queued"].contains(&protocol);
         // G1c is Adya's circular information flow: a cycle of write and read dependencies.
         assert_eq!(
-            actual.as_ref().map(|it| it.contains("G1c")),
+            actual.as_ref().map(|description| description.contains("G1c")),
             is_saga.then_some(true),
             "{actual:?}"
         );
@@ -375,7 +376,7 @@ fn invariants_detect_partial_commits_and_leaked_locks() {
     let assert_violates = |scenario: &str, invariant: &str| {
         let failures = bank_violations(&format!("{scenario}\nexpect no-orphaned-locks"));
         assert!(
-            failures.iter().any(|it| it.contains(invariant)),
+            failures.iter().any(|failure| failure.contains(invariant)),
             "expected a violation of {invariant}, found {failures:?}\n{scenario}"
         );
     };
@@ -429,7 +430,11 @@ fn in_doubt_time_equals_longest_lock_after_coordinator_crash() {
 fn resolve_warns_if_nothing_is_prepared() {
     let warnings =
         run(LABS, &format!("{ONE_TRANSFER}at 1s resolve n2 abort\nend 2s\n")).runtime_warnings();
-    assert!(warnings.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
+    assert!(
+        warnings
+            .iter()
+            .any(|warning| warning.line == 3 && warning.message.contains("nothing to resolve"))
+    );
 }
 
 /// Account 2 receives 5 and prepares a debit of 9; n2 crashes while both records are being written.
@@ -457,7 +462,10 @@ fn prepare_after_wal_gap_is_discarded() {
 fn unknown_account_is_rejected() {
     let scenario = "transfers 3 shards, 6 accounts, saga\nat 100ms pay 30 from 1 to 99\nend 1s\n";
     let diagnostics = Session::open(LABS, scenario).diagnostics();
-    assert!(diagnostics.iter().any(|it| !it.is_warning && it.line == 2), "{diagnostics:?}");
+    assert!(
+        diagnostics.iter().any(|diagnostic| !diagnostic.is_warning && diagnostic.line == 2),
+        "{diagnostics:?}"
+    );
 }
 
 /// Both accounts are on n1, so there is no other participant to query.
