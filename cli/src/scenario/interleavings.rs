@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
 use shardlab::labs::transactions::inspect::database;
-use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally};
+use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
 use shardlab::scenario::{Interleavings, encode_link};
 use shardlab::session::Session;
 
@@ -95,11 +95,11 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     for DatabaseOutcomes { label, tally } in &report.databases {
         println!("\n{label}");
         let rows =
-            tally.entries.iter().map(|(outcome, count, _)| vec![outcome.text(), count.to_string()]);
+            tally.entries.iter().map(|entry| vec![entry.outcome.text(), entry.count.to_string()]);
         print!("{}", format_table(&rows.collect::<Vec<_>>()));
         let Some(base_url) = &args.links else { continue };
-        for (outcome, _, example_run_index) in &tally.entries {
-            let text = report.interleavings.text(*example_run_index, is_sampled);
+        for TallyEntry { outcome, first_interleaving, .. } in &tally.entries {
+            let text = report.interleavings.text(*first_interleaving, is_sampled);
             println!("  {}: {base_url}#{}", outcome.text(), encode_link(&text));
         }
     }
@@ -119,7 +119,7 @@ mod tests {
         assert_eq!((report.run_count, report.is_sampled()), (20, false));
         let outcomes = |index: usize| -> Vec<(String, u64)> {
             let tally = &report.databases[index].tally;
-            tally.entries.iter().map(|(outcome, count, _)| (outcome.text(), *count)).collect()
+            tally.entries.iter().map(|entry| (entry.outcome.text(), entry.count)).collect()
         };
         // Only the two serial schedules avoid write skew.
         let serial = "all committed, serializable".to_owned();

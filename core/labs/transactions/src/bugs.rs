@@ -1,9 +1,13 @@
-//! Planted bugs that a scenario can enable to show that the checker catches them.
+//! Planted bugs: deliberate errors that a scenario can enable, to show that the checkers catch
+//! them. All but one are implemented in the isolation engine. SSI in the descriptions stands for
+//! serializable snapshot isolation.
 
 use shardlab_isolation as isolation;
 
+/// A deliberate error in the database. [`BUGS`] describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
+    /// An error in concurrency control.
     Engine(isolation::Bug),
     /// A commit is acknowledged before it is durable.
     AckBeforeSync,
@@ -69,6 +73,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::AckBeforeSync, "early-commit", "a commit is acknowledged before it is durable"),
 ];
 
+/// The set of those `bugs` that the isolation engine implements.
 #[must_use]
 pub fn engine_bugs(bugs: &[Bug]) -> isolation::Bugs {
     let enabled = bugs.iter().filter_map(|bug| match bug {

@@ -1,8 +1,10 @@
-//! Parses a `database` declaration and builds its nodes.
+//! Connects the lab to the runtime, by implementing the runtime's hooks for `Spec`. The hooks parse
+//! a `database` statement, create its nodes, deliver the steps and keep the metrics informed of
+//! faults. The crate root defines the terms.
 //!
-//! Transactions come from scripted sessions (`t1: read x`) and from an optional built-in workload,
-//! whose clients run on node `c`. An unreplicated database hosts the sessions itself; a replicated
-//! one gets a separate client node, `s`, for them.
+//! The database runs on `n1`, or on the replicas `n1`, `n2` and so on. The workload's clients run
+//! on node `c`. An unreplicated database hosts the sessions itself, whereas a replicated one gets a
+//! separate client node for them, `s`.
 
 use super::bugs::{self, Bug};
 use super::clients;
@@ -28,8 +30,10 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivi
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
+/// Heartbeats scale with the election timeout, so that a few lost ones cause no election.
 const HEARTBEATS_PER_ELECTION_TIMEOUT: u64 = 5;
 
+/// The lab's keywords and limits, for the scenario parser and the reference.
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -44,6 +48,33 @@ pub(crate) const INFO: LabInfo = LabInfo {
     supports_join: false,
     ..LabInfo::DEFAULT
 };
+
+impl Spec {
+    fn database_config(&self, enabled_bugs: &[Bug]) -> DatabaseConfig {
+        DatabaseConfig {
+            product: self.product,
+            level: self.level,
+            bugs: bugs::engine_bugs(enabled_bugs),
+            early_ack: enabled_bugs.contains(&Bug::AckBeforeSync),
+            rows: self.rows.as_slice().into(),
+            has_workload: self.workload.is_some(),
+            // Otherwise a deposed leader could commit a transaction that read stale data.
+            replicate_read_only: self.replicas > 1,
+            deadlock_policy: self.deadlock_policy,
+            hybrid_clock: self.hybrid_clock,
+        }
+    }
+
+    fn raft_config(&self, replicas: &[NodeId]) -> raft::Config {
+        let (min_election_timeout, _) = self.election_timeout;
+        raft::Config {
+            initial_members: Rc::new(Membership::from_voters(replicas.to_vec())),
+            election_timeout: self.election_timeout,
+            heartbeat_interval: Duration(min_election_timeout.0 / HEARTBEATS_PER_ELECTION_TIMEOUT),
+            ..raft::Config::default()
+        }
+    }
+}
 
 impl Capabilities for Spec {
     fn has_leader(&self) -> bool {
@@ -72,6 +103,7 @@ impl Capabilities for Spec {
         "database"
     }
 
+    /// Every commit is on a majority of the disks, so it survives the loss of any minority.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(self.replicas.saturating_sub(1) / 2)
     }
@@ -90,53 +122,14 @@ impl Setup for Spec {
         let nodes: Rc<[NodeId]> = (1..=self.replicas)
             .map(|number| builder.register_node(&format!("n{number}"), role))
             .collect();
-        let Self { product, level, deadlock_policy, hybrid_clock, .. } = *self;
-        // Planted bugs are defects that the scenario enables on purpose. All but `AckBeforeSync`
-        // belong to the isolation engine.
-        let enabled: Vec<Bug> = builder.bugs().collect();
-        let (bugs, early_ack) =
-            (bugs::engine_bugs(&enabled), enabled.contains(&Bug::AckBeforeSync));
-        let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
-        // Read-only transactions also commit through Raft. Otherwise a deposed leader could commit
-        // one that read stale data.
-        let replicate_read_only = self.replicas > 1;
-        let db_config = Rc::new(DatabaseConfig {
-            product,
-            level,
-            bugs,
-            early_ack,
-            rows,
-            has_workload,
-            replicate_read_only,
-            deadlock_policy,
-            hybrid_clock,
-        });
+        let enabled_bugs: Vec<Bug> = builder.bugs().collect();
+        let db_config = Rc::new(self.database_config(&enabled_bugs));
         let session_node = (self.replicas > 1).then(|| builder.register_node("s", Role::Client));
-        let workload = self.workload.map(|workload| {
-            let row_names = self.rows.iter().map(|(name, _)| name.clone()).collect();
-            let client_node = builder.register_node("c", Role::Client);
-            (
-                client_node,
-                Config::Clients(Rc::new(clients::Config {
-                    replicas: nodes.clone(),
-                    workload,
-                    row_names,
-                })),
-            )
-        });
+        let client_node = self.workload.is_some().then(|| builder.register_node("c", Role::Client));
         match session_node {
             None => builder.install(nodes[0], Config::Database(db_config)),
             Some(session_node) => {
-                let initial_members = Rc::new(Membership::from_voters(nodes.to_vec()));
-                let (min_election_timeout, _) = self.election_timeout;
-                let raft = Rc::new(raft::Config {
-                    initial_members,
-                    election_timeout: self.election_timeout,
-                    heartbeat_interval: Duration(
-                        min_election_timeout.0 / HEARTBEATS_PER_ELECTION_TIMEOUT,
-                    ),
-                    ..raft::Config::default()
-                });
+                let raft = Rc::new(self.raft_config(&nodes));
                 let config = Rc::new(replica::Config { raft, db_config });
                 for node in nodes.iter() {
                     builder.install(*node, Config::Replica(config.clone()));
@@ -144,8 +137,10 @@ impl Setup for Spec {
                 builder.install(session_node, Config::SessionClients(nodes.clone()));
             }
         }
-        if let Some((client_node, config)) = workload {
-            builder.install(client_node, config);
+        if let (Some(client_node), Some(workload)) = (client_node, self.workload) {
+            let row_names = self.rows.iter().map(|(name, _)| name.clone()).collect();
+            let config = clients::Config { replicas: nodes.clone(), workload, row_names };
+            builder.install(client_node, Config::Clients(Rc::new(config)));
         }
         session_node.unwrap_or(nodes[0])
     }
@@ -170,10 +165,9 @@ impl ClusterSyntax for Spec {
             ));
         }
         // `CommonConfig` requires a placement strategy, which this unsharded database ignores.
-        Ok((
-            spec.clone(),
-            CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) },
-        ))
+        let common =
+            CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) };
+        Ok((spec, common))
     }
 
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
@@ -278,7 +272,7 @@ impl MetricHooks for Spec {
             let (latency, now) = (&mut metrics.workload.latency, cluster.now());
             match fault {
                 Fault::Started => {
-                    (0..config.workload.clients).for_each(|it| latency.begin(it, now));
+                    (0..config.workload.clients).for_each(|client| latency.begin(client, now));
                 }
                 Fault::Crashed | Fault::Halted => latency.abandon_all(now),
                 _ => {}
@@ -289,7 +283,7 @@ impl MetricHooks for Spec {
         let is_empty =
             |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
         if fault == Fault::Wiped
-            && cluster.nodes().filter_map(|it| cluster.durable(it)).all(is_empty)
+            && cluster.nodes().filter_map(|node| cluster.durable(node)).all(is_empty)
         {
             metrics.on_all_disks_wiped();
         }

@@ -60,6 +60,8 @@ pub(super) fn classify_anomalies(
     findings
 }
 
+/// The common name for an anomaly that the checker calls `name`, and whose `edges` involve
+/// `row_count` rows. `Phenomenon` describes the classes.
 fn phenomenon(
     has_writes: &dyn Fn(u32) -> bool,
     name: &str,

@@ -1,9 +1,13 @@
-//! Closed-loop workload clients. Each runs one transaction at a time, one statement per round trip.
+//! The workload's clients. Each runs one transaction at a time, with one statement per round trip,
+//! so its locks are held across network delays as in a real application. The crate root defines the
+//! terms.
 //!
-//! An aborted or timed-out attempt is retried after exponential backoff with full jitter, so that
-//! conflicting clients are unlikely to collide again.
+//! For example, a transfer reads two rows, writes both and commits, in five round trips. An aborted
+//! or timed-out attempt is retried after exponential backoff with full jitter, so that conflicting
+//! clients are unlikely to collide again. A commit that gets no answer is never retried, because it
+//! may have succeeded.
 
-use super::Process;
+use super::database::Ctx;
 use super::message::{
     ConflictDetail, DatabaseEvent, Timer, TxnAttempt, TxnAttemptOutcome, WorkloadOp, WorkloadReply,
     WorkloadRequest, WorkloadResponse,
@@ -13,22 +17,26 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::Assignment;
 use shardlab_runtime::client::OpKind;
 use shardlab_runtime::client::workload::{ClientSlot, KeyGenerator};
 
+/// The workload, and the database against which it runs.
 #[derive(Clone, Debug)]
 pub struct Config {
+    /// The nodes of the database; just one if it is not replicated.
     pub replicas: Rc<[NodeId]>,
     pub workload: TxnWorkload,
+    /// The names of the initial rows.
     pub row_names: Rc<[Arc<str>]>,
 }
 
+/// How long a client waits for the response to one statement.
 const TIMEOUT: Duration = Duration::seconds(1);
 /// Retry delay while no leader is known.
 const ELECTION_BACKOFF: Duration = Duration::millis(50);
+/// Clients start at random times within this period, so that they do not run in lockstep.
 const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a bank transfer's amount.
 const AMOUNT_LIMIT: u64 = 10;
@@ -36,6 +44,7 @@ const MAX_SCAN_ROWS: u64 = 100;
 /// The first attempt ID is the boot time in microseconds, shifted right by this many bits.
 const ATTEMPT_ID_TIME_SHIFT: u32 = 8;
 
+/// One client and its current transaction.
 #[derive(Clone, Debug, Default)]
 struct Client {
     /// Attempt ID, increasing across transactions.
@@ -50,17 +59,55 @@ struct Client {
     txn_kind: TxnKind,
     /// Transfer amount or scan length.
     amount: i64,
+    /// The values that this attempt has read from `rows`.
     read_values: [i64; 2],
     /// A statement has been sent and its response is outstanding.
     is_waiting: bool,
 }
 
 impl Client {
+    /// Whether the current statement is the commit.
     fn is_committing(&self) -> bool {
         self.step + 1 == self.txn_kind.statement_count()
     }
+
+    /// The statement with the index `self.step` in this client's kind of transaction. Each kind
+    /// ends in a commit that states the intended change to the sum of all rows.
+    fn next_statement(&self, config: &Config) -> WorkloadOp {
+        // A slot is an index into `self.rows`. Rows beyond the initial ones have generated names.
+        let row = |slot: usize| {
+            let index = self.rows[slot];
+            config.row_names.get(index).cloned().unwrap_or_else(|| format!("r{}", index + 1).into())
+        };
+        let for_update = config.workload.for_update;
+        let read = |slot: usize| WorkloadOp::Read { row: row(slot), for_update };
+        let write = |slot: usize, assignment| WorkloadOp::Write(row(slot), assignment);
+        match (self.txn_kind, self.step) {
+            (TxnKind::Scan, 0) => WorkloadOp::Scan { start_row: row(0), count: self.amount as u32 },
+            (TxnKind::Min, 0) => WorkloadOp::Min,
+            (TxnKind::Insert, 0) => WorkloadOp::Insert { row: row(0), value: 1 },
+            // `Add` increments on the server, whereas `Increment` reads and then writes.
+            (TxnKind::Add, 0) => write(0, Assignment::By(1)),
+            (TxnKind::Increment | TxnKind::Transfer | TxnKind::Read, 0) => read(0),
+            (TxnKind::Increment, 1) => write(0, Assignment::To(self.read_values[0] + 1)),
+            (TxnKind::Transfer, 1) => read(1),
+            (TxnKind::Transfer, 2) => write(0, Assignment::To(self.read_values[0] - self.amount)),
+            // A transfer from a row to itself restores the balance.
+            (TxnKind::Transfer, 3) if self.rows[0] == self.rows[1] => {
+                write(1, Assignment::To(self.read_values[0]))
+            }
+            (TxnKind::Transfer, 3) => write(1, Assignment::To(self.read_values[1] + self.amount)),
+            (TxnKind::Add | TxnKind::Increment | TxnKind::Insert, _) => {
+                WorkloadOp::Commit { expected_delta: 1 }
+            }
+            (TxnKind::Transfer | TxnKind::Read | TxnKind::Scan | TxnKind::Min, _) => {
+                WorkloadOp::Commit { expected_delta: 0 }
+            }
+        }
+    }
 }
 
+/// All clients of a workload, hosted on one node.
 #[derive(Clone, Debug)]
 pub struct WorkloadClients {
     config: Rc<Config>,
@@ -72,8 +119,6 @@ pub struct WorkloadClients {
     /// Number of row names consumed by inserts.
     inserted: usize,
 }
-
-type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl WorkloadClients {
     pub(super) fn boot(config: &Rc<Config>, ctx: Ctx<'_, '_>) -> Self {
@@ -127,10 +172,10 @@ impl WorkloadClients {
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let TxnWorkload { txn_kind, secondary_kind, .. } = self.config.workload;
-        // A workload may mix in a second kind of transaction, with a probability in ppm.
-        let txn_kind = secondary_kind
-            .filter(|(_, share)| ctx.rng.bernoulli(*share))
-            .map_or(txn_kind, |(kind, _)| kind);
+        let txn_kind = match secondary_kind {
+            Some(secondary) if ctx.rng.bernoulli(secondary.share_ppm) => secondary.kind,
+            _ => txn_kind,
+        };
         // The sampler can also pick inserted rows, and assumes that each client numbers its own
         // inserts. Here all clients share one counter, `inserted`, so they act as client 0 of 1.
         let mut sample_row = || {
@@ -160,51 +205,19 @@ impl WorkloadClients {
     /// Sends the client's next statement.
     fn send(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
-        let (rows, for_update) = (&self.config.row_names, self.config.workload.for_update);
+        let rows = &self.config.row_names;
         if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
             // Use a fresh row name for each attempt, as the previous one may exist by now. After
             // `MAX_INSERTS` names, increment the first row instead.
-            (client.txn_kind, client.rows[0]) = match self.inserted < MAX_INSERTS {
-                true => (TxnKind::Insert, rows.len() + self.inserted),
-                false => (TxnKind::Add, 0),
-            };
-            self.inserted += usize::from(client.txn_kind == TxnKind::Insert);
+            if self.inserted < MAX_INSERTS {
+                client.rows[0] = rows.len() + self.inserted;
+                self.inserted += 1;
+            } else {
+                client.txn_kind = TxnKind::Add;
+                client.rows[0] = 0;
+            }
         }
-        let row = |slot: usize| {
-            let index = client.rows[slot];
-            rows.get(index).cloned().unwrap_or_else(|| format!("r{}", index + 1).into())
-        };
-        let read = |slot: usize| WorkloadOp::Read { row: row(slot), for_update };
-        let write = |slot: usize, assignment| WorkloadOp::Write(row(slot), assignment);
-        // `Add` increments on the server, whereas `Increment` reads and then writes. A commit's
-        // `expected_delta` is the intended change to the sum of all rows.
-        let op = match (client.txn_kind, client.step) {
-            (TxnKind::Scan, 0) => {
-                WorkloadOp::Scan { start_row: row(0), count: client.amount as u32 }
-            }
-            (TxnKind::Min, 0) => WorkloadOp::Min,
-            (TxnKind::Insert, 0) => WorkloadOp::Insert { row: row(0), value: 1 },
-            (TxnKind::Add, 0) => write(0, Assignment::By(1)),
-            (TxnKind::Increment | TxnKind::Transfer | TxnKind::Read, 0) => read(0),
-            (TxnKind::Increment, 1) => write(0, Assignment::To(client.read_values[0] + 1)),
-            (TxnKind::Transfer, 1) => read(1),
-            (TxnKind::Transfer, 2) => {
-                write(0, Assignment::To(client.read_values[0] - client.amount))
-            }
-            // A transfer from a row to itself restores the balance.
-            (TxnKind::Transfer, 3) if client.rows[0] == client.rows[1] => {
-                write(1, Assignment::To(client.read_values[0]))
-            }
-            (TxnKind::Transfer, 3) => {
-                write(1, Assignment::To(client.read_values[1] + client.amount))
-            }
-            (TxnKind::Add | TxnKind::Increment | TxnKind::Insert, _) => {
-                WorkloadOp::Commit { expected_delta: 1 }
-            }
-            (TxnKind::Transfer | TxnKind::Read | TxnKind::Scan | TxnKind::Min, _) => {
-                WorkloadOp::Commit { expected_delta: 0 }
-            }
-        };
+        let op = client.next_statement(&self.config);
         client.is_waiting = true;
         let (attempt, step) = (client.attempt, client.step);
         ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);

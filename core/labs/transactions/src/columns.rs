@@ -1,4 +1,5 @@
-//! Parses a schedule written with one column per session.
+//! Parses a schedule that is written with one column per session, as textbooks print them. The page
+//! uses this for schedules that the user pastes in.
 //!
 //! ```text
 //! x = 10
@@ -15,25 +16,38 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Returns the initial rows, and the steps in reading order, one per line.
+/// A schedule in the syntax of scenarios.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Schedule<'t> {
+    /// Such as `x = 10, y = 20`; empty if the text gives none.
+    pub initial_rows: &'t str,
+    /// The steps in reading order, one per line, such as `alice: read x`.
+    pub steps: String,
+}
+
+/// Converts the columns into steps. The steps are not validated here, but when the scenario is
+/// parsed. Columns without a name become the sessions `t1`, `t2` and so on.
 #[must_use]
-pub fn parse(text: &str) -> (&str, String) {
+pub fn parse(text: &str) -> Schedule<'_> {
     let is_step =
         |cell: &str| COMMANDS.iter().any(|command| cell.split(' ').next() == Some(command.keyword));
-    let mut lines =
-        text.lines().filter(|line| line.bytes().any(|it| it.is_ascii_alphanumeric())).peekable();
+    // Blank lines and rules such as `---|---` are skipped.
+    let has_content = |line: &&str| line.bytes().any(|byte| byte.is_ascii_alphanumeric());
+    let mut lines = text.lines().filter(has_content).peekable();
     let initial_rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));
     let header_line = lines.next_if(|line| !cells(line).any(is_step));
     let mut steps = Vec::new();
     for (column, step) in lines.flat_map(|line| cells(line).enumerate()) {
-        match header_line.and_then(|names| cells(names).nth(column)).filter(|name| !name.is_empty())
-        {
-            _ if step.is_empty() => {}
-            Some(name) => steps.push(format!("{name}: {step}")),
-            None => steps.push(format!("t{}: {step}", column + 1)),
+        if step.is_empty() {
+            continue;
         }
+        let session = header_line.and_then(|names| cells(names).nth(column));
+        steps.push(match session {
+            Some(name) if !name.is_empty() => format!("{name}: {step}"),
+            _ => format!("t{}: {step}", column + 1),
+        });
     }
-    (initial_rows.map_or("", str::trim), steps.join("\n"))
+    Schedule { initial_rows: initial_rows.map_or("", str::trim), steps: steps.join("\n") }
 }
 
 fn cells(line: &str) -> impl Iterator<Item = &str> {

@@ -1,17 +1,24 @@
-//! A database node: maps scripted sessions and named rows onto the isolation engine.
+//! A database node, which runs the steps of sessions on the isolation engine. `serve.rs` does the
+//! same for the workload, and the crate root defines the terms.
 //!
-//! A session executes *steps*, the statements written in a scenario. Requests from the *workload*
-//! (generated clients) are handled in `serve`.
+//! The engine knows only numbered transactions and integer keys, and has no disk. This module
+//! translates session and row names for it, persists each commit, and traces each result.
 //!
-//! Rows have names, which are mapped to the engine's integer keys. A restart discards all sessions.
+//! The engine never waits. It reports that a statement is blocked, and later hands it back with its
+//! result. For example, if t2 writes a row that t1 has locked, t2's step is traced as blocked and
+//! its further steps are queued. When t1 commits, `run_unblocked_statements` traces the result of
+//! t2's write and goes on with its queue.
+//!
+//! Only committed rows are durable, so a restart discards all sessions and their transactions.
 
 use super::level::DatabaseProduct;
+use super::log::RowWrites;
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    AccessLog, DatabaseEvent, ExecutionTime, NamedRow, SavepointRollback, StepError, StepOutcome,
-    StepResult, WoundedTxn, WrittenVersion,
+    AccessLog, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, SavepointRollback, StepError,
+    StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn, WrittenVersion,
 };
-use super::serve::ClientConnection;
+use super::serve::{ClientConnection, ClientKey};
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
 use super::step::{RowPredicate, SessionCommand, SessionStep, SnapshotChoice};
 use super::workload::MAX_INSERTS;
@@ -19,15 +26,15 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
 use shardlab_base::machine::Context;
 use shardlab_isolation::Statement;
 use shardlab_isolation::{
     self as isolation, Engine, Filter, IsolationLevel, Key, KeySet, SavepointName, SavepointOp,
     StatementOutput, TxnError,
 };
-use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
+use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId, VersionId};
 
+/// The database's side of a scripted session.
 #[derive(Clone, Debug)]
 struct Session {
     name: Arc<str>,
@@ -46,6 +53,25 @@ struct Session {
     disconnected: bool,
 }
 
+/// What a session is doing, for the node inspector.
+#[derive(Clone, Copy, Debug)]
+pub struct SessionStatus<'d> {
+    pub name: &'d str,
+    pub is_in_transaction: bool,
+    pub blocked_step: Option<&'d SessionStep>,
+}
+
+/// The versions that one step touched, with the names of their rows.
+#[derive(Default)]
+struct StepAccesses {
+    /// `None` if the step did not search for rows.
+    examined: Option<Vec<(Arc<str>, VersionId)>>,
+    writes: Vec<WrittenVersion>,
+    /// The versions that a rollback to a savepoint undid.
+    undone: Vec<(Arc<str>, VersionId)>,
+}
+
+/// An open database: the isolation engine, and the sessions and clients that use it.
 #[derive(Clone, Debug)]
 pub struct Database {
     /// The modeled database, such as PostgreSQL, which determines what level names mean.
@@ -61,7 +87,7 @@ pub struct Database {
     /// The session of each transaction.
     session_names: BTreeMap<TransactionId, Arc<str>>,
     /// Workload clients by node and client ID.
-    pub(super) clients: BTreeMap<(NodeId, u32), ClientConnection>,
+    pub(super) clients: BTreeMap<ClientKey, ClientConnection>,
     /// The workload client of each transaction that the engine still tracks.
     pub(super) client_ids: BTreeMap<TransactionId, u32>,
     /// Reads and writes since the last workload commit, whose trace event passes them to the
@@ -81,9 +107,11 @@ pub struct Database {
     pub(super) group_count: u64,
 }
 
+/// The context through which a handler reads the clocks and emits its effects.
 pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Database {
+    /// Opens the database with the rows on its disk, or with the initial rows if the disk is new.
     pub(super) fn boot(
         db_config: &DatabaseConfig,
         durable: &DatabaseDisk,
@@ -109,26 +137,20 @@ impl Database {
             let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
             ctx.persist(DatabaseWrite::Rows(CommitBatch(rows.collect())));
         }
-        let names: Vec<Arc<str>> = rows.into_iter().map(|(name, _)| name).collect();
-        let DatabaseConfig { product, level, early_ack, replicate_read_only, .. } = *db_config;
-        let (sessions, session_names, clients) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        let (has_restarted, access_log) =
-            (durable.initialized, db_config.has_workload.then(AccessLog::default));
-        let savepoint_names = Vec::new();
         let database = Self {
-            product,
-            level,
+            product: db_config.product,
+            level: db_config.level,
             engine,
-            row_names: names,
-            savepoint_names,
-            sessions,
-            session_names,
-            clients,
+            row_names: rows.into_iter().map(|(name, _)| name).collect(),
+            savepoint_names: Vec::new(),
+            sessions: Vec::new(),
+            session_names: BTreeMap::new(),
+            clients: BTreeMap::new(),
             client_ids: BTreeMap::new(),
-            access_log,
-            early_ack,
-            log_read_only_commits: replicate_read_only,
-            has_restarted,
+            access_log: db_config.has_workload.then(AccessLog::default),
+            early_ack: db_config.early_ack,
+            log_read_only_commits: db_config.replicate_read_only,
+            has_restarted: durable.initialized,
             hybrid_clock: db_config.hybrid_clock,
             group_count: durable.group_count,
         };
@@ -150,11 +172,19 @@ impl Database {
         })
     }
 
-    /// Each session's name, whether it is in a transaction, and its blocked step.
-    pub fn sessions(&self) -> impl Iterator<Item = (&Arc<str>, bool, Option<&SessionStep>)> {
-        self.sessions
-            .iter()
-            .map(|it| (&it.name, it.transaction.is_some(), it.blocked_step.as_ref()))
+    /// The sessions, in the order of their first steps.
+    pub fn sessions(&self) -> impl Iterator<Item = SessionStatus<'_>> {
+        self.sessions.iter().map(|session| SessionStatus {
+            name: &session.name,
+            is_in_transaction: session.transaction.is_some(),
+            blocked_step: session.blocked_step.as_ref(),
+        })
+    }
+
+    /// The final value of each row that the transaction wrote.
+    pub(super) fn write_set(&self, id: TransactionId) -> RowWrites {
+        let written = self.engine.write_set(id).into_iter();
+        written.map(|(key, value)| (self.row_name(key), value)).collect()
     }
 
     pub(super) fn row_name(&self, key: Key) -> Arc<str> {
@@ -175,6 +205,7 @@ impl Database {
         })
     }
 
+    /// Translates a predicate for the engine. `None` at the row limit.
     fn build_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
         Some(match rows {
             RowPredicate::All => Filter::All,
@@ -221,6 +252,8 @@ impl Database {
         })
     }
 
+    /// Translates a savepoint step for the engine, which numbers savepoints. `None` for other
+    /// steps.
     fn savepoint_op(&mut self, step: &SessionStep) -> Option<SavepointOp> {
         let (name, make_op): (_, fn(SavepointName) -> SavepointOp) = match step {
             SessionStep::Savepoint(name) => (name, SavepointOp::Set),
@@ -240,17 +273,15 @@ impl Database {
         if let Some(index) = self.sessions.iter().position(|session| session.name == *name) {
             return index;
         }
-        let (name, disconnected) = (name.clone(), self.has_restarted);
-        let (transaction, previous_txn, blocked_step, queue) = (None, None, None, VecDeque::new());
         self.sessions.push(Session {
-            name,
-            transaction,
+            name: name.clone(),
+            transaction: None,
             is_reported_open: false,
-            previous_txn,
+            previous_txn: None,
             first_attempt: None,
-            blocked_step,
-            queue,
-            disconnected,
+            blocked_step: None,
+            queue: VecDeque::new(),
+            disconnected: self.has_restarted,
         });
         self.sessions.len() - 1
     }
@@ -274,16 +305,16 @@ impl Database {
         level: IsolationLevel,
         snapshot: SnapshotChoice,
     ) -> Result<IsolationLevel, StepError> {
-        let mode = match (snapshot, self.hybrid_clock) {
-            (SnapshotChoice::Now, _) => ReadOnlyMode::Now,
-            (SnapshotChoice::Deferrable, _) => ReadOnlyMode::Deferrable,
-            (SnapshotChoice::AtCommit(count), false) => {
+        let mode = match snapshot {
+            SnapshotChoice::Now => ReadOnlyMode::Now,
+            SnapshotChoice::Deferrable => ReadOnlyMode::Deferrable,
+            SnapshotChoice::AtCommit(count) if !self.hybrid_clock => {
                 ReadOnlyMode::AsOf(Timestamp::after_commits(count))
             }
-            (SnapshotChoice::AtTime(time), true) => {
+            SnapshotChoice::AtTime(time) if self.hybrid_clock => {
                 ReadOnlyMode::AsOf(Timestamp::from_wall_micros(time))
             }
-            (SnapshotChoice::AtCommit(_) | SnapshotChoice::AtTime(_), _) => {
+            SnapshotChoice::AtCommit(_) | SnapshotChoice::AtTime(_) => {
                 return Err(StepError::WrongTimestampKind);
             }
         };
@@ -300,9 +331,11 @@ impl Database {
 
     /// Makes `id` the session's current transaction.
     fn attach(&mut self, session_index: usize, id: TransactionId) -> TransactionId {
-        self.engine.inherit_age(id, *self.sessions[session_index].first_attempt.get_or_insert(id));
-        self.session_names.insert(id, self.sessions[session_index].name.clone());
-        self.sessions[session_index].transaction = Some(id);
+        let session = &mut self.sessions[session_index];
+        let first_attempt = *session.first_attempt.get_or_insert(id);
+        self.engine.inherit_age(id, first_attempt);
+        self.session_names.insert(id, session.name.clone());
+        session.transaction = Some(id);
         id
     }
 
@@ -324,12 +357,12 @@ impl Database {
     pub(super) fn run_unblocked_statements(&mut self, ctx: Ctx<'_, '_>) {
         loop {
             while let Some((id, result)) = self.engine.resume_next() {
-                let client = self.clients.iter().find(|(_, it)| it.txn == Some(id));
+                let client = self.clients.iter().find(|(_, connection)| connection.txn == Some(id));
                 if let Some((client_key, _)) = client {
                     self.respond(*client_key, id, result, ctx);
                     continue;
                 }
-                let owns_txn = |it: &Session| it.transaction == Some(id);
+                let owns_txn = |session: &Session| session.transaction == Some(id);
                 let Some(index) = self.sessions.iter().position(owns_txn) else { continue };
                 if let Some(step) = self.sessions[index].blocked_step.take() {
                     let result = self.to_step_result(result);
@@ -337,7 +370,8 @@ impl Database {
                 }
             }
             self.report_wounded_sessions(ctx);
-            let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
+            let is_ready =
+                |session: &Session| session.blocked_step.is_none() && !session.queue.is_empty();
             let Some(index) = self.sessions.iter().position(is_ready) else { return };
             if let Some(step) = self.sessions[index].queue.pop_front() {
                 self.execute_step(index, step, ctx);
@@ -345,8 +379,8 @@ impl Database {
         }
     }
 
-    /// Traces the transactions that were aborted between two of their steps. The next step would not
-    /// always reveal such an abort, because it may be a rollback or may never come.
+    /// Traces the transactions that were aborted between two of their steps. The next step would
+    /// not always reveal such an abort, because it may be a rollback or may never come.
     fn report_wounded_sessions(&mut self, ctx: Ctx<'_, '_>) {
         for session in self.sessions.iter_mut().filter(|session| session.is_reported_open) {
             let Some(id) = session.transaction.filter(|id| !self.engine.is_open(*id)) else {
@@ -354,7 +388,7 @@ impl Database {
             };
             session.is_reported_open = false;
             if let Some(access_log) = &mut self.access_log {
-                access_log.ended.push((id, /* is_committed */ false));
+                access_log.ended.push(EndedTxn { id, is_committed: false });
             }
             // The fence keeps the event behind those of earlier steps.
             if !self.early_ack {
@@ -365,6 +399,7 @@ impl Database {
         }
     }
 
+    /// Runs the next step of a session that is not blocked, and reports its result.
     fn execute_step(&mut self, session_index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
         let session = &mut self.sessions[session_index];
         if core::mem::take(&mut session.disconnected)
@@ -379,60 +414,70 @@ impl Database {
             );
         }
         let open_txn = session.transaction;
-        let (result, begin_level) = match (&step, open_txn) {
+        let mut begin_level = None;
+        let result = match (&step, open_txn) {
             (SessionStep::Begin(_) | SessionStep::BeginReadOnly(..), Some(_)) => {
-                (StepResult::Failed(StepError::AlreadyInTransaction), None)
+                StepResult::Failed(StepError::AlreadyInTransaction)
             }
             (SessionStep::Commit | SessionStep::Abort | SessionStep::RollbackTo(_), None) => {
-                (StepResult::Failed(StepError::NoTransaction), None)
+                StepResult::Failed(StepError::NoTransaction)
             }
-            (SessionStep::Begin(level), None) => {
-                match level.map_or(Some(self.level), |keyword| self.product.level(keyword)) {
-                    Some(level) => {
-                        self.begin(session_index, level);
-                        (StepResult::Begun, Some(level))
-                    }
-                    None => (StepResult::Failed(StepError::UnsupportedLevel), None),
+            (SessionStep::Begin(keyword), None) => match self.resolve_level(*keyword) {
+                Ok(level) => {
+                    self.begin(session_index, level);
+                    begin_level = Some(level);
+                    StepResult::Begun
                 }
-            }
-            (SessionStep::BeginReadOnly(level, snapshot), None) => {
-                let level = level.map_or(Some(self.level), |keyword| self.product.level(keyword));
-                match level
-                    .ok_or(StepError::UnsupportedLevel)
-                    .and_then(|it| self.begin_read_only(session_index, it, *snapshot))
+                Err(reason) => StepResult::Failed(reason),
+            },
+            (SessionStep::BeginReadOnly(keyword, snapshot), None) => {
+                let level = self.resolve_level(*keyword);
+                match level.and_then(|level| self.begin_read_only(session_index, level, *snapshot))
                 {
-                    Ok(level) => (StepResult::Begun, Some(level)),
-                    Err(reason) => (StepResult::Failed(reason), None),
+                    Ok(level) => {
+                        begin_level = Some(level);
+                        StepResult::Begun
+                    }
+                    Err(reason) => StepResult::Failed(reason),
                 }
             }
             (SessionStep::Commit, Some(id)) => {
-                let result = self.engine.commit(id);
-                (self.to_step_result(result), None)
+                let status = self.engine.commit(id);
+                self.to_step_result(status)
             }
             (SessionStep::Abort, Some(id)) => {
                 self.engine.abort(id);
-                (StepResult::Ended { committed: false }, None)
+                StepResult::Ended { committed: false }
             }
-            (_, open_txn) => {
-                // Any other step begins a transaction if none is open, and leaves it open.
-                let (id, begin_level) = match open_txn {
-                    Some(id) => (id, None),
-                    None => (self.begin(session_index, self.level), Some(self.level)),
-                };
-                match (self.savepoint_op(&step), self.build_statement(&step)) {
-                    (Some(op), _) => {
-                        let result = self.engine.savepoint(id, op);
-                        (self.to_step_result(result), begin_level)
-                    }
-                    (None, Some(statement)) => {
-                        let result = self.engine.execute(id, statement);
-                        (self.to_step_result(result), begin_level)
-                    }
-                    (None, None) => (StepResult::Failed(StepError::TooManyRows), begin_level),
-                }
+            (_, Some(id)) => self.execute_in_transaction(id, &step),
+            // Any other step begins a transaction if none is open, and leaves it open.
+            (_, None) => {
+                let id = self.begin(session_index, self.level);
+                begin_level = Some(self.level);
+                self.execute_in_transaction(id, &step)
             }
         };
         self.report_step(session_index, step, result, begin_level, ctx);
+    }
+
+    /// The level that a `begin` step names, or else the database's default.
+    fn resolve_level(&self, keyword: Option<&str>) -> Result<IsolationLevel, StepError> {
+        match keyword {
+            Some(keyword) => self.product.level(keyword).ok_or(StepError::UnsupportedLevel),
+            None => Ok(self.level),
+        }
+    }
+
+    /// Runs a step that accesses rows or savepoints.
+    fn execute_in_transaction(&mut self, id: TransactionId, step: &SessionStep) -> StepResult {
+        let status = if let Some(op) = self.savepoint_op(step) {
+            self.engine.savepoint(id, op)
+        } else if let Some(statement) = self.build_statement(step) {
+            self.engine.execute(id, statement)
+        } else {
+            return StepResult::Failed(StepError::TooManyRows);
+        };
+        self.to_step_result(status)
     }
 
     fn to_step_result(&self, status: isolation::StatementStatus) -> StepResult {
@@ -469,39 +514,39 @@ impl Database {
         }
     }
 
-    /// Updates the session, persists a commit, and emits the step's result once all commits so far
-    /// are durable. `begin_level` is set if the step began a transaction.
-    /// With the planted bug `early_ack`, the result does not wait for durability.
-    fn report_step(
-        &mut self,
-        session_index: usize,
-        step: SessionStep,
-        result: StepResult,
-        begin_level: Option<IsolationLevel>,
-        ctx: Ctx<'_, '_>,
-    ) {
-        let (mut examined_versions, mut writes, mut undone) = (None, Vec::new(), Vec::new());
+    /// Takes the accesses that the engine has logged since the last call. With a workload they go
+    /// to `access_log` instead, and the result is empty.
+    fn take_step_accesses(&mut self) -> StepAccesses {
+        let mut taken = StepAccesses::default();
         let accesses = self.engine.take_accesses();
-        let session_accesses = match &mut self.access_log {
-            Some(access_log) => {
-                access_log.accesses.extend(accesses);
-                Vec::new()
-            }
-            None => accesses,
-        };
-        for access in session_accesses {
+        if let Some(access_log) = &mut self.access_log {
+            access_log.accesses.extend(accesses);
+            return taken;
+        }
+        for access in accesses {
             match access.kind {
                 AccessKind::Read(_, versions) => {
                     let named =
                         versions.into_iter().map(|(key, version)| (self.row_name(key), version));
-                    examined_versions = Some(named.collect());
+                    taken.examined = Some(named.collect());
                 }
-                AccessKind::Undo(key, version) => undone.push((self.row_name(key), version)),
+                AccessKind::Undo(key, version) => taken.undone.push((self.row_name(key), version)),
                 AccessKind::Write(key, version, value) => {
-                    writes.push(WrittenVersion { row: self.row_name(key), version, value });
+                    taken.writes.push(WrittenVersion { row: self.row_name(key), version, value });
                 }
             }
         }
+        taken
+    }
+
+    /// Updates a session after one of its steps. Returns whether the step failed and left the
+    /// transaction aborted.
+    fn update_session(
+        &mut self,
+        session_index: usize,
+        step: &SessionStep,
+        result: &StepResult,
+    ) -> bool {
         let session = &mut self.sessions[session_index];
         let transaction = session.transaction;
         let is_open = transaction.is_some_and(|id| self.engine.is_open(id));
@@ -512,57 +557,74 @@ impl Database {
         if let (Some(access_log), Some(id)) = (&mut self.access_log, transaction)
             && (ends_txn || aborts_txn)
         {
-            let committed = result == StepResult::Ended { committed: true };
-            access_log.ended.push((id, committed));
+            access_log.ended.push(EndedTxn { id, is_committed: result.is_commit() });
         }
         // A transaction aborted by an error stays attached until the session commits or aborts.
         if ends_txn {
             session.previous_txn = session.transaction.take();
-            session.first_attempt.take_if(|_| result == StepResult::Ended { committed: true });
+            if result.is_commit() {
+                session.first_attempt = None;
+            }
         }
         if matches!(result, StepResult::Blocked(_)) {
             session.blocked_step = Some(step.clone());
         }
-        let name = session.name.clone();
-        let undone = (!undone.is_empty())
-            .then(|| SavepointRollback { session: name.clone(), versions: undone });
-        let rollback_event =
-            undone.map(|rollback| DatabaseEvent::RolledBackToSavepoint(Rc::new(rollback)));
-        let written = match (transaction, &result) {
-            (Some(id), StepResult::Ended { committed: true }) => self.engine.write_set(id),
+        aborts_txn
+    }
+
+    /// Updates the session, persists a commit, and traces the step's result once all commits so far
+    /// are durable. `begin_level` is set if the step began a transaction.
+    fn report_step(
+        &mut self,
+        session_index: usize,
+        step: SessionStep,
+        result: StepResult,
+        begin_level: Option<IsolationLevel>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let StepAccesses { examined, mut writes, undone } = self.take_step_accesses();
+        let session = self.sessions[session_index].name.clone();
+        let transaction = self.sessions[session_index].transaction;
+        let aborts_txn = self.update_session(session_index, &step, &result);
+
+        // Determine what must be persisted.
+        let write_set = match transaction {
+            Some(id) if result.is_commit() => self.write_set(id),
             _ => Vec::new(),
         };
-        let write_set: Vec<_> =
-            written.into_iter().map(|(key, value)| (self.row_name(key), value)).collect();
+        let needs_write = !write_set.is_empty() || self.log_read_only_commits && result.is_commit();
+
+        // Build the events.
         if self.access_log.is_some() {
-            // With a workload, the versions went to `access_log`. The step reports only the
-            // committed values, with 0 as a placeholder version.
-            let final_values = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
-            let final_values = write_set.iter().map(final_values);
-            writes.extend(final_values.map(|(row, value)| WrittenVersion {
-                row,
-                version: 0,
-                value,
-            }));
+            // The versions went to `access_log`, so the step reports only the committed values.
+            for (row, value) in &write_set {
+                writes.push(WrittenVersion {
+                    row: row.clone(),
+                    version: UNKNOWN_VERSION,
+                    value: *value,
+                });
+            }
         }
-        let needs_write = !write_set.is_empty()
-            || self.log_read_only_commits && result == StepResult::Ended { committed: true };
+        let rollback_event = (!undone.is_empty()).then(|| {
+            let rollback = SavepointRollback { session: session.clone(), versions: undone };
+            DatabaseEvent::RolledBackToSavepoint(Rc::new(rollback))
+        });
         let failed_txn = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
         let conflict = failed_txn.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
-        let transaction = transaction.map(|id| id.0);
-        let outcome = StepOutcome {
-            session: name,
-            transaction,
+        let event = DatabaseEvent::StepExecuted(Rc::new(StepOutcome {
+            session,
+            transaction: transaction.map(|id| id.0),
             begin_level,
             step,
             result,
             aborts_txn,
-            examined: examined_versions,
+            examined,
             writes,
             conflict,
             executed_at: ExecutionTime(ctx.now),
-        };
-        let event = DatabaseEvent::StepExecuted(Rc::new(outcome));
+        }));
+
+        // The events belong after the write. The planted bug puts them before it.
         if self.early_ack {
             ctx.trace(event.clone());
             rollback_event.iter().for_each(|event| ctx.trace(event.clone()));
@@ -571,7 +633,7 @@ impl Database {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }
         if !self.early_ack {
-            // The fence holds later effects until in-flight writes are durable.
+            // Even a read must wait, because it may have seen a commit that is not durable yet.
             ctx.fence();
             ctx.trace(event);
             rollback_event.into_iter().for_each(|event| ctx.trace(event));

@@ -1,7 +1,6 @@
-//! Formats the transactions lab's messages, timers and trace events.
-//!
-//! A *step* is a statement that the scenario scripts for a named session. The *workload* consists
-//! of generated transactions, which numbered clients run.
+//! Describes messages, timers and trace events in words, for the event log and the timeline. The
+//! runtime calls these functions through `Lab::FORMAT`, and the crate root defines the terms.
+//! Workload clients are displayed one-based.
 
 use super::level;
 use super::message::{
@@ -13,7 +12,6 @@ use super::step::SessionStep;
 use super::{DatabaseEvent, Message, Request, Timer};
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::pluralize;
@@ -95,13 +93,18 @@ pub fn request(request: &Request) -> String {
 }
 
 fn format_versions(rows: &[WrittenVersion]) -> String {
-    let row = |version: &WrittenVersion| match version.value {
-        Some(value) => format!("{} = {value}", version.row),
-        None => format!("{} (deleted)", version.row),
-    };
-    rows.iter().map(row).collect::<Vec<_>>().join(", ")
+    let rows = rows.iter().map(|version| format_write(&version.row, version.value));
+    rows.collect::<Vec<_>>().join(", ")
 }
 
+fn format_write(row: &str, value: Option<i64>) -> String {
+    match value {
+        Some(value) => format!("{row} = {value}"),
+        None => format!("{row} (deleted)"),
+    }
+}
+
+/// The message of an error, in PostgreSQL's words where it has the same one.
 #[must_use]
 pub fn error(error: &StepError) -> String {
     match error {
@@ -141,14 +144,13 @@ pub fn error(error: &StepError) -> String {
     }
 }
 
-/// A verb phrase that follows the session's name.
+/// Describes a step's outcome in a phrase that follows the session's name, such as `reads x = 10`.
 #[must_use]
 pub fn describe_outcome(outcome: &StepOutcome) -> String {
     match &outcome.result {
         StepResult::Begun => match outcome.begin_level {
             Some(level) => {
-                let (_product, keyword) = level::product_and_keyword(level);
-                format!("begins a {keyword} transaction")
+                format!("begins a {} transaction", level::name_of(level).keyword)
             }
             None => String::from("begins"),
         },
@@ -185,6 +187,7 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
     }
 }
 
+/// The short tag of a step's event in the log. Some tags are also keywords of `when`.
 fn event_kind(outcome: &StepOutcome) -> &'static str {
     match &outcome.result {
         StepResult::Begun => "began",
@@ -211,21 +214,15 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             let (lane, kind, text) = raft::display::describe_event(event, nodes);
             EventDescription::new(lane, kind, text)
         }
-        DatabaseEvent::Opened(rows) if rows.is_empty() => EventDescription::new(
-            TimelineLane::Network,
-            "opened",
-            String::from("opens the database with no rows"),
-        ),
-        DatabaseEvent::Opened(rows) if rows.len() > MAX_NAMED_ROWS => EventDescription::new(
-            TimelineLane::Network,
-            "opened",
-            format!("opens the database with {}", pluralize(rows.len(), "row")),
-        ),
-        DatabaseEvent::Opened(rows) => EventDescription::new(
-            TimelineLane::Network,
-            "opened",
-            format!("opens the database with {}", format_versions(rows)),
-        ),
+        DatabaseEvent::Opened(rows) => {
+            let contents = match rows.len() {
+                0 => String::from("no rows"),
+                count if count > MAX_NAMED_ROWS => pluralize(count, "row"),
+                _ => format_versions(rows),
+            };
+            let text = format!("opens the database with {contents}");
+            EventDescription::new(TimelineLane::Network, "opened", text)
+        }
         DatabaseEvent::StepExecuted(outcome) => {
             let text = format!("{} {}", outcome.session, describe_outcome(outcome));
             EventDescription::new(TimelineLane::Protocol, event_kind(outcome), text)
@@ -241,7 +238,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
         DatabaseEvent::CommitRecovered(_, commit) => {
             // Only a scripted commit has a `session_step`; others come from workload clients.
             let session =
-                commit.session_step.as_ref().map_or("a client", |(outcome, _)| &outcome.session);
+                commit.session_step.as_ref().map_or("a client", |step| &step.outcome.session);
             EventDescription::new(
                 TimelineLane::Network,
                 "commit-recovered",
@@ -256,11 +253,8 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             )
         }
         DatabaseEvent::WorkloadCommitted(commit) => {
-            let row = |(name, value): &(Arc<str>, Option<i64>)| match value {
-                Some(value) => format!("{name} = {value}"),
-                None => format!("{name} (deleted)"),
-            };
-            let rows = commit.rows.iter().map(row).collect::<Vec<_>>().join(", ");
+            let rows = commit.rows.iter().map(|(row, value)| format_write(row, *value));
+            let rows = rows.collect::<Vec<_>>().join(", ");
             EventDescription::new(
                 TimelineLane::Network,
                 "workload-commit",

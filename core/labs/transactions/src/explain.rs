@@ -1,14 +1,15 @@
-//! Explanations for the UI: abort causes, locks, version visibility and dependency edges.
+//! Explains a history to the user: why a transaction aborted, who holds which lock, why a read saw
+//! the version that it did, and which steps make one transaction depend on another. The crate root
+//! defines the terms.
 //!
-//! A step is one statement of a scripted session. Its `reads`, `writes` and `examined` list
-//! versions as (row index, version index); `examined` includes those that failed the predicate.
-//! A `chain` is a row's versions, oldest first. A version is *resolved* once it is committed or
-//! rolled back. The database's `findings` are the anomalies that the checker found. Initial
-//! versions have no `writer`.
+//! Conflicts and locks are read from the engine. The rest is derived from a `DatabaseView`, in
+//! which each row has a *chain* of versions, oldest first. For example, if t1 read the first
+//! version of x and t2 committed the second, then t1 must precede t2. `dependencies` finds that
+//! edge, and `witnesses` finds t1's read and t2's write.
 
 use super::database::Database;
 use super::history::TransactionStatus;
-use super::inspect::{DatabaseView, RowVersionView, SessionStepView};
+use super::inspect::{DatabaseView, RowVersionView, SessionStepView, VersionPosition};
 use super::message::ConflictDetail;
 use super::spec::MAX_NAMED_ROWS;
 use super::step::{RowPredicate, SessionStep};
@@ -22,17 +23,20 @@ use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_isolation::{Filter, Key, LockInfo, LockMode, LockTarget, Statement, TransactionId};
 
+/// A lock that a session holds or is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SessionLockView {
     pub session: Arc<str>,
-    /// A row, or a gap.
+    /// The locked row, or a description of the locked gap between rows.
     pub target: String,
     /// `shared`, `update` or `exclusive`.
     pub mode: &'static str,
+    /// False while the session is still waiting for the lock.
     pub granted: bool,
 }
 
 impl Database {
+    /// Writes one of the engine's statements in the syntax of steps.
     fn format_statement(&self, statement: Statement) -> String {
         if let Statement::Read(Filter::Range { first, count }) = statement {
             return format!("read {} from {}", pluralize(count, "row"), self.row_name(first));
@@ -64,27 +68,22 @@ impl Database {
     /// The conflict that just aborted a transaction.
     pub(super) fn describe_conflict(&mut self, id: TransactionId) -> Option<ConflictDetail> {
         let report = self.engine.take_conflict_report(id)?;
-        let (statement, other_statement) = (
-            self.format_statement(report.statement),
-            self.format_statement(report.other_statement),
-        );
+        let statement = self.format_statement(report.statement);
+        let other_statement = self.format_statement(report.other_statement);
         // The other transaction belongs to a workload client or else to a scripted session.
-        let client =
-            self.client_ids.get(&report.other_txn).map(|it| format!("client {}", it + 1).into());
-        let (other, row) = (
-            client.unwrap_or_else(|| self.session_name_of(report.other_txn)),
-            self.row_name(report.key),
-        );
-        let text = Some(
-            format!("its \"{statement}\" conflicts with {other}'s \"{other_statement}\" on {row}")
-                .into(),
-        );
+        let other: Arc<str> = match self.client_ids.get(&report.other_txn) {
+            Some(client) => format!("client {}", client + 1).into(),
+            None => self.session_name_of(report.other_txn),
+        };
+        let row = self.row_name(report.key);
+        let text =
+            format!("its \"{statement}\" conflicts with {other}'s \"{other_statement}\" on {row}");
         let cycle = report
             .deadlock_cycle
             .iter()
             .map(|(id, key)| (self.session_name_of(*id), self.row_name(*key)))
             .collect();
-        Some(ConflictDetail { text, cycle })
+        Some(ConflictDetail { text: Some(text.into()), cycle })
     }
 
     pub(super) fn locks(&self) -> Vec<SessionLockView> {
@@ -111,70 +110,83 @@ impl Database {
     }
 }
 
-/// The dependency graph of committed transactions: one edge per ordered pair, and whether it is
-/// part of an anomaly. Predicate anti-dependencies are not derived here, so they appear only if a
-/// finding lists them.
+/// An edge of the dependency graph that the UI draws.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dependency {
+    pub edge: DependencyEdge,
+    /// Whether the edge is part of the evidence for some finding.
+    pub in_anomaly: bool,
+}
+
+/// The dependency graph of committed transactions, with one edge per ordered pair. Predicate
+/// anti-dependencies are not derived here, so they appear only if a finding lists them.
 #[must_use]
-pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
-    let mut edges: Vec<(DependencyEdge, bool)> = Vec::new();
-    let mut add_edge = |edge: DependencyEdge, in_anomaly| {
-        if edge.from != edge.to
-            && edges.iter().all(|(it, _)| (it.from, it.to) != (edge.from, edge.to))
-        {
-            edges.push((edge, in_anomaly));
+pub fn dependencies(db: &DatabaseView) -> Vec<Dependency> {
+    let mut graph: Vec<Dependency> = Vec::new();
+    let mut add = |new: Dependency| {
+        let (from, to) = (new.edge.from, new.edge.to);
+        let is_known = graph.iter().any(|known| known.edge.from == from && known.edge.to == to);
+        if from != to && !is_known {
+            graph.push(new);
         }
     };
-    for edge in db.findings.iter().flat_map(|it| &it.edges) {
-        add_edge(edge.clone(), /* in_anomaly */ true);
+    // The first edge of each pair is kept, so those of the findings go first.
+    for edge in db.findings.iter().flat_map(|finding| &finding.edges) {
+        add(Dependency { edge: edge.clone(), in_anomaly: true });
     }
+    let has_committed = |txn: &usize| db.transactions[*txn].status == TransactionStatus::Committed;
     for step in &db.steps {
-        let txn = step
-            .transaction
-            .filter(|it| db.transactions[*it].status == TransactionStatus::Committed);
+        let Some(txn) = step.transaction.filter(has_committed) else { continue };
         for (positions, kind) in [
             (&step.writes, DependencyKind::WriteWrite),
             (&step.reads, DependencyKind::WriteRead),
             (&step.reads, DependencyKind::ReadWrite),
         ] {
-            for (row, version_index) in positions {
-                let (chain, version) = (&db.rows[*row], &db.rows[*row].versions[*version_index]);
-                let next_committed = chain.versions[version_index + 1..]
-                    .iter()
-                    .find(|it| it.status == TransactionStatus::Committed);
-                let endpoints = if kind == DependencyKind::WriteRead {
-                    version.writer.zip(txn)
-                } else {
-                    txn.zip(next_committed.and_then(|it| it.writer))
-                };
-                if let Some((from, to)) =
-                    endpoints.filter(|_| version.status == TransactionStatus::Committed)
-                {
-                    // In an anti-dependency, `from` read `version` and `to` overwrote it.
-                    // `premise_txn` is the writer of `version`, unless that is `from` or `to`.
-                    let premise_txn = version
-                        .writer
-                        .filter(|writer_txn| ![from, to].contains(writer_txn))
-                        .map(|writer_txn| writer_txn as u32);
-                    let value = version.value.map(|it| it.to_string()).unwrap_or_default();
-                    add_edge(
-                        DependencyEdge {
-                            from: from as u32,
-                            to: to as u32,
-                            kind,
-                            key: chain.name.to_string(),
-                            value,
-                            premise_txn,
-                        },
-                        /* in_anomaly */ false,
-                    );
+            for position in positions {
+                if let Some(edge) = edge_through(db, txn, *position, kind) {
+                    add(Dependency { edge, in_anomaly: false });
                 }
             }
         }
     }
-    edges
+    graph
 }
 
-/// Explains which version of each row a step read, and why newer ones were invisible.
+/// The dependency of the given `kind` that arises because `txn` accessed the version at `position`.
+/// A read follows the version's writer, and any access precedes the writer of the next version.
+fn edge_through(
+    db: &DatabaseView,
+    txn: usize,
+    position: VersionPosition,
+    kind: DependencyKind,
+) -> Option<DependencyEdge> {
+    let chain = &db.rows[position.row];
+    let version = &chain.versions[position.version];
+    if version.status != TransactionStatus::Committed {
+        return None;
+    }
+    let (from, to) = if kind == DependencyKind::WriteRead {
+        (version.writer?, txn)
+    } else {
+        let mut newer = chain.versions[position.version + 1..].iter();
+        let next_committed = newer.find(|newer| newer.status == TransactionStatus::Committed)?;
+        (txn, next_committed.writer?)
+    };
+    // In an anti-dependency, `from` read the version and `to` overwrote it. Both facts involve the
+    // version's writer, whom the edge therefore names as its premise.
+    let premise_txn = version.writer.filter(|writer| *writer != from && *writer != to);
+    Some(DependencyEdge {
+        from: from as u32,
+        to: to as u32,
+        kind,
+        key: chain.name.to_string(),
+        value: version.value.map(|value| value.to_string()).unwrap_or_default(),
+        premise_txn: premise_txn.map(|writer| writer as u32),
+    })
+}
+
+/// Explains which version of each row a step read, and why newer ones were invisible. An example is
+/// "the initial version; t2's 11 is not committed".
 #[must_use]
 pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
     let Some(step) = db.steps.get(step_index) else { return Vec::new() };
@@ -190,39 +202,39 @@ pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
     let writer = |version: &RowVersionView| {
         version.writer.map_or("", |writer_txn| &*db.transactions[writer_txn].name)
     };
-    let explain_read = |(row, version_index): &(usize, usize)| {
-        let chain = &db.rows[*row];
-        let visible = &chain.versions[*version_index];
+    let explain_read = |position: &VersionPosition| {
+        let chain = &db.rows[position.row];
+        let visible = &chain.versions[position.version];
         let origin = match visible.writer {
             None => String::from("the initial version"),
             writer_txn if writer_txn == step.transaction => String::from("its own write"),
             _ if is_committed(visible) => format!("{}'s version", writer(visible)),
             _ => format!("{}'s uncommitted version", writer(visible)),
         };
+        // Of the newer versions that existed by then, mention the latest committed one, or else the
+        // latest whose writer was still open.
         let newer = || {
-            chain.versions[version_index + 1..]
-                .iter()
-                .rev()
-                .filter(|it| it.written_at_step <= completed_at)
+            let newest_first = chain.versions[position.version + 1..].iter().rev();
+            newest_first.filter(|version| version.written_at_step <= completed_at)
         };
-        let skipped = newer().find(|version| is_committed(version)).map(|version| {
-            match version
-                .resolved_at_step
-                .is_some_and(|resolved_at| resolved_at > step_index as u32)
-            {
-                true => (version, "was committed while the read was blocked"),
-                false => (version, "is newer than its snapshot"),
+        let skipped = newer()
+            .find(|version| is_committed(version))
+            .or_else(|| newer().find(|version| !is_resolved(version)));
+        let reason = match skipped {
+            Some(version) if version.writer.is_some() && visible.writer != step.transaction => {
+                let cause = if !is_resolved(version) {
+                    "is not committed"
+                } else if version.resolved_at_step > Some(step_index as u32) {
+                    "was committed while the read was blocked"
+                } else {
+                    "is newer than its snapshot"
+                };
+                let value_text =
+                    version.value.map_or_else(|| String::from("delete"), |value| value.to_string());
+                format!("; {}'s {value_text} {cause}", writer(version))
             }
-        });
-        let skipped =
-            skipped.or_else(|| Some((newer().find(|it| !is_resolved(it))?, "is not committed")));
-        let skipped_foreign_version =
-            skipped.filter(|(it, _)| it.writer.is_some() && visible.writer != step.transaction);
-        let reason = skipped_foreign_version.map_or_else(String::new, |(version, reason)| {
-            let value_text =
-                version.value.map_or_else(|| String::from("delete"), |value| value.to_string());
-            format!("; {}'s {value_text} {reason}", writer(version))
-        });
+            _ => String::new(),
+        };
         match step.reads.len() {
             1 => format!("{origin}{reason}"),
             _ => format!("{}: {origin}{reason}", chain.name),
@@ -231,58 +243,78 @@ pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
     step.reads.iter().map(explain_read).collect()
 }
 
-/// One end of a dependency: a step index and the value read or written (`None` for an absent row).
-pub type Witness = (usize, Option<i64>);
+/// One end of a dependency: a step, and the value that it read or wrote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Witness {
+    /// Index into `DatabaseView::steps`.
+    pub step: usize,
+    /// `None` for an absent row.
+    pub value: Option<i64>,
+}
+
+/// A step's read or write of one row.
+#[derive(Clone, Copy)]
+struct RowAccess {
+    step: usize,
+    /// The index of the version in the row's chain. `None` means that the row was absent, and sorts
+    /// before every version.
+    version: Option<usize>,
+}
+
+/// The writes of `row` by `txn` if `is_write` is set, and otherwise its reads, in order.
+fn row_accesses(
+    db: &DatabaseView,
+    row: usize,
+    txn: u32,
+    is_write: bool,
+) -> impl DoubleEndedIterator<Item = RowAccess> {
+    let version_of_row = move |positions: &[VersionPosition]| {
+        positions.iter().find(|position| position.row == row).map(|position| position.version)
+    };
+    let to_access = move |(index, step): (usize, &SessionStepView)| {
+        if step.transaction != Some(txn as usize) {
+            return None;
+        }
+        if is_write {
+            // A commit lists buffered writes again; the witness is the statement that made them.
+            let version =
+                version_of_row(&step.writes).filter(|_| step.step != SessionStep::Commit)?;
+            return Some(RowAccess { step: index, version: Some(version) });
+        }
+        let covers_row = predicate_of(&step.step)?.covers(&db.rows[row].name);
+        covers_row.then(|| RowAccess { step: index, version: version_of_row(&step.examined) })
+    };
+    db.steps.iter().enumerate().filter_map(to_access)
+}
 
 /// The steps behind a dependency edge: source, then target.
 #[must_use]
 pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2]> {
-    let row = db.rows.iter().position(|row| *row.name == edge.key)?;
-    let chain = &db.rows[row];
-    let version_of_row = |positions: &[(usize, usize)]| {
-        positions.iter().find(|(row_index, _)| *row_index == row).map(|(_, index)| *index)
-    };
-    // `None` if the step did not access the row; `Some(None)` if it found the row absent.
-    let accessed_version = |step: &SessionStepView, is_write: bool| {
-        if is_write {
-            // A commit lists buffered writes again; the witness is the statement that made them.
-            return version_of_row(&step.writes)
-                .filter(|_| step.step != SessionStep::Commit)
-                .map(Some);
-        }
-        let rows = predicate_of(&step.step)?;
-        // A predicate examines every row, unless it names rows and omits this one.
-        (!matches!(rows, RowPredicate::Named(names) if !names.contains(&chain.name)))
-            .then(|| version_of_row(&step.examined))
-    };
-    let accesses_of = |txn: u32, is_write: bool| {
-        let steps =
-            db.steps.iter().enumerate().filter(move |(_, it)| it.transaction == Some(txn as usize));
-        steps.filter_map(move |(step_index, step)| {
-            Some((step_index, accessed_version(step, is_write)?))
-        })
-    };
-    let (source_is_write, target_is_write) = match edge.kind {
-        DependencyKind::WriteWrite => (true, true),
-        DependencyKind::WriteRead => (true, false),
-        DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => (false, true),
+    if edge.kind == DependencyKind::Order {
         // Session or real-time order involves no row access.
-        DependencyKind::Order => return None,
+        return None;
+    }
+    let row = db.rows.iter().position(|row| *row.name == edge.key)?;
+    let source_is_write =
+        matches!(edge.kind, DependencyKind::WriteWrite | DependencyKind::WriteRead);
+    let target_is_write = edge.kind != DependencyKind::WriteRead;
+    let to_witness = |access: RowAccess| Witness {
+        step: access.step,
+        value: access.version.and_then(|index| db.rows[row].versions[index].value),
     };
-    // Take the source's last access that the target follows: by writing a later version, or by
-    // reading that version or a later one. An absent row (`None`) sorts before every version.
-    let witness_pair = accesses_of(edge.from, source_is_write).rev().find_map(|first| {
-        let (_, first_version) = first;
-        let follows = |version: Option<usize>| {
-            if target_is_write { first_version < version } else { first_version <= version }
+    // Take the source's last access that the target follows, either by writing a later version or
+    // by reading that version or a later one.
+    for source in row_accesses(db, row, edge.from, source_is_write).rev() {
+        let follows = |target: &RowAccess| {
+            if target_is_write {
+                source.version < target.version
+            } else {
+                source.version <= target.version
+            }
         };
-        Some([
-            first,
-            accesses_of(edge.to, target_is_write)
-                .find(|(_, version_index)| follows(*version_index))?,
-        ])
-    })?;
-    Some(witness_pair.map(|(step, version_index)| {
-        (step, version_index.and_then(|version_index| chain.versions[version_index].value))
-    }))
+        if let Some(target) = row_accesses(db, row, edge.to, target_is_write).find(follows) {
+            return Some([to_witness(source), to_witness(target)]);
+        }
+    }
+    None
 }

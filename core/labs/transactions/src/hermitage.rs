@@ -1,12 +1,17 @@
-//! Computes the Hermitage table: which isolation level of which product prevents which anomaly.
+//! Computes the Hermitage table, which shows which isolation level of which product prevents which
+//! anomaly.
+//!
+//! Each anomaly has a few interleavings that provoke it. A cell is computed by running them at one
+//! level and checking the history. For example, in the case for lost updates two sessions read x
+//! and both write it. PostgreSQL's `read-committed` lets both commit, whereas its `repeatable-read`
+//! aborts the second, and so prevents the anomaly.
 //!
 //! The tests and published results are from Martin Kleppmann's Hermitage (CC BY 4.0). The original
 //! varies the steps by product; here all products run the same ones. The original files are
-//! replayed by `cargo lab conformance isolation`. A *product* is a DBMS whose behaviour we model,
-//! such as MySQL.
+//! replayed by `cargo lab conformance isolation`.
 
 use super::inspect::DatabaseView;
-use super::level;
+use super::level::{self, LevelName};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -72,9 +77,10 @@ const CASES: [(&str, &str); 14] = [
 /// Builds a scenario from initial rows and newline-separated steps, allowing a second per step.
 #[must_use]
 pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
-    let ((product, level), end_seconds) =
-        (level::product_and_keyword(level), steps.lines().count() + 1);
-    let (product, comma) = (product.keyword(), if rows.is_empty() { "" } else { ", " });
+    let LevelName { product, keyword: level } = level::name_of(level);
+    let product = product.keyword();
+    let end_seconds = steps.lines().count() + 1;
+    let comma = if rows.is_empty() { "" } else { ", " };
     format!(
         "title    {product} {level}\nend      {end_seconds}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
     )
@@ -101,6 +107,7 @@ impl Prevented {
     }
 }
 
+/// The result for one isolation level and one anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HermitageCell {
     pub prevented: Prevented,
@@ -190,34 +197,33 @@ pub fn known_difference(level: IsolationLevel, anomaly: &str) -> Option<&'static
 /// Observed transaction vanishes (OTV): a reader saw one write of a transaction and later missed
 /// another.
 fn has_otv(db: &DatabaseView) -> bool {
-    let steps_of =
-        |index: usize| db.steps.iter().filter(move |step| step.transaction == Some(index));
-    (0..db.transactions.len()).any(|reader| {
+    for reader in 0..db.transactions.len() {
+        // The transactions of which the reader has seen a write in its earlier steps.
         let mut observed_writers: Vec<usize> = Vec::new();
-        steps_of(reader).any(|step| {
-            let versions = |row: usize| &db.rows[row].versions;
-            let missed = step.reads.iter().any(|(row, version_index)| {
-                let later =
-                    versions(*row)[version_index + 1..].iter().filter_map(|version| version.writer);
-                later
-                    .into_iter()
+        for step in db.steps.iter().filter(|step| step.transaction == Some(reader)) {
+            for read in &step.reads {
+                let missed_versions = &db.rows[read.row].versions[read.version + 1..];
+                let mut missed_writers =
+                    missed_versions.iter().filter_map(|version| version.writer);
+                if missed_writers
                     .any(|writer| writer != reader && observed_writers.contains(&writer))
-            });
-            observed_writers.extend(
-                step.reads
-                    .iter()
-                    .filter_map(|(row, version_index)| versions(*row)[*version_index].writer),
-            );
-            missed
-        })
-    })
+                {
+                    return true;
+                }
+            }
+            for read in &step.reads {
+                observed_writers.extend(db.rows[read.row].versions[read.version].writer);
+            }
+        }
+    }
+    false
 }
 
 /// Whether a run of one of the `CASES` for `anomaly` exhibits it.
 #[must_use]
 pub fn has_anomaly(db: &DatabaseView, anomaly: &str) -> bool {
     // `findings` are the anomalies that the isolation checker detected in the run.
-    let found = |names: &[&str]| db.findings.iter().any(|it| names.contains(&it.name));
+    let found = |names: &[&str]| db.findings.iter().any(|finding| names.contains(&finding.name));
     match anomaly {
         "G0" | "G1a" | "G1b" => found(&[anomaly]),
         // A cycle of only write dependencies is reported as G0, but is also a case of G1c.

@@ -1,17 +1,23 @@
-//! A database's history, rebuilt from trace events. Transactions, steps and versions refer to each
-//! other by index.
+//! A database's history, rebuilt from trace events for the checker and the UI. The crate root
+//! defines the terms.
 //!
-//! A *step* is one statement of a scripted session. Transactions of the generated *workload* have
-//! no steps; only their effects are recorded. Each row is a name with an integer value. An *epoch*
-//! begins whenever the database is opened, and the engine's IDs are unique only within an epoch.
-//! The *engine* is the transaction engine that runs the steps. A *deposed* leader has been replaced
-//! in a Raft failover, but does not know it yet.
+//! The engine forgets old versions, and forgets everything in a restart. The history keeps every
+//! transaction, step and version of the sessions for the whole run, and they refer to each other by
+//! index. The workload's commits are too many to keep, so they only overwrite the latest values.
+//!
+//! The engine's IDs begin anew in each epoch, so a version has one ID for each epoch that it lives
+//! in. For example, t1 commits x = 11 as version 5, and the database restarts and loads that row as
+//! version 1. The history adds the new ID to the same version, so a later read of it still depends
+//! on t1. Had x come back with another value, it would be recorded as lost.
 //!
 //! Steps also serve as the clock: a field such as `end_step` holds the index of the most recently
-//! started step at that moment. Lost updates are detected by summing all rows and comparing the
-//! sum with the changes that the workload intended.
+//! started step at that moment. The workload's lost updates are detected by comparing the sum of
+//! all rows with the changes that its clients intended.
 
-use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
+use super::log::RowWrites;
+use super::message::{
+    DatabaseEvent, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION, WrittenVersion,
+};
 use super::step::SessionStep;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -21,6 +27,7 @@ use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_isolation::VersionId;
 
+/// Whether a transaction has ended, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum TransactionStatus {
     Open,
@@ -28,13 +35,27 @@ pub enum TransactionStatus {
     Aborted,
 }
 
+/// One of the engine's transaction or version IDs, made unique by the epoch that issued it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EngineId<Id> {
+    pub(super) epoch: u32,
+    pub(super) id: Id,
+}
+
+/// A deletion that predates an epoch, and of which the engine therefore has no version in it.
+#[derive(Clone, Copy, Debug)]
+struct ImplicitTombstone {
+    epoch: u32,
+    version_index: usize,
+}
+
+/// One transaction of a session.
 #[derive(Clone, Debug)]
 pub struct TxnRecord {
     pub session: Arc<str>,
     /// One-based position among the session's transactions.
     pub ordinal: u32,
-    /// Epoch and engine transaction ID.
-    pub(super) epoch_and_id: (u32, u32),
+    pub(super) engine_id: EngineId<u32>,
     /// Index of the first step.
     pub start_step: u32,
     /// The number of steps that had been answered when the transaction began. It is less than
@@ -47,8 +68,10 @@ pub struct TxnRecord {
     pub(super) is_forced_abort: bool,
 }
 
+/// One step of a session, with its latest outcome.
 #[derive(Clone, Debug)]
 pub struct StepRecord {
+    /// The index of the step's transaction; `None` if it ran outside of one.
     pub transaction: Option<u32>,
     /// Time of the first execution.
     pub at: Time,
@@ -61,11 +84,12 @@ pub struct StepRecord {
     pub outcome: Rc<StepOutcome>,
 }
 
+/// One version of a row, whether committed or not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionRecord {
     pub row: Arc<str>,
     /// The engine's version ID in each epoch in which the version existed.
-    ids: Vec<(u32, VersionId)>,
+    ids: Vec<EngineId<VersionId>>,
     /// `None` for a deletion.
     pub value: Option<i64>,
     /// Transaction index; `None` for an initial version or one written by the workload.
@@ -76,6 +100,7 @@ pub struct VersionRecord {
     pub rollback_step: Option<u32>,
 }
 
+/// Everything that the sessions of one database have done, across restarts and failovers.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// In begin order.
@@ -88,8 +113,7 @@ pub struct History {
     pub lost_rows: Vec<Arc<str>>,
     /// Scripted commits that survived a crash without having been acknowledged.
     pub(super) surviving_commit_count: usize,
-    /// Epoch and version index of each row that was already deleted when that epoch began.
-    tombstones: Vec<(u32, usize)>,
+    tombstones: Vec<ImplicitTombstone>,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
     /// The epoch in which events are being recorded. It is less than `epoch_count` if a deposed
@@ -107,14 +131,14 @@ pub struct History {
 }
 
 impl History {
-    /// Returns true if the event may have ended a transaction.
+    /// Adds the trace event numbered `seq`. Returns true if the event may have ended a transaction.
     pub fn record(&mut self, at: Time, seq: u32, event: &DatabaseEvent) -> bool {
         match event {
             DatabaseEvent::Opened(rows) => self.on_open(rows),
             DatabaseEvent::StepExecuted(outcome) => self.record_step(at, seq, outcome),
             // A new leader found a commit in its log that may never have been acknowledged.
             DatabaseEvent::CommitRecovered(_, commit) => match &commit.session_step {
-                Some((outcome, _)) => self.record_step(at, seq, outcome),
+                Some(step) => self.record_step(at, seq, &step.outcome),
                 None => {
                     self.apply_recovered_rows(&commit.rows);
                     false
@@ -122,7 +146,8 @@ impl History {
             },
             DatabaseEvent::WorkloadCommitted(commit) => {
                 self.apply_workload_commit(&commit.rows);
-                // An increment of a row that a session has deleted changes nothing and loses nothing.
+                // An increment of a row that a session has deleted changes nothing and loses
+                // nothing.
                 if !(self.has_session_deletion && commit.rows.is_empty()) {
                     self.expected_total += commit.expected_delta;
                 }
@@ -141,14 +166,14 @@ impl History {
     }
 
     /// A recovered commit's intended change to the total is unknown, so the actual one is assumed.
-    pub(super) fn apply_recovered_rows(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
+    pub(super) fn apply_recovered_rows(&mut self, rows: &RowWrites) {
         let previous_total = self.total;
         self.apply_workload_commit(rows);
         self.expected_total += self.total - previous_total;
     }
 
     /// Updates the latest versions in place: workload commits are too many to keep.
-    fn apply_workload_commit(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
+    fn apply_workload_commit(&mut self, rows: &RowWrites) {
         for (row, value) in rows {
             if let Some(last) = self.latest_committed(row) {
                 let stored_value = &mut self.versions[last].value;
@@ -156,10 +181,10 @@ impl History {
                 *stored_value = *value;
             } else if self.epoch_count > 0 {
                 self.total += value.unwrap_or(0);
-                // A new row. Workload commits carry no version IDs, so 0 is a placeholder.
+                // The row is new. Workload commits carry no version IDs.
                 self.add_version(
                     self.last_step(),
-                    &WrittenVersion { row: row.clone(), version: 0, value: *value },
+                    &WrittenVersion { row: row.clone(), version: UNKNOWN_VERSION, value: *value },
                     /* writer */ None,
                 );
             }
@@ -171,8 +196,9 @@ impl History {
         let Some(position) = self.transaction_position(id) else { return false };
         let end_step = Some(self.last_step());
         let txn = &mut self.transactions[position];
-        (txn.status, txn.end_step, txn.is_forced_abort) =
-            (TransactionStatus::Aborted, end_step, true);
+        txn.status = TransactionStatus::Aborted;
+        txn.end_step = end_step;
+        txn.is_forced_abort = true;
         true
     }
 
@@ -181,7 +207,8 @@ impl History {
         let current_step = self.last_step();
         for version in &mut self.versions {
             let is_target = |(row, id): &(Arc<str>, VersionId)| {
-                *row == version.row && version.ids.contains(&(self.epoch, *id))
+                *row == version.row
+                    && version.ids.contains(&EngineId { epoch: self.epoch, id: *id })
             };
             if rollback.versions.iter().any(is_target) {
                 version.rollback_step = Some(current_step);
@@ -189,13 +216,19 @@ impl History {
         }
     }
 
+    /// Whether the version's writer has committed without undoing it. A version that has no writer
+    /// was committed from the start.
+    fn is_committed(&self, version: &VersionRecord) -> bool {
+        let has_committed =
+            |writer: u32| self.transactions[writer as usize].status == TransactionStatus::Committed;
+        version.rollback_step.is_none() && version.writer.is_none_or(has_committed)
+    }
+
+    /// The sum of the latest committed values of all rows.
     fn committed_sum(&self) -> i64 {
         let mut rows: BTreeMap<&str, i64> = BTreeMap::new();
         for version in &self.versions {
-            let is_committed = |writer: u32| {
-                self.transactions[writer as usize].status == TransactionStatus::Committed
-            };
-            if version.rollback_step.is_none() && version.writer.is_none_or(is_committed) {
+            if self.is_committed(version) {
                 rows.insert(&version.row, version.value.unwrap_or(0));
             }
         }
@@ -207,7 +240,7 @@ impl History {
         self.epoch_count += 1;
         self.epoch = self.epoch_count;
         let current_step = self.last_step();
-        let open = self.transactions.iter_mut().filter(|it| it.status == TransactionStatus::Open);
+        let open = self.transactions.iter_mut().filter(|txn| txn.status == TransactionStatus::Open);
         for transaction in open {
             (transaction.status, transaction.end_step) =
                 (TransactionStatus::Aborted, Some(current_step));
@@ -222,14 +255,16 @@ impl History {
                 .latest_committed(&row.row)
                 .filter(|index| self.versions[*index].value == row.value);
             match last {
-                Some(last) => self.versions[last].ids.push((self.epoch, row.version)),
+                Some(last) => {
+                    self.versions[last].ids.push(EngineId { epoch: self.epoch, id: row.version });
+                }
                 None => self.add_version(current_step, row, /* writer */ None),
             }
         }
         for index in 0..self.versions.len() {
             let VersionRecord { row, value, .. } = &self.versions[index];
             if value.is_none() && self.latest_committed(row) == Some(index) {
-                self.tombstones.push((self.epoch, index));
+                self.tombstones.push(ImplicitTombstone { epoch: self.epoch, version_index: index });
             }
         }
         let total = self.committed_sum();
@@ -254,7 +289,10 @@ impl History {
     fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
         for index in 0..self.versions.len() {
             let VersionRecord { row, value, .. } = &self.versions[index];
-            let recovered_value = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
+            let recovered_value = rows
+                .iter()
+                .find(|recovered| recovered.row == *row)
+                .and_then(|recovered| recovered.value);
             if self.latest_committed(row) == Some(index)
                 && recovered_value != *value
                 && !self.lost_rows.contains(row)
@@ -267,7 +305,7 @@ impl History {
             let latest = self.latest_committed(&row);
             let has_value = latest.is_some_and(|index| self.versions[index].value.is_some());
             if has_value && rows.iter().all(|recovered| recovered.row != row) {
-                let tombstone = WrittenVersion { row, version: 0, value: None };
+                let tombstone = WrittenVersion { row, version: UNKNOWN_VERSION, value: None };
                 self.add_version(self.last_step(), &tombstone, /* writer */ None);
             }
         }
@@ -278,10 +316,12 @@ impl History {
     pub(super) fn record_open_by_deposed_leader(&mut self, rows: &[WrittenVersion]) -> u32 {
         self.epoch_count += 1;
         for row in rows {
-            if let Some(version) =
-                self.versions.iter_mut().find(|it| it.row == row.row && it.value == row.value)
+            if let Some(version) = self
+                .versions
+                .iter_mut()
+                .find(|version| version.row == row.row && version.value == row.value)
             {
-                version.ids.push((self.epoch_count, row.version));
+                version.ids.push(EngineId { epoch: self.epoch_count, id: row.version });
             }
         }
         self.epoch_count
@@ -291,7 +331,8 @@ impl History {
     /// begins on such a leader can never commit, so it is recorded as aborted.
     pub(super) fn record_step_by_deposed_leader(
         &mut self,
-        (at, seq): (Time, u32),
+        at: Time,
+        seq: u32,
         epoch: u32,
         outcome: &Rc<StepOutcome>,
     ) {
@@ -301,8 +342,9 @@ impl History {
         {
             return;
         }
-        let (current_epoch, previous_txn_count) =
-            (core::mem::replace(&mut self.epoch, epoch), self.transactions.len());
+        // The step's IDs belong to the deposed leader's epoch, so switch to that one for a moment.
+        let previous_txn_count = self.transactions.len();
+        let current_epoch = core::mem::replace(&mut self.epoch, epoch);
         self.record_step(at, seq, outcome);
         self.epoch = current_epoch;
         let current_step = self.last_step();
@@ -319,21 +361,16 @@ impl History {
         self.transactions.get(self.transaction_position(id)?)
     }
 
+    /// The index of the transaction that has this engine ID in the current epoch.
     pub(super) fn transaction_position(&self, id: u32) -> Option<usize> {
-        self.transactions.iter().rposition(|it| it.epoch_and_id == (self.epoch, id))
+        let engine_id = EngineId { epoch: self.epoch, id };
+        self.transactions.iter().rposition(|txn| txn.engine_id == engine_id)
     }
 
     /// Index of the row's latest committed version.
     #[must_use]
     pub fn latest_committed(&self, row: &str) -> Option<usize> {
-        let is_committed =
-            |writer: u32| self.transactions[writer as usize].status == TransactionStatus::Committed;
-        let is_committed_version = |version: &VersionRecord| {
-            *version.row == *row
-                && version.rollback_step.is_none()
-                && version.writer.is_none_or(is_committed)
-        };
-        self.versions.iter().rposition(is_committed_version)
+        self.versions.iter().rposition(|version| *version.row == *row && self.is_committed(version))
     }
 
     pub(super) fn add_version(
@@ -343,7 +380,7 @@ impl History {
         writer: Option<u32>,
     ) {
         let WrittenVersion { row, version, value } = written.clone();
-        let ids = Vec::from([(self.epoch, version)]);
+        let ids = Vec::from([EngineId { epoch: self.epoch, id: version }]);
         self.versions.push(VersionRecord {
             row,
             ids,
@@ -354,6 +391,7 @@ impl History {
         });
     }
 
+    /// The index of the most recently started step, which is the current time of this history.
     pub(super) fn last_step(&self) -> u32 {
         self.steps.len().saturating_sub(1) as u32
     }
@@ -369,7 +407,7 @@ impl History {
         self.transactions.push(TxnRecord {
             session: session.clone(),
             ordinal: earlier_count as u32 + 1,
-            epoch_and_id: (self.epoch, id),
+            engine_id: EngineId { epoch: self.epoch, id },
             start_step,
             answered_at_start: start_step,
             end_step: None,
@@ -379,17 +417,10 @@ impl History {
         self.transactions.len() - 1
     }
 
-    /// Returns true if the step ended its transaction.
+    /// Records one outcome of a step, which the trace event `seq` reported. Returns true if the
+    /// step ended its transaction.
     pub(super) fn record_step(&mut self, at: Time, seq: u32, outcome: &Rc<StepOutcome>) -> bool {
-        // A resumed step updates its existing record.
-        let in_epoch =
-            |txn_index: u32| self.transactions[txn_index as usize].epoch_and_id.0 == self.epoch;
-        let is_blocked = |step: &StepRecord| {
-            step.completion_step.is_none()
-                && step.outcome.session == outcome.session
-                && step.transaction.is_some_and(in_epoch)
-        };
-        let blocked_index = self.steps.iter().rposition(is_blocked);
+        let blocked_index = self.blocked_step_of(&outcome.session);
         let current_step =
             if blocked_index.is_some() { self.last_step() } else { self.steps.len() as u32 };
         // `begin_level` is set only on the step that begins a transaction.
@@ -402,88 +433,108 @@ impl History {
             self.transactions[position].answered_at_start =
                 last_answered.map_or(0, |index| index as u32 + 1);
         }
-        let id = outcome.transaction.map(|id| (self.epoch, id));
-        let txn_index = self.transactions.iter().rposition(|it| Some(it.epoch_and_id) == id);
+        let txn_index = outcome.transaction.and_then(|id| self.transaction_position(id));
         let transaction = txn_index.map(|txn_index| txn_index as u32);
-        for written in &outcome.writes {
-            // Some isolation levels buffer writes, and report them again at commit. The version
-            // then moves to the end, after those that others committed in the meantime.
-            let is_own_version = |version: &VersionRecord| {
-                version.writer == transaction
-                    && version.row == written.row
-                    && version.rollback_step.is_none()
-            };
-            match self.versions.iter().rposition(is_own_version) {
-                Some(index) if outcome.result == StepResult::Ended { committed: true } => {
-                    let mut version = self.versions.remove(index);
-                    version.ids.push((self.epoch, written.version));
-                    self.versions.push(version);
-                }
-                _ => self.add_version(current_step, written, transaction),
-            }
-        }
+        self.record_writes(outcome, transaction, current_step);
+
         let (completion_step, blocked_by) = match &outcome.result {
             StepResult::Blocked(other) => (None, Some(other.clone())),
             _ => (Some(current_step), None),
         };
-        match blocked_index.map(|index| &mut self.steps[index]) {
-            Some(step) => {
-                (step.completion_step, step.seq, step.outcome) =
-                    (completion_step, seq, outcome.clone());
-                step.blocked_by.extend(blocked_by);
-            }
-            None => {
-                let (outcome, blocked_by) = (outcome.clone(), blocked_by.into_iter().collect());
-                self.steps.push(StepRecord {
-                    transaction,
-                    at,
-                    completion_step,
-                    blocked_by,
-                    seq,
-                    outcome,
-                });
+        if let Some(index) = blocked_index {
+            // A resumed step updates its existing record.
+            let step = &mut self.steps[index];
+            step.completion_step = completion_step;
+            step.blocked_by.extend(blocked_by);
+            step.seq = seq;
+            step.outcome = outcome.clone();
+        } else {
+            self.steps.push(StepRecord {
+                transaction,
+                at,
+                completion_step,
+                blocked_by: blocked_by.into_iter().collect(),
+                seq,
+                outcome: outcome.clone(),
+            });
+        }
+        txn_index.is_some_and(|txn_index| self.record_end(txn_index, outcome, current_step))
+    }
+
+    /// The index of the step at which the session is blocked in the current epoch, if it is.
+    fn blocked_step_of(&self, session: &str) -> Option<usize> {
+        let in_epoch = |txn: u32| self.transactions[txn as usize].engine_id.epoch == self.epoch;
+        self.steps.iter().rposition(|step| {
+            step.completion_step.is_none()
+                && *step.outcome.session == *session
+                && step.transaction.is_some_and(in_epoch)
+        })
+    }
+
+    /// Adds the versions that a step of the transaction with the index `writer` wrote.
+    fn record_writes(&mut self, outcome: &StepOutcome, writer: Option<u32>, current_step: u32) {
+        for written in &outcome.writes {
+            // Some isolation levels buffer writes, and report them again at commit. The version
+            // then moves to the end, after those that others committed in the meantime.
+            let is_own_version = |version: &VersionRecord| {
+                version.writer == writer
+                    && version.row == written.row
+                    && version.rollback_step.is_none()
+            };
+            match self.versions.iter().rposition(is_own_version) {
+                Some(index) if outcome.result.is_commit() => {
+                    let mut version = self.versions.remove(index);
+                    version.ids.push(EngineId { epoch: self.epoch, id: written.version });
+                    self.versions.push(version);
+                }
+                _ => self.add_version(current_step, written, writer),
             }
         }
+    }
+
+    /// Ends the transaction if it is open and `outcome` commits or aborts it. Returns whether it
+    /// did.
+    fn record_end(&mut self, txn_index: usize, outcome: &StepOutcome, current_step: u32) -> bool {
         let status = match &outcome.result {
             StepResult::Ended { committed: true } => TransactionStatus::Committed,
             StepResult::Ended { committed: false } => TransactionStatus::Aborted,
             StepResult::Failed(_) if outcome.aborts_txn => TransactionStatus::Aborted,
             _ => return false,
         };
-        match txn_index.map(|txn_index| &mut self.transactions[txn_index]) {
-            Some(txn) if txn.status == TransactionStatus::Open => {
-                (txn.status, txn.end_step) = (status, Some(current_step));
-                txn.is_forced_abort =
-                    status == TransactionStatus::Aborted && outcome.step != SessionStep::Abort;
-                self.has_session_deletion |= status == TransactionStatus::Committed
-                    && self
-                        .versions
-                        .iter()
-                        .any(|version| version.writer == transaction && version.value.is_none());
-                let total = self.committed_sum();
-                // Lost updates are counted only for the workload, so accept a session's change.
-                self.expected_total += total - self.total;
-                self.total = total;
-                true
-            }
-            _ => false,
+        let txn = &mut self.transactions[txn_index];
+        if txn.status != TransactionStatus::Open {
+            return false;
         }
+        txn.status = status;
+        txn.end_step = Some(current_step);
+        txn.is_forced_abort =
+            status == TransactionStatus::Aborted && outcome.step != SessionStep::Abort;
+        let is_own_deletion = |version: &VersionRecord| {
+            version.writer == Some(txn_index as u32) && version.value.is_none()
+        };
+        self.has_session_deletion |=
+            status == TransactionStatus::Committed && self.versions.iter().any(is_own_deletion);
+        let total = self.committed_sum();
+        // Lost updates are counted only for the workload, so accept a session's change.
+        self.expected_total += total - self.total;
+        self.total = total;
+        true
     }
 
     /// Indexes of deletions from before the transaction's epoch. The transaction observes them, but
     /// the engine has no version for them.
     pub fn implicit_tombstones(&self, transaction: u32) -> impl Iterator<Item = usize> + '_ {
-        let txn_epoch = self.transactions.get(transaction as usize).map(|it| it.epoch_and_id.0);
+        let txn_epoch = self.transactions.get(transaction as usize).map(|txn| txn.engine_id.epoch);
         self.tombstones
             .iter()
-            .filter(move |(epoch, _)| Some(*epoch) == txn_epoch)
-            .map(|(_, index)| *index)
+            .filter(move |tombstone| Some(tombstone.epoch) == txn_epoch)
+            .map(|tombstone| tombstone.version_index)
     }
 
     /// Resolves an engine version ID in the transaction's epoch.
     #[must_use]
     pub fn version_index(&self, transaction: u32, id: VersionId) -> Option<usize> {
-        let (epoch, _) = self.transactions.get(transaction as usize)?.epoch_and_id;
-        self.versions.iter().position(|version| version.ids.contains(&(epoch, id)))
+        let epoch = self.transactions.get(transaction as usize)?.engine_id.epoch;
+        self.versions.iter().position(|version| version.ids.contains(&EngineId { epoch, id }))
     }
 }

@@ -6,19 +6,23 @@
 //! checker takes the longest prefix that agrees with the recovered rows. If the disk kept anything
 //! else, some row differs from the history, and `recovered` fails.
 //!
+//! For example, the commits x = 1 and y = 2 are in doubt when the database crashes. If it recovers
+//! x = 1 and the old y, the first commit survived. If it recovers only y = 2, no prefix fits.
+//!
 //! The response to a statement also waits until earlier writes are durable. A crash can therefore
 //! preserve a commit although some statements of its transaction were never answered, and so are
 //! missing from the trace. The history then learns the transaction's writes from the commit itself.
 
-use super::history::History;
+use super::history::{EngineId, History};
 use super::log::RowWrites;
-use super::message::{DatabaseEvent, StepOutcome, StepResult, WrittenVersion};
+use super::message::{DatabaseEvent, StepOutcome, UNKNOWN_VERSION, WrittenVersion};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
+/// A commit whose write has been issued, but may not be durable yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PendingCommit {
     pub rows: RowWrites,
@@ -45,16 +49,22 @@ impl PendingCommit {
     }
 }
 
-/// In commit order.
+/// The commits that a database has begun to write and has not acknowledged.
 #[derive(Clone, Debug, Default)]
-pub(super) struct InDoubtCommits(Vec<Rc<PendingCommit>>);
+pub(super) struct InDoubtCommits {
+    /// In commit order.
+    commits: Vec<Rc<PendingCommit>>,
+}
 
 impl InDoubtCommits {
+    /// Adds the commit that `event` starts, or removes the one that it acknowledges.
     pub(super) fn record(&mut self, event: &DatabaseEvent) {
         if let DatabaseEvent::CommitStarted(commit) = event {
-            self.0.push(commit.clone());
-        } else if let Some(index) = self.0.iter().position(|it| it.is_acknowledged_by(event)) {
-            self.0.remove(index);
+            self.commits.push(commit.clone());
+        } else if let Some(index) =
+            self.commits.iter().position(|commit| commit.is_acknowledged_by(event))
+        {
+            self.commits.remove(index);
         }
     }
 
@@ -66,14 +76,14 @@ impl InDoubtCommits {
         let value_of = |row: &str| recovered.iter().find(|version| *version.row == *row)?.value;
         let mut final_values: BTreeMap<Arc<str>, Option<i64>> = BTreeMap::new();
         let mut survivor_count = 0;
-        for (index, commit) in self.0.iter().enumerate() {
+        for (index, commit) in self.commits.iter().enumerate() {
             final_values.extend(commit.rows.iter().cloned());
             if final_values.iter().all(|(row, value)| value_of(row) == *value) {
                 survivor_count = index + 1;
             }
         }
-        self.0.truncate(survivor_count);
-        core::mem::take(&mut self.0)
+        self.commits.truncate(survivor_count);
+        core::mem::take(&mut self.commits)
     }
 }
 
@@ -99,7 +109,8 @@ impl History {
             });
             if last_recorded.is_none_or(|version| version.value != *value) {
                 // No recorded read has seen this version, so its ID is a placeholder.
-                let written = WrittenVersion { row: row.clone(), version: 0, value: *value };
+                let written =
+                    WrittenVersion { row: row.clone(), version: UNKNOWN_VERSION, value: *value };
                 self.add_version(current_step, &written, writer);
             }
         }
@@ -107,19 +118,17 @@ impl History {
         self.surviving_commit_count += 1;
     }
 
-    /// The rows of the commit that `event` acknowledges, if it does. `epoch` is the one in which the
-    /// acknowledging node opened the database.
+    /// The rows of the commit that `event` acknowledges, if it does. `epoch` is the one in which
+    /// the acknowledging node opened the database.
     pub(super) fn acknowledged_rows(&self, epoch: u32, event: &DatabaseEvent) -> Vec<Arc<str>> {
         match event {
             DatabaseEvent::WorkloadCommitted(commit) => {
                 commit.rows.iter().map(|(row, _)| row.clone()).collect()
             }
-            DatabaseEvent::StepExecuted(outcome)
-                if outcome.result == (StepResult::Ended { committed: true }) =>
-            {
-                let epoch_and_id = outcome.transaction.map(|id| (epoch, id));
+            DatabaseEvent::StepExecuted(outcome) if outcome.result.is_commit() => {
+                let engine_id = outcome.transaction.map(|id| EngineId { epoch, id });
                 let is_writer =
-                    |txn: u32| Some(self.transactions[txn as usize].epoch_and_id) == epoch_and_id;
+                    |txn: u32| Some(self.transactions[txn as usize].engine_id) == engine_id;
                 let retained = self.versions.iter().filter(|version| {
                     version.writer.is_some_and(is_writer) && version.rollback_step.is_none()
                 });

@@ -1,15 +1,15 @@
-//! View models of a database's transactions and row versions.
+//! Builds the views of a database that the UI shows: a few lines about one node for the inspector,
+//! and a `DatabaseView` of the sessions' history with its row versions, locks and anomalies. The
+//! crate root defines the terms.
 //!
-//! A *step* is one statement of a *scripted* session, one whose statements the scenario spells out.
-//! Fields ending in `_step` are indexes into `DatabaseView::steps`.
-//! `Process::SessionClients` sends the scripted steps to a replicated database; `Process::Clients`
-//! are workload clients, which generate their own statements.
+//! The parts of a view refer to each other by index. Steps also serve as the clock, so fields
+//! ending in `_step` are indexes into `DatabaseView::steps`.
 
 use super::Process;
-use super::database::Database;
+use super::database::{Database, SessionStatus};
 use super::explain::SessionLockView;
-use super::history::{History, TransactionStatus};
-use super::level;
+use super::history::{History, StepRecord, TransactionStatus};
+use super::level::{self, LevelName};
 use super::machine::{Config, DatabaseDisk};
 use super::message::{ConflictDetail, StepResult};
 use super::step::SessionStep;
@@ -57,13 +57,13 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
         }
     };
     lines.push((String::from("Committed"), format_rows(database.committed_rows())));
-    for (name, is_open, blocked_step) in database.sessions() {
+    for SessionStatus { name, is_in_transaction, blocked_step } in database.sessions() {
         let activity = match blocked_step {
             Some(step) => format!("blocked at \"{}\"", step.text()),
-            None if is_open => String::from("idle in transaction"),
+            None if is_in_transaction => String::from("idle in transaction"),
             None => String::from("idle"),
         };
-        lines.push((String::from(&**name), activity));
+        lines.push((String::from(name), activity));
     }
     lines
 }
@@ -82,6 +82,7 @@ pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> 
     }
 }
 
+/// The history and current state of one database, up to the playback position.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseView {
     pub name: String,
@@ -119,6 +120,7 @@ pub struct SnapshotView {
     pub later_commits: Vec<usize>,
 }
 
+/// One Raft replica of a database.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseReplicaView {
     pub name: String,
@@ -137,8 +139,8 @@ fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
         };
         is_replica.then(|| DatabaseReplicaView {
             name: cluster.node_table().name(node),
-            role: replica.map(|it| it.raft().role()),
-            applied: replica.map_or(0, |it| it.applied_index()),
+            role: replica.map(|replica| replica.raft().role()),
+            applied: replica.map_or(0, |replica| replica.applied_index()),
         })
     };
     cluster.nodes().filter_map(replica_view).collect()
@@ -156,6 +158,7 @@ pub struct TxnSpanView {
     pub status: TransactionStatus,
 }
 
+/// A step with its latest result, and the versions that it touched.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SessionStepView {
     /// Index into `DatabaseView::sessions`.
@@ -173,14 +176,31 @@ pub struct SessionStepView {
     /// The step during which this one completed: itself, or a later step if it had to wait.
     /// `None` while it is still blocked.
     pub completed_during_step: Option<u32>,
-    /// Versions returned, as (row index, version index).
-    pub reads: Vec<(usize, usize)>,
-    pub writes: Vec<(usize, usize)>,
+    /// The versions that the step returned.
+    pub reads: Vec<VersionPosition>,
+    pub writes: Vec<VersionPosition>,
     /// Versions examined, whether or not they matched the predicate.
-    pub examined: Vec<(usize, usize)>,
+    pub examined: Vec<VersionPosition>,
     pub conflict: ConflictDetail,
 }
 
+/// Locates a version in a `DatabaseView`. It is serialized as a pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "[usize; 2]")]
+pub struct VersionPosition {
+    /// Index into `DatabaseView::rows`.
+    pub row: usize,
+    /// Index into that row's `versions`.
+    pub version: usize,
+}
+
+impl From<VersionPosition> for [usize; 2] {
+    fn from(position: VersionPosition) -> Self {
+        [position.row, position.version]
+    }
+}
+
+/// All versions that one row has had, whether committed or not.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct VersionChainView {
     pub name: Arc<str>,
@@ -188,6 +208,7 @@ pub struct VersionChainView {
     pub versions: Vec<RowVersionView>,
 }
 
+/// One version of a row, and the span of steps during which it mattered.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RowVersionView {
     /// `None` for a deletion.
@@ -203,6 +224,7 @@ pub struct RowVersionView {
     pub status: TransactionStatus,
 }
 
+/// The view of the database in `view`; `None` if that cluster belongs to another lab.
 #[must_use]
 pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
     let (spec, metrics) = (view.spec.lab_spec.get::<Process>()?, view.lab_metrics()?);
@@ -244,7 +266,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         status: txn.status,
     });
     let transactions = spans.collect();
-    let (product, keyword) = level::product_and_keyword(spec.level);
+    let LevelName { product, keyword } = level::name_of(spec.level);
     // Locks and the watermark are shown only for scripted sessions, from the primary's live state.
     let scripted_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
         match view.cluster.machine(node)? {
@@ -253,7 +275,12 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             Process::Clients(_) | Process::SessionClients(_) => None,
         }
     });
-    let (aborted_client_index, reason) = &metrics.workload.last_conflict;
+    let conflict = &metrics.workload.last_conflict;
+    let latest_conflict_description = conflict
+        .detail
+        .text
+        .as_ref()
+        .map(|reason| format!("client {}: {reason}", conflict.client + 1));
     Some(DatabaseView {
         name: view.spec.name.clone(),
         isolation: (product.keyword(), keyword),
@@ -266,14 +293,13 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             .workload
             .map(|workload| (workload.clients, metrics.workload.committed)),
         weakest_violated_levels: weakest(&verdict.violated_levels),
-        latest_conflict_description: reason
-            .text
-            .as_ref()
-            .map(|reason| format!("client {}: {reason}", aborted_client_index + 1)),
+        latest_conflict_description,
         replicas: replicas(view.cluster),
         locks: scripted_database.map(Database::locks).unwrap_or_default(),
         watermark: scripted_database.and_then(|database| watermark(database, history)),
-        snapshots: scripted_database.map(|it| snapshots(it, history)).unwrap_or_default(),
+        snapshots: scripted_database
+            .map(|database| snapshots(database, history))
+            .unwrap_or_default(),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
 }
@@ -287,6 +313,7 @@ fn snapshots(database: &Database, history: &History) -> Vec<SnapshotView> {
     snapshots.collect()
 }
 
+/// Computes `DatabaseView::watermark`; `None` if no transaction holds a snapshot.
 fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
     let (holder, committed_later) = database.engine.watermark_holder()?;
     let first_invisible_step =
@@ -297,16 +324,17 @@ fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> 
     ))
 }
 
+/// The versions of a history, regrouped by row.
 struct VersionChains {
     rows: Vec<VersionChainView>,
-    /// (row index, version index) for each of `History::versions`.
-    positions: Vec<(usize, usize)>,
+    /// Where each of `History::versions` has ended up in `rows`.
+    positions: Vec<VersionPosition>,
 }
 
 impl VersionChains {
     fn new(history: &History) -> Self {
-        let (mut rows, mut positions): (Vec<VersionChainView>, Vec<(usize, usize)>) =
-            (Vec::new(), Vec::new());
+        let mut rows: Vec<VersionChainView> = Vec::new();
+        let mut positions = Vec::new();
         for version in &history.versions {
             let existing = rows.iter().position(|row| row.name == version.row);
             let row = existing.unwrap_or_else(|| {
@@ -333,15 +361,13 @@ impl VersionChains {
                     superseded.superseded_at_step = resolved_at_step;
                 }
             }
-            positions.push((row, versions.len()));
-            let (value, writer) = (version.value, version.writer.map(|writer| writer as usize));
-            let (written_at_step, superseded_at_step) = (version.write_step, None);
+            positions.push(VersionPosition { row, version: versions.len() });
             versions.push(RowVersionView {
-                value,
-                writer,
-                written_at_step,
+                value: version.value,
+                writer: version.writer.map(|writer| writer as usize),
+                written_at_step: version.write_step,
                 resolved_at_step,
-                superseded_at_step,
+                superseded_at_step: None,
                 status,
             });
         }
@@ -349,7 +375,7 @@ impl VersionChains {
     }
 
     /// The versions that a step returned.
-    fn reads(&self, history: &History, record: &super::history::StepRecord) -> Vec<(usize, usize)> {
+    fn reads(&self, history: &History, record: &StepRecord) -> Vec<VersionPosition> {
         let (Some(txn), Some(examined)) = (record.transaction, &record.outcome.examined) else {
             return Vec::new();
         };
@@ -360,22 +386,14 @@ impl VersionChains {
         positions.map(|index| self.positions[index]).collect()
     }
 
-    fn examined(
-        &self,
-        history: &History,
-        record: &super::history::StepRecord,
-    ) -> Vec<(usize, usize)> {
+    fn examined(&self, history: &History, record: &StepRecord) -> Vec<VersionPosition> {
         let examined = record.outcome.examined.iter().flatten();
         let positions = examined
             .filter_map(|(_, version_id)| history.version_index(record.transaction?, *version_id));
         positions.map(|index| self.positions[index]).collect()
     }
 
-    fn writes(
-        &self,
-        history: &History,
-        record: &super::history::StepRecord,
-    ) -> Vec<(usize, usize)> {
+    fn writes(&self, history: &History, record: &StepRecord) -> Vec<VersionPosition> {
         let Some(txn) = record.transaction else { return Vec::new() };
         let writes = record.outcome.writes.iter();
         let positions = writes.filter_map(|written| history.version_index(txn, written.version));
@@ -383,6 +401,7 @@ impl VersionChains {
     }
 }
 
+/// One line of the table that compares several databases.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct AlignedStepView {
     pub session: Arc<str>,
@@ -391,7 +410,9 @@ pub struct AlignedStepView {
     pub step_indexes: Vec<Option<usize>>,
 }
 
-/// Builds a comparison table with a column per database, in which equal steps share a line.
+/// Builds a comparison table with a column per database, in which equal steps share a line. All
+/// databases receive the same steps, but one that blocks a session runs them in another order or
+/// not at all. A step without a line yet is inserted after its database's previous step.
 #[must_use]
 pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
     let mut lines: Vec<AlignedStepView> = Vec::new();

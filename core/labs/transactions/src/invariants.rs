@@ -1,15 +1,17 @@
-//! Isolation and durability invariants, checked against the observed history regardless of the
-//! configured level.
+//! The invariants of a database: one for each isolation level, and one for durability. They are
+//! checked against the observed history, regardless of the configured level. The crate root defines
+//! the terms.
 //!
-//! Transactions come from scripted sessions, whose statements the scenario lists step by step, or
-//! from workload clients, whose generated transactions an online checker examines.
+//! `DatabaseMetrics` records violations as they occur, and the runtime calls this module to turn
+//! them into verdicts. An invariant is untested unless the run gave it a chance to fail. For
+//! example, transactions that share no row are serializable at every level, and so prove nothing.
 
 use super::history::{History, TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::message::{StepError, StepOutcome, StepResult};
 use super::metrics::DatabaseMetrics;
 use super::step::SessionStep;
-use super::verdict::has_conflict;
+use super::verdict::{AnomalyFinding, has_conflict};
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
@@ -21,10 +23,12 @@ use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
 
-/// An index into `keywords::INVARIANTS`.
+/// An isolation level or durability, identified by its index in `keywords::INVARIANTS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DatabaseInvariant(usize);
 
+/// What was recorded about one database. This lab needs no monitor, because its metrics do the
+/// checking.
 type Observed<'p> = CheckInput<'p, NoMonitor, DatabaseMetrics>;
 
 impl DatabaseInvariant {
@@ -40,7 +44,7 @@ impl DatabaseInvariant {
     /// The sequence number of the trace event that revealed a violation.
     fn violated_at(self, observed: Observed<'_>) -> Option<u32> {
         let keyword = self.scenario_keyword();
-        observed.metrics.violations.iter().find(|(level, _)| *level == keyword).map(|(_, seq)| *seq)
+        observed.metrics.violation_of(keyword).map(|violation| violation.seq)
     }
 }
 
@@ -56,6 +60,7 @@ fn durability_untested_reason(metrics: &DatabaseMetrics) -> Option<&'static str>
     }
 }
 
+/// Why the absence of anomalies does not show that `level` holds; `None` if it does.
 fn isolation_untested_reason(
     level: &'static str,
     metrics: &DatabaseMetrics,
@@ -81,6 +86,21 @@ fn isolation_untested_reason(
              it; a transaction that is still open counts only if it had to wait or wrote the row \
              first",
         )
+    }
+}
+
+/// Names the rows that were lost, or else says how many commits no restart has put to the test.
+fn describe_durability(clusters: &[Observed<'_>]) -> String {
+    let lost = clusters.iter().flat_map(|observed| &observed.metrics.history.lost_rows);
+    let lost: Vec<&str> = lost.map(|row| &**row).collect();
+    let untested: u64 = clusters.iter().map(|observed| observed.metrics.commits_since_open).sum();
+    match lost.as_slice() {
+        [] if untested == 0 => String::from("nothing lost"),
+        [] => format!(
+            "nothing lost; not checked: {} since the database last opened",
+            pluralize(untested, "commit")
+        ),
+        rows => format!("lost: {}", rows.join(", ")),
     }
 }
 
@@ -140,31 +160,22 @@ impl Invariant<Process> for DatabaseInvariant {
 
     /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
-        match self.holds(observed) {
-            false => None,
-            true if self.is_durability() => durability_untested_reason(observed.metrics),
-            true => isolation_untested_reason(self.scenario_keyword(), observed.metrics),
+        if !self.holds(observed) {
+            None
+        } else if self.is_durability() {
+            durability_untested_reason(observed.metrics)
+        } else {
+            isolation_untested_reason(self.scenario_keyword(), observed.metrics)
         }
     }
 
     fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
         if self.is_durability() {
-            let lost = clusters.iter().flat_map(|observed| &observed.metrics.history.lost_rows);
-            let lost: Vec<&str> = lost.map(|row| &**row).collect();
-            let untested: u64 =
-                clusters.iter().map(|observed| observed.metrics.commits_since_open).sum();
-            return match lost.as_slice() {
-                [] if untested == 0 => String::from("nothing lost"),
-                [] => format!(
-                    "nothing lost; not checked: {} since the database last opened",
-                    pluralize(untested, "commit")
-                ),
-                rows => format!("lost: {}", rows.join(", ")),
-            };
+            return describe_durability(clusters);
         }
         let findings = clusters.iter().flat_map(|observed| &observed.metrics.verdict.findings);
         let mut descriptions: Vec<String> = Vec::new();
-        for finding in findings.map(super::verdict::AnomalyFinding::text) {
+        for finding in findings.map(AnomalyFinding::text) {
             if !descriptions.contains(&finding) {
                 descriptions.push(finding);
             }

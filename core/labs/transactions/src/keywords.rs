@@ -1,7 +1,6 @@
-//! Scenario keywords of the transactions lab.
-//!
-//! In the example of a command, `t1:` names the session that runs it. G0, G1 and G-single are
-//! anomalies as named by Adya (1999).
+//! The scenario keywords of the transactions lab, with their help texts. The runtime uses these
+//! tables to parse scenarios, to complete words in the editor and to print the reference. The crate
+//! root defines the terms.
 
 use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
@@ -11,6 +10,7 @@ use shardlab_runtime::lab::shared_keywords;
 pub const STATEMENTS: &[KeywordDoc] =
     &[("database", "a teaching model of real products' isolation levels, separate from sql")];
 
+/// The options of the `database` statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
     ("rows", "the number of generated rows and their initial value: 100 rows = 10"),
     ("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
@@ -27,6 +27,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
 
 pub const EXAMPLES: &[KeywordDoc] = &[("database", "database a: repeatable-read, x = 10, y = 20")];
 
+/// The kinds of step. In each example, `t1:` names the session that runs it.
 pub const COMMANDS: &[CommandDoc] = &[
     command_doc!(
         "begin",
@@ -56,6 +57,8 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("aborted", "a transaction was aborted"),
 ];
 
+/// Each metric's keyword, its help text and the sentence that reports it in a verdict. In that
+/// sentence, brackets enclose the plural ending, or the singular and plural forms.
 pub const METRICS: &[MetricDoc] = &[
     shared_keywords::COMMITS,
     MetricDoc::count(
@@ -130,8 +133,11 @@ pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "fa
 /// The durability invariant. All other entries of `INVARIANTS` are isolation levels.
 pub const DURABILITY_INVARIANT: &str = "recovered";
 
+/// The only level that depends on the real-time order of transactions.
 pub const STRICT_SERIALIZABLE: &str = "strict-serializable";
 
+/// The invariants that `expect` can name. G0, G1 and G-single are Adya's names (1999) for the
+/// anomalies that `verdict::Phenomenon` describes.
 pub const INVARIANTS: &[InvariantDoc] = &[
     InvariantDoc {
         keyword: "read-uncommitted",

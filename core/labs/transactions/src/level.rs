@@ -1,8 +1,11 @@
-//! The isolation levels that a scenario can name, by database product.
+//! The database products and isolation levels that a scenario can name.
 //!
-//! A `KeywordDoc` is a scenario keyword and its help text. `IsolationLevel` variants without a
-//! product prefix are PostgreSQL's, except `Optimistic`, which is FoundationDB's `serializable`.
-//! The keyword `optimistic` instead selects TiDB's optimistic mode.
+//! The same name means different things in different products. For example, `repeatable-read` is
+//! snapshot isolation in PostgreSQL, but holds read locks in SQL Server. The engine therefore has
+//! an `IsolationLevel` for each combination, and `LEVELS` maps a product and a keyword to it.
+//!
+//! Variants without a product prefix are PostgreSQL's, except `Optimistic`, which is FoundationDB's
+//! `serializable`. The keyword `optimistic` instead selects TiDB's optimistic mode.
 
 use alloc::vec::Vec;
 use shardlab_base::text::KeywordDoc;
@@ -113,6 +116,7 @@ pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
     (DatabaseProduct::Memgraph, IsolationLevel::MemgraphSnapshot, SNAPSHOT),
 ];
 
+/// Every level keyword that some product supports, with its help text.
 pub const LEVEL_KEYWORDS: &[KeywordDoc] = &[
     READ_UNCOMMITTED,
     READ_COMMITTED,
@@ -148,6 +152,7 @@ impl DatabaseProduct {
         }
     }
 
+    /// The level that `keyword` means in this product; `None` if the product has no such level.
     #[must_use]
     pub fn level(self, keyword: &str) -> Option<IsolationLevel> {
         let is_match = |(product, _, (level_keyword, _)): &&(Self, IsolationLevel, KeywordDoc)| {
@@ -157,29 +162,34 @@ impl DatabaseProduct {
     }
 }
 
-/// The product and keyword of a level.
+/// The way in which a scenario names an isolation level, as in `like mysql repeatable-read`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LevelName {
+    pub product: DatabaseProduct,
+    pub keyword: &'static str,
+}
+
+/// Looks up a level in [`LEVELS`], which lists them all.
 #[must_use]
-pub fn product_and_keyword(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
-    let entry = LEVELS.iter().find(|(_, candidate, _)| *candidate == level);
-    entry.map_or((DatabaseProduct::Postgres, ""), |(product, _, (keyword, _))| (*product, keyword))
+pub fn name_of(level: IsolationLevel) -> LevelName {
+    match LEVELS.iter().find(|(_, candidate, _)| *candidate == level) {
+        Some(&(product, _, (keyword, _))) => LevelName { product, keyword },
+        None => LevelName::default(),
+    }
 }
 
 /// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
 pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
     const MAX_LEVEL_WORDS: usize = 3;
-    let next_words: Vec<&str> = reader
-        .line()
-        .tokens
-        .iter()
-        .skip(reader.position())
-        .take(MAX_LEVEL_WORDS)
-        .map(|it| it.raw)
-        .collect();
+    let remaining_tokens = reader.line().tokens.iter().skip(reader.position());
+    let next_words: Vec<&str> =
+        remaining_tokens.take(MAX_LEVEL_WORDS).map(|token| token.raw).collect();
     let matches_spaced = |keyword: &str| {
         keyword.split('-').eq(next_words.iter().copied().take(keyword.split('-').count()))
     };
     let is_match = |keyword: &&str| next_words.first() == Some(keyword) || matches_spaced(keyword);
     let candidates = LEVEL_KEYWORDS.iter().map(|(keyword, _)| *keyword).filter(is_match);
+    // `read committed snapshot` also begins like `read committed`, so the longest match wins.
     if let Some(keyword) = candidates.max_by_key(|keyword| keyword.len()) {
         let token_count = if next_words[0] == keyword { 1 } else { keyword.split('-').count() };
         for _ in 0..token_count {

@@ -1,25 +1,42 @@
-//! The transaction isolation lab: scripted sessions and generated workloads on the
-//! `shardlab_isolation` engine.
+//! The transaction isolation lab, which shows the anomalies that each isolation level allows and
+//! what it costs to prevent them.
 //!
-//! The engine is a teaching model of each product's isolation rules. The database in the SQL lab
-//! does not use it.
+//! A scenario declares a database that imitates some product, such as PostgreSQL or MySQL, and
+//! interleaves the statements of a few transactions. `database` runs them on the
+//! `shardlab_isolation` engine, and each statement reports the row versions that it read and wrote.
+//! `history` collects those reports, and `verdict` determines which levels the history satisfies,
+//! regardless of the configured one. The engine is a teaching model of each product's rules. The
+//! database in the SQL lab does not use it.
 //!
-//! Each scenario step is one statement of a session. A step without a time runs one second after
-//! the previous one, so line order defines the interleaving. A blocked session queues its later
-//! steps.
+//! A scenario can also run generated transactions, to compare levels under contention. Their
+//! history is too large to keep, so it is checked as it grows (`online_checker`), and the sum of
+//! all rows reveals lost updates.
 //!
 //! Commits are atomic, and durable before they are acknowledged. A crash aborts open transactions.
 //! With replication (`replica`), each commit is a Raft log entry.
 //!
-//! Every step reports the versions that it read and wrote. `shardlab_check::isolation` determines
-//! which levels that history satisfies, regardless of the configured one.
-//!
-//! Workload clients compare the cost of levels under contention. Their history is too large to
-//! keep, so it is checked as it grows (`online_checker`), and the sum of all rows reveals
-//! lost updates.
-//!
 //! **Invariant:** sessions observe only the engine's responses. If a scenario declares several
 //! databases to compare them, all receive the same steps.
+//!
+//! # Terms
+//!
+//! - A *row* is a name with an integer value. Each write creates a new *version* of it, and a
+//!   *tombstone* is the version that marks a deletion.
+//! - A *session* is a named connection whose statements the scenario scripts. Each statement is a
+//!   *step*. A step without a time runs one second after the previous one, so the order of the
+//!   lines defines the interleaving. A blocked session queues its later steps.
+//! - A step *examines* every version that is visible to it in the rows it covers, whether or not
+//!   the version matches its predicate.
+//! - The *workload* consists of numbered clients that generate transactions and retry them. Each
+//!   try is an *attempt*.
+//! - A node *opens* the database at boot, at a restart and at a failover. That begins an *epoch*.
+//!   The engine's transaction and version IDs are unique only within an epoch.
+//! - The *primary* is the node that serves the database. A *deposed* leader has been replaced in a
+//!   Raft failover, but does not know it yet.
+//! - A *finding* is an anomaly that a checker has found, and its *phenomenon* is its kind.
+//! - A *fence* (`ctx.fence()`) holds back a node's later messages and trace events until its
+//!   pending writes are durable.
+//! - A *planted bug* is a deliberate error that a scenario can enable (`bugs`).
 #![no_std]
 
 extern crate alloc;

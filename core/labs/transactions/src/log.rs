@@ -1,4 +1,6 @@
-//! The Raft state machine of a replicated database. Each committed transaction is one log entry.
+//! The Raft state machine of a replicated database: a table of committed rows, to which each log
+//! entry applies the writes of one transaction. Concurrency control has already happened on the
+//! leader (`replica.rs`), so applying an entry cannot fail. The crate root defines the terms.
 
 use super::message::StepOutcome;
 use alloc::collections::BTreeMap;
@@ -16,14 +18,24 @@ const COMMIT_HEADER_BYTES: u64 = 8;
 /// The final value of each written row; `None` for a deletion.
 pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
 
+/// The log entry of one committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CommitRecord {
     pub rows: RowWrites,
-    /// Set for a scripted session, whose statements (*steps*) the scenario lists one by one: the
-    /// outcome and sequence number of its commit statement. `None` otherwise.
-    pub session_step: Option<(Rc<StepOutcome>, u32)>,
+    /// `None` unless the commit is a session's.
+    pub session_step: Option<CommitStep>,
 }
 
+/// The step with which a session committed. It is logged so that a later leader can report the
+/// outcome and recognize a retransmission.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct CommitStep {
+    pub outcome: Rc<StepOutcome>,
+    /// The step's sequence number within its session.
+    pub seq: u32,
+}
+
+/// The state that results from applying the log.
 #[derive(Clone, Debug, Default)]
 pub struct ReplicatedTable {
     pub rows: BTreeMap<Arc<str>, i64>,
@@ -33,6 +45,7 @@ pub struct ReplicatedTable {
     pub initialized: bool,
 }
 
+/// The Raft application that applies `CommitRecord`s to a `ReplicatedTable`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TableApp;
 
@@ -78,7 +91,7 @@ impl App for TableApp {
                 None => table.rows.remove(name),
             };
         }
-        if let Some((outcome, seq)) = &commit.session_step {
+        if let Some(CommitStep { outcome, seq }) = &commit.session_step {
             table.dedup_table.insert(outcome.session.clone(), *seq);
         }
         commit.clone()

@@ -1,14 +1,15 @@
-//! The transaction lab's `Machine`, the state machine that the simulator runs on each node.
+//! The lab's `Machine`, which is the interface between the simulator and a node. It dispatches each
+//! input to the database, a replica or the clients, and models the database's disk. The crate root
+//! defines the terms.
 //!
-//! A *step* of a machine handles one input and emits effects, such as messages and disk writes.
-//! `Message::Step` is unrelated: it carries a statement of a *scripted session*, a client whose
-//! statements the scenario lists. Workload clients generate their transactions instead.
+//! A *step* of a machine handles one input and emits effects, such as messages and disk writes. It
+//! is unrelated to a session's step.
 
 use super::clients::{self, WorkloadClients};
 use super::database::Database;
 use super::in_doubt::PendingCommit;
 use super::level::DatabaseProduct;
-use super::log::{TableApp, VALUE_BYTES};
+use super::log::{RowWrites, TableApp, VALUE_BYTES};
 use super::replica::{self, Replica};
 use super::session_clients::SessionClients;
 use super::{DatabaseEvent, Message, Request, Timer};
@@ -29,6 +30,7 @@ const REQUEST_BYTES: u64 = 48;
 const RESPONSE_BYTES: u64 = 32;
 const CONTROL_MESSAGE_BYTES: u64 = 16;
 
+/// The in-memory state of one simulated node, which a crash destroys.
 #[derive(Clone, Debug)]
 pub enum Process {
     /// An unreplicated database.
@@ -41,6 +43,7 @@ pub enum Process {
     SessionClients(Box<SessionClients>),
 }
 
+/// The configuration from which the corresponding `Process` boots.
 #[derive(Clone, Debug)]
 pub enum Config {
     Database(Rc<DatabaseConfig>),
@@ -50,6 +53,7 @@ pub enum Config {
     SessionClients(Rc<[NodeId]>),
 }
 
+/// The options of a database, whether or not it is replicated.
 #[derive(Clone, Debug)]
 pub struct DatabaseConfig {
     /// The real database whose behavior is modeled.
@@ -60,7 +64,7 @@ pub struct DatabaseConfig {
     pub bugs: isolation::Bugs,
     /// Planted bug: acknowledge commits before they are durable.
     pub early_ack: bool,
-    /// Initial rows.
+    /// The name and value of each initial row.
     pub rows: Rc<[(Arc<str>, i64)]>,
     /// With a workload, reads and writes are checked for anomalies as the run proceeds, instead of
     /// being kept as a full history.
@@ -73,6 +77,7 @@ pub struct DatabaseConfig {
     pub hybrid_clock: bool,
 }
 
+/// The part of a database node that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct DatabaseDisk {
     /// Committed rows of an unreplicated database.
@@ -88,17 +93,16 @@ pub struct DatabaseDisk {
 
 /// Row values written atomically; `None` for a deletion.
 #[derive(Clone, Debug)]
-pub struct CommitBatch(pub(super) Vec<(Arc<str>, Option<i64>)>);
+pub struct CommitBatch(pub(super) RowWrites);
 
+/// One write to a `DatabaseDisk`.
 #[derive(Clone, Debug)]
 pub enum DatabaseWrite {
     /// The initial rows, or a commit that has yet to join a group or the Raft log.
     Rows(CommitBatch),
     /// The commits of one step of an unreplicated database. Groups are numbered from zero.
-    Group {
-        number: u64,
-        batch: CommitBatch,
-    },
+    Group { number: u64, batch: CommitBatch },
+    /// A change to a replica's Raft state.
     Log(raft::Write<TableApp>),
 }
 
@@ -114,35 +118,37 @@ fn with_group_commit(
 ) {
     let effects = capture_effects(ctx.id, ctx, |ctx| run(database, ctx));
     trace_started_commits(&effects, ctx);
-    // A fence defers later effects until pending writes are durable, so those effects must follow
-    // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.
-    // `rows` is `None` until the first write, and `after_fence` until the first fence.
-    let (mut rows, mut after_fence): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
+    // Merge the writes. The effects before the first fence need not wait, and are emitted at once.
+    let mut merged_rows: Option<RowWrites> = None;
+    let mut has_fence = false;
+    let mut deferred_effects = Vec::new();
     for effect in effects {
-        match (effect, &mut after_fence) {
-            (Effect::Persist(DatabaseWrite::Rows(CommitBatch(batch))), _) => {
-                rows.get_or_insert_default().extend(batch);
+        match effect {
+            Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
+                merged_rows.get_or_insert_default().extend(rows);
             }
-            (Effect::Fence, after_fence) => _ = after_fence.get_or_insert_default(),
-            (effect, Some(after_fence)) => after_fence.push(effect),
-            (effect, None) => replica::emit(effect, ctx),
+            Effect::Fence => has_fence = true,
+            other if has_fence => deferred_effects.push(other),
+            other => replica::emit(other, ctx),
         }
     }
-    match rows {
-        Some(rows) => {
-            let number = database.group_count;
-            database.group_count += 1;
-            ctx.persist(DatabaseWrite::Group { number, batch: CommitBatch(rows) });
-        }
-        None if after_fence.is_some() => ctx.fence(),
-        None => {}
+    // The other effects must wait for the disk. A write holds them back just as a fence does.
+    if let Some(rows) = merged_rows {
+        let number = database.group_count;
+        database.group_count += 1;
+        ctx.persist(DatabaseWrite::Group { number, batch: CommitBatch(rows) });
+    } else if has_fence {
+        ctx.fence();
     }
-    after_fence.into_iter().flatten().for_each(|effect| replica::emit(effect, ctx));
+    for effect in deferred_effects {
+        replica::emit(effect, ctx);
+    }
 }
 
 /// Traces each commit before its write, because a crash can keep the write and lose the events that
 /// wait for it.
 fn trace_started_commits(effects: &[Effect<Process>], ctx: &mut Context<'_, Process>) {
+    // The database emits each commit as a write, a fence and the event that acknowledges it.
     for window in effects.windows(3) {
         if let [
             Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))),
@@ -182,8 +188,9 @@ impl Machine for Process {
     fn apply_write(durable: &mut DatabaseDisk, write: DatabaseWrite) {
         let CommitBatch(rows) = match write {
             DatabaseWrite::Rows(rows) => rows,
-            // A crash can keep a write and lose an earlier one, whose commits the later ones may have
-            // read. Recovery therefore stops at the first gap, as it does in a write-ahead log.
+            // A crash can keep a write and lose an earlier one, whose commits the later ones may
+            // have read. Recovery therefore stops at the first gap, as it does in a write-ahead
+            // log.
             DatabaseWrite::Group { number, batch } => {
                 if !durable.initialized || number != durable.group_count {
                     return;
@@ -203,54 +210,42 @@ impl Machine for Process {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
-        match (self, input) {
-            (
-                Self::Database(database),
-                Input::Request { request: Request::Execute(command), .. },
-            ) => {
-                with_group_commit(database, ctx, |database, ctx| {
-                    database.on_command(&command, ctx);
-                });
-            }
-            (
-                Self::Database(database),
-                Input::Message { from, message: Message::Request(request) },
-            ) => {
-                with_group_commit(database, ctx, |database, ctx| {
-                    database.serve(from, &request, ctx);
-                });
-            }
-            (Self::Database(_), Input::WriteFailed(_)) => ctx.halt(),
-            (
-                Self::Clients(clients),
-                Input::Message { message: Message::Response(response), .. },
-            ) => {
-                clients.on_response(&response, ctx);
-            }
-            (Self::Clients(clients), Input::Timer(timer)) => clients.on_timer(timer, ctx),
-            (Self::Replica(replica), input) => replica.step(input, ctx),
-            (
-                Self::SessionClients(clients),
-                Input::Request { request: Request::Execute(command), .. },
-            ) => {
-                clients.on_command(&command, ctx);
-            }
-            (
-                Self::SessionClients(clients),
-                Input::Message { message: Message::StepAck { session, seq }, .. },
-            ) => clients.on_ack(&session, seq, ctx),
-            (
-                Self::SessionClients(clients),
-                Input::Message { message: Message::Redirect(leader), .. },
-            ) => {
-                clients.on_redirect(leader, ctx);
-            }
-            (Self::SessionClients(clients), Input::Timer(_)) => clients.retransmit(ctx),
-            (Self::Database(_), Input::Message { .. } | Input::Timer(_))
-            | (
-                Self::Clients(_) | Self::SessionClients(_),
-                Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_),
-            ) => {}
+        match self {
+            Self::Database(database) => match input {
+                Input::Request { request: Request::Execute(command), .. } => {
+                    with_group_commit(database, ctx, |database, ctx| {
+                        database.on_command(&command, ctx);
+                    });
+                }
+                Input::Message { from, message: Message::Request(request) } => {
+                    with_group_commit(database, ctx, |database, ctx| {
+                        database.serve(from, &request, ctx);
+                    });
+                }
+                Input::WriteFailed(_) => ctx.halt(),
+                Input::Message { .. } | Input::Timer(_) => {}
+            },
+            Self::Clients(clients) => match input {
+                Input::Message { message: Message::Response(response), .. } => {
+                    clients.on_response(&response, ctx);
+                }
+                Input::Timer(timer) => clients.on_timer(timer, ctx),
+                Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_) => {}
+            },
+            Self::Replica(replica) => replica.step(input, ctx),
+            Self::SessionClients(clients) => match input {
+                Input::Request { request: Request::Execute(command), .. } => {
+                    clients.on_command(&command, ctx);
+                }
+                Input::Message { message: Message::StepAck { session, seq }, .. } => {
+                    clients.on_ack(&session, seq, ctx);
+                }
+                Input::Message { message: Message::Redirect(leader), .. } => {
+                    clients.on_redirect(leader, ctx);
+                }
+                Input::Timer(_) => clients.retransmit(ctx),
+                Input::Message { .. } | Input::WriteFailed(_) => {}
+            },
         }
     }
 
@@ -295,8 +290,9 @@ impl Machine for Process {
 
     fn write_bytes(write: &DatabaseWrite) -> u64 {
         match write {
-            DatabaseWrite::Rows(batch) | DatabaseWrite::Group { batch, .. } => {
-                batch.0.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
+            DatabaseWrite::Rows(CommitBatch(rows))
+            | DatabaseWrite::Group { batch: CommitBatch(rows), .. } => {
+                rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
             }
             DatabaseWrite::Log(write) => write.bytes(),
         }

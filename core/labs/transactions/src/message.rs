@@ -1,12 +1,13 @@
-//! Messages, timers and trace events of the transactions lab.
+//! The messages, timers and trace events of the transactions lab. The crate root defines the terms.
 //!
-//! The database has two kinds of client. *Sessions* execute *steps*, the statements scripted in a
-//! scenario. *Workload* clients generate transactions and retry them; each try is an *attempt*.
+//! Workload clients exchange a `WorkloadRequest` and a `WorkloadResponse` for each statement. The
+//! result of a session's step is not sent anywhere. The database traces it as a `StepOutcome`, from
+//! which the history and the UI are built.
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
 
 use super::in_doubt::PendingCommit;
-use super::log::{CommitRecord, TableApp};
+use super::log::{CommitRecord, RowWrites, TableApp};
 use super::step::{SessionCommand, SessionStep};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -20,8 +21,8 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::{Access, Assignment, IsolationLevel, TransactionId, VersionId};
 use shardlab_raft::{self as raft, Index};
 
-/// `Request` and `Response` serve the workload. `Step`, `StepAck` and `Redirect` serve sessions,
-/// which use the network only if the database is replicated.
+/// A network message. `Request` and `Response` serve the workload. `Step`, `StepAck` and `Redirect`
+/// serve sessions, which use the network only if the database is replicated.
 #[derive(Clone, Debug)]
 pub enum Message {
     Request(Box<WorkloadRequest>),
@@ -39,6 +40,7 @@ pub enum Message {
 
 tagged!(Message { 0 Request(payload), 1 Response(payload), 2 Raft(payload), 3 Step(payload), 4 StepAck { session, seq }, 5 Redirect(payload) });
 
+/// A session's step, on its way to the leader of a replicated database.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StepRequest {
     pub session: Arc<str>,
@@ -47,6 +49,7 @@ pub struct StepRequest {
     pub step: SessionStep,
 }
 
+/// One statement of a workload client. The statement with index 0 begins a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadRequest {
     pub client: u32,
@@ -56,6 +59,7 @@ pub struct WorkloadRequest {
     pub op: WorkloadOp,
 }
 
+/// The statements that workload clients can issue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkloadOp {
     Read {
@@ -89,6 +93,7 @@ tagged!(WorkloadOp {
     5 Insert { row, value },
 });
 
+/// The answer to the `WorkloadRequest` with the same client, attempt and step.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadResponse {
     pub client: u32,
@@ -99,10 +104,12 @@ pub struct WorkloadResponse {
     pub conflict: ConflictDetail,
 }
 
+/// The result of a workload client's statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkloadReply {
     /// The value read; the minimum if there were several rows.
     Value(Option<i64>),
+    /// The write was executed, and the transaction continues.
     Done,
     Ended(TxnAttemptOutcome),
     /// The node is not the leader and did nothing. Names the leader, if known.
@@ -111,6 +118,7 @@ pub enum WorkloadReply {
 
 tagged!(WorkloadReply { 0 Value(payload), 1 Done, 2 Ended(payload), 3 Redirect(payload) });
 
+/// How an attempt ended, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum TxnAttemptOutcome {
@@ -172,7 +180,8 @@ pub enum Request {
 
 tagged!(Request { 0 Execute(payload) });
 
-/// Each `u32` is the ID of a workload client. The last two variants occur only with replication.
+/// The timers of clients and replicas. Each `u32` is the ID of a workload client. The last two
+/// variants occur only with replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     NextTxn(u32),
@@ -184,6 +193,8 @@ pub enum Timer {
 
 tagged!(Timer { 0 NextTxn(payload), 1 Retry(payload), 2 Timeout(payload), 3 Raft(payload), 4 ResendSteps });
 
+/// What the nodes report in the trace. The history, the checkers and the metrics are built on
+/// these.
 #[derive(Clone, Debug)]
 pub enum DatabaseEvent {
     /// The database opened with these rows.
@@ -204,6 +215,7 @@ pub enum DatabaseEvent {
 
 tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record), 7 CommitStarted(commit), 8 Wounded(victim) });
 
+/// A transaction that wound-wait aborted because an older one needed its lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WoundedTxn {
     pub session: Arc<str>,
@@ -211,6 +223,7 @@ pub struct WoundedTxn {
     pub transaction: u32,
 }
 
+/// The writes that a session undid by rolling back to a savepoint.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {
     pub session: Arc<str>,
@@ -218,10 +231,10 @@ pub struct SavepointRollback {
     pub versions: Vec<(Arc<str>, VersionId)>,
 }
 
+/// A workload client's transaction that the database has committed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadCommit {
-    /// The name and new value of each written row; `None` for a deletion.
-    pub rows: Vec<(Arc<str>, Option<i64>)>,
+    pub rows: RowWrites,
     /// The intended change to the sum of all rows.
     pub expected_delta: i64,
     /// The reads and writes of all transactions since the previous workload commit.
@@ -232,10 +245,17 @@ pub struct WorkloadCommit {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessLog {
     pub accesses: Vec<Access>,
-    /// Finished transactions, each with whether it committed.
-    pub ended: Vec<(TransactionId, bool)>,
+    /// The transactions that have finished, in that order.
+    pub ended: Vec<EndedTxn>,
     /// Number of reads that serializable snapshot isolation has tracked since the database opened.
     pub tracked_reads: u64,
+}
+
+/// The end of a transaction in an [`AccessLog`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EndedTxn {
+    pub id: TransactionId,
+    pub is_committed: bool,
 }
 
 /// Adds nothing to the trace hash, because the log is determined by messages that are hashed.
@@ -243,17 +263,20 @@ impl Hash for AccessLog {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// A finished attempt, as its workload client reports it for the metrics.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TxnAttempt {
     pub client: u32,
     /// Time since the transaction's first attempt began.
     pub latency: Duration,
+    /// The number of statements that this attempt sent.
     pub statements: u32,
     pub is_retry: bool,
     pub outcome: TxnAttemptOutcome,
     pub conflict: ConflictDetail,
 }
 
+/// A version of a row, as it was written or recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WrittenVersion {
     pub row: Arc<str>,
@@ -263,6 +286,11 @@ pub struct WrittenVersion {
     pub value: Option<i64>,
 }
 
+/// Takes the place of the ID of a version that no recorded read can refer to.
+pub(super) const UNKNOWN_VERSION: VersionId = 0;
+
+/// Everything that one execution of a step did. A step that blocks has another outcome when it
+/// resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StepOutcome {
     pub session: Arc<str>,
@@ -291,6 +319,7 @@ impl Hash for ExecutionTime {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// Explains to the user why the database aborted a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ConflictDetail {
     /// Describes the two conflicting statements and their row. `None` without a conflict.
@@ -304,12 +333,14 @@ impl Hash for ConflictDetail {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// A row that a read returned.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct NamedRow {
     pub name: Arc<str>,
     pub value: i64,
 }
 
+/// What a session sees in response to a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum StepResult {
     Begun,
@@ -326,12 +357,22 @@ pub enum StepResult {
     Savepoint,
 }
 
+impl StepResult {
+    /// Whether the step committed its transaction.
+    #[must_use]
+    pub fn is_commit(&self) -> bool {
+        *self == Self::Ended { committed: true }
+    }
+}
+
 tagged!(StepResult { 0 Begun, 1 Rows(payload), 2 RowsAffected(payload), 3 Blocked(payload), 4 Failed(payload), 5 Ended { committed }, 6 Savepoint });
 
+/// Why a step failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum StepError {
     /// The named session changed the row after the snapshot was taken.
     ConcurrentUpdate(Arc<str>),
+    /// The transaction might have completed a cycle of dependencies.
     SerializationFailure,
     Deadlock,
     DuplicateKey,
@@ -351,6 +392,7 @@ pub enum StepError {
     Wounded(Arc<str>),
     /// Wait-die: this transaction would have had to wait for the named session's older one.
     Died(Arc<str>),
+    /// A read-only transaction tried to write.
     ReadOnly,
     /// The snapshot is below the GC watermark, or in the future.
     NoSnapshot,

@@ -1,8 +1,14 @@
-//! A database's metrics, history and isolation verdict.
+//! Collects a database's metrics, its history and its isolation verdict from the trace. The crate
+//! root defines the terms.
 //!
-//! A node *opens* the database at boot, restart or failover, which starts a new history *epoch*.
-//! Transactions come from scripted sessions, recorded in `history`, and from workload clients,
-//! counted in `workload`. A `seq` is the sequence number of a trace event.
+//! The runtime passes every trace event to `DatabaseMetrics`, which hands it to the `History`, the
+//! workload's metrics and the online checker. Whenever a session's transaction ends or the online
+//! checker finds something new, the verdict is recomputed.
+//!
+//! Under replication, several nodes may report on the same transaction, so events are filtered
+//! first. For example, a paused leader can wake up and acknowledge a commit that its successor has
+//! already found in the log. The commit must count once, so only the current primary's reports are
+//! taken.
 
 use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};
@@ -24,6 +30,25 @@ use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
+/// The first violation of an invariant.
+#[derive(Clone, Copy, Debug)]
+pub struct Violation {
+    /// The invariant's keyword.
+    pub invariant: &'static str,
+    /// The sequence number of the trace event that revealed the violation.
+    pub seq: u32,
+}
+
+/// What the trace has shown about one database node.
+#[derive(Clone, Copy, Debug, Default)]
+struct NodeEpoch {
+    /// The node's latest Raft term.
+    term: Term,
+    /// The epoch in which the node last opened the database.
+    epoch: u32,
+}
+
+/// Everything that is measured and checked about one database.
 #[derive(Clone, Debug, Default)]
 pub struct DatabaseMetrics {
     pub history: History,
@@ -31,15 +56,15 @@ pub struct DatabaseMetrics {
     /// Checks the workload's transactions for anomalies as they commit.
     pub checker: OnlineChecker,
     pub verdict: Rc<IsolationVerdict>,
-    /// Violated invariants, each with the event that revealed the violation.
-    pub violations: Vec<(&'static str, u32)>,
+    /// In the order in which they were revealed.
+    pub violations: Vec<Violation>,
+    /// The sequence number of the latest trace event.
     last_seq: Option<u32>,
     /// The node that last opened the database.
     pub(super) primary: Option<NodeId>,
     /// The Raft term in which `primary` opened the database.
     term: Term,
-    /// Each node's term, and the history epoch in which it last opened the database.
-    node_epochs: BTreeMap<NodeId, (Term, u32)>,
+    node_epochs: BTreeMap<NodeId, NodeEpoch>,
     /// The primary crashed or stepped down, and no node has opened the database since.
     pub(super) is_down: bool,
     /// Whether the database has reopened while it had a committed row to recover.
@@ -68,11 +93,11 @@ impl DatabaseMetrics {
         self.record_data_loss(self.last_seq.unwrap_or(0));
     }
 
-    /// An early acknowledgment by a leader whose successor has already opened the database is a lost
-    /// commit, because its log entry can never be replicated.
+    /// An early acknowledgment by a leader whose successor has already opened the database is a
+    /// lost commit, because its log entry can never be replicated.
     fn detect_commit_by_deposed_leader(&mut self, node: NodeId, seq: u32, event: &DatabaseEvent) {
         if self.acknowledges_early
-            && let Some(&(term, epoch)) = self.node_epochs.get(&node)
+            && let Some(&NodeEpoch { term, epoch }) = self.node_epochs.get(&node)
             && term < self.term
         {
             for row in self.history.acknowledged_rows(epoch, event) {
@@ -84,18 +109,94 @@ impl DatabaseMetrics {
         }
     }
 
-    fn record_data_loss(&mut self, seq: u32) {
-        if !self.history.lost_rows.is_empty()
-            && !self.violations.iter().any(|(invariant, _)| *invariant == DURABILITY_INVARIANT)
-        {
-            self.violations.push((DURABILITY_INVARIANT, seq));
+    pub(super) fn violation_of(&self, invariant: &str) -> Option<&Violation> {
+        self.violations.iter().find(|violation| violation.invariant == invariant)
+    }
+
+    /// Records a violation, unless the invariant already has one.
+    fn record_violation(&mut self, invariant: &'static str, seq: u32) {
+        if self.violation_of(invariant).is_none() {
+            self.violations.push(Violation { invariant, seq });
         }
+    }
+
+    /// Records a violation of durability if the history has lost rows.
+    fn record_data_loss(&mut self, seq: u32) {
+        if !self.history.lost_rows.is_empty() {
+            self.record_violation(DURABILITY_INVARIANT, seq);
+        }
+    }
+
+    /// Tracks which node is the primary. Returns false if the event must not be recorded any
+    /// further, because it comes from a deposed leader or repeats a known commit.
+    fn admit_event(&mut self, node: NodeId, at: Time, seq: u32, event: &DatabaseEvent) -> bool {
+        let NodeEpoch { term, epoch } = self.node_epochs.entry(node).or_default();
+        let is_primary = self.primary == Some(node);
+        match event {
+            // A paused leader may open the database after its successor has.
+            DatabaseEvent::Opened(rows) if *term < self.term => {
+                *epoch = self.history.record_open_by_deposed_leader(rows);
+                return false;
+            }
+            DatabaseEvent::Opened(rows) => {
+                for commit in self.in_doubt.take_survivors(rows) {
+                    self.history.record_surviving_commit(at, seq, &commit);
+                    self.workload.committed += u64::from(commit.step.is_none());
+                    self.checker.has_lost_session_commit |= commit.step.is_some();
+                }
+                let history = &self.history;
+                let mut written_rows = history.versions.iter().map(|version| &version.row);
+                self.has_recovered_rows |=
+                    written_rows.any(|row| history.latest_committed(row).is_some());
+                self.commits_since_open = 0;
+                self.primary = Some(node);
+                self.term = *term;
+                self.is_down = false;
+                // The history starts this epoch when it records the event.
+                *epoch = self.history.epoch_count + 1;
+            }
+            DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new_term, .. }) => {
+                *term = *new_term;
+                // A primary whose role changes has stopped leading.
+                if is_primary {
+                    self.primary = None;
+                    self.is_down = true;
+                }
+            }
+            // The primary traces a transaction's commit as soon as its log entry commits, so every
+            // transaction up to this index counts as reported.
+            DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
+                self.reported_index = self.reported_index.max(*upto);
+            }
+            // The commit was recorded when it was acknowledged. Recording it again would replace
+            // the values of later commits, and so hide their loss.
+            DatabaseEvent::CommitRecovered(..) if self.acknowledges_early => return false,
+            DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => {
+                return false;
+            }
+            DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
+            // A deposed leader may belatedly report what its successor already found in the log.
+            DatabaseEvent::WorkloadCommitted(_)
+            | DatabaseEvent::RolledBackToSavepoint(_)
+            | DatabaseEvent::Wounded(_)
+                if !is_primary =>
+            {
+                return false;
+            }
+            DatabaseEvent::StepExecuted(outcome) if !is_primary => {
+                self.history.record_step_by_deposed_leader(at, seq, *epoch, outcome);
+                return false;
+            }
+            _ => {}
+        }
+        true
     }
 
     /// The reason why the checkers may have missed a violation of `level`, if there is one.
     pub(super) fn incomplete_check_reason(&self, level: &'static str) -> Option<&'static str> {
         if !self.history.lost_rows.is_empty() {
-            // The history restarts from the recovered rows, and so hides that later reads are stale.
+            // The history restarts from the recovered rows, and so hides that later reads are
+            // stale.
             Some("committed writes were lost in a crash, which `recovered` reports")
         } else if self.has_workload {
             self.checker.incomplete_reason(level)
@@ -112,8 +213,8 @@ impl DatabaseMetrics {
     fn count(&self, keyword: &str, session: Option<&str>) -> Option<u64> {
         let is_selected = |name: &str| session.is_none_or(|session| session == name);
         let count_with_status = |status: TransactionStatus| {
-            let selected = self.history.transactions.iter().filter(|it| is_selected(&it.session));
-            selected.filter(|it| it.status == status).count() as u64
+            let selected = self.history.transactions.iter().filter(|txn| is_selected(&txn.session));
+            selected.filter(|txn| txn.status == status).count() as u64
         };
         let steps = || self.history.steps.iter().filter(|step| is_selected(&step.outcome.session));
         let workload_count = |count: u64| if session.is_none() { count } else { 0 };
@@ -140,7 +241,8 @@ impl DatabaseMetrics {
     /// read of the row did not find it.
     fn last_read(&self, name: &str) -> Option<i64> {
         let (session, row) = name.split_once('.')?;
-        let selected = self.history.steps.iter().rev().filter(|it| *it.outcome.session == *session);
+        let selected =
+            self.history.steps.iter().rev().filter(|step| *step.outcome.session == *session);
         for step in selected {
             let StepResult::Rows(rows) = &step.outcome.result else { continue };
             let value = rows.iter().find(|found| *found.name == *row).map(|found| found.value);
@@ -161,6 +263,7 @@ impl DatabaseMetrics {
     }
 }
 
+/// Like `Number::count`, for a value that may be negative.
 fn signed_count(value: i64) -> Number {
     Number { millionths: value.saturating_mul(1_000_000), ..Number::count(0) }
 }
@@ -178,65 +281,15 @@ impl MetricsCollector for DatabaseMetrics {
     ) {
         self.last_seq = Some(seq);
         self.detect_commit_by_deposed_leader(node, seq, event);
-        let (term, epoch) = self.node_epochs.entry(node).or_default();
-        let is_primary = self.primary == Some(node);
-        match event {
-            // A paused leader may open the database after its successor has.
-            DatabaseEvent::Opened(rows) if *term < self.term => {
-                *epoch = self.history.record_open_by_deposed_leader(rows);
-                return;
-            }
-            DatabaseEvent::Opened(rows) => {
-                for commit in self.in_doubt.take_survivors(rows) {
-                    self.history.record_surviving_commit(at, seq, &commit);
-                    self.workload.committed += u64::from(commit.step.is_none());
-                    self.checker.has_lost_session_commit |= commit.step.is_some();
-                }
-                let history = &self.history;
-                let mut written_rows = history.versions.iter().map(|version| &version.row);
-                self.has_recovered_rows |=
-                    written_rows.any(|row| history.latest_committed(row).is_some());
-                self.commits_since_open = 0;
-                (self.primary, self.term, self.is_down) = (Some(node), *term, false);
-                // `history.record` below starts this epoch.
-                *epoch = self.history.epoch_count + 1;
-            }
-            DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new_term, .. }) => {
-                *term = *new_term;
-                // A primary whose role changes has stopped leading.
-                self.primary.take_if(|_| is_primary);
-                self.is_down |= is_primary;
-            }
-            // The primary traces a transaction's commit as soon as its log entry commits, so every
-            // transaction up to this index counts as reported.
-            DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
-                self.reported_index = self.reported_index.max(*upto);
-            }
-            // The commit was recorded when it was acknowledged. Recording it again would replace the
-            // values of later commits, and so hide their loss.
-            DatabaseEvent::CommitRecovered(..) if self.acknowledges_early => return,
-            DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
-            DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
-            // A deposed leader may belatedly report what its successor already found in the log.
-            DatabaseEvent::WorkloadCommitted(_)
-            | DatabaseEvent::RolledBackToSavepoint(_)
-            | DatabaseEvent::Wounded(_)
-                if !is_primary =>
-            {
-                return;
-            }
-            DatabaseEvent::StepExecuted(outcome) if !is_primary => {
-                return self.history.record_step_by_deposed_leader((at, seq), *epoch, outcome);
-            }
-            _ => {}
+        if !self.admit_event(node, at, seq, event) {
+            return;
         }
-        self.commits_since_open += u64::from(match event {
+        let is_commit = match event {
             DatabaseEvent::WorkloadCommitted(_) => true,
-            DatabaseEvent::StepExecuted(outcome) => {
-                outcome.result == StepResult::Ended { committed: true }
-            }
+            DatabaseEvent::StepExecuted(outcome) => outcome.result.is_commit(),
             _ => false,
-        });
+        };
+        self.commits_since_open += u64::from(is_commit);
         self.in_doubt.record(event);
         self.workload.record(at, event, common);
         // Count a workload commit (one without a session step) that a new leader found in its log
@@ -257,9 +310,8 @@ impl MetricsCollector for DatabaseMetrics {
         let verdict = self.checker.merge_into(check_history(&self.history));
         // Each isolation level's name is also the keyword of an invariant.
         for level in LEVELS {
-            let is_recorded = self.violations.iter().any(|(violated, _)| *violated == level);
-            if verdict.violated_levels.contains(&level) && !is_recorded {
-                self.violations.push((level, seq));
+            if verdict.violated_levels.contains(&level) {
+                self.record_violation(level, seq);
             }
         }
         self.verdict = Rc::new(verdict);
@@ -368,7 +420,7 @@ impl MetricsCollector for DatabaseMetrics {
     /// The sequence number of the trace event that explains a metric's value.
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
-            "anomalies" => self.violations.first().map(|(_, seq)| *seq),
+            "anomalies" => self.violations.first().map(|violation| violation.seq),
             "commits" | "aborts" | "forced-aborts" | "lock-waits" | "value" | "last-read"
             | "total" | "drift" => self.last_seq,
             _ => None,

@@ -1,5 +1,5 @@
-//! Isolation checking of the generated workload's transactions, as opposed to the scripted ones that
-//! the UI displays.
+//! Checks the isolation of a workload's transactions while they run. The crate root defines the
+//! terms.
 //!
 //! A workload commits far too many transactions to search its whole history after each. A search is
 //! rarely needed, though. A new transaction can close a cycle only if it must be serialized before
@@ -9,14 +9,18 @@
 //! their cycle could contain.
 //!
 //! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
-//! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that the
-//! suspect could have violated are untested.
+//! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that
+//! the suspect could have violated are untested.
 //!
-//! A row's newer versions have greater IDs. A *finding* is an anomaly; one is kept for each
-//! *phenomenon*, or kind of anomaly. A read also depends on the rows that it did not find, which
-//! `row_catalog` supplies, so phantoms are found too.
+//! For example, two clients read x = 10 and both write 11. The first fits at the end of the order.
+//! The second must both precede and follow it, so the transactions since the first are checked
+//! exactly (`window`), which finds the lost update.
+//!
+//! The checker relies on a row's newer versions having greater IDs, and keeps one finding for each
+//! phenomenon. A read also depends on the rows that it did not find, which `row_catalog` supplies,
+//! so phantoms are found too.
 
-use super::message::{AccessLog, DatabaseEvent, StepResult};
+use super::message::{AccessLog, DatabaseEvent, EndedTxn};
 use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict};
@@ -27,12 +31,13 @@ use alloc::vec::Vec;
 use shardlab_check::isolation::Level;
 use shardlab_isolation::{AccessKind, TransactionId, VersionId};
 
+/// The number of finished transactions that are retained for exact checks.
 const WINDOW_SIZE: usize = 2_048;
 /// The total number of transactions that exact checks may examine.
 const CHECK_BUDGET: u64 = 512_000;
 
-/// The levels that forbid cycles with several anti-dependencies. Such a cycle may reach further back
-/// than the direct successors of its last transaction.
+/// The levels that forbid cycles with several anti-dependencies. Such a cycle may reach further
+/// back than the direct successors of its last transaction.
 const LONG_CYCLE_LEVELS: [Level; 2] = ["snapshot-isolation", "serializable"];
 
 /// Finds the anomalies among the transactions of a database that has workload clients.
@@ -58,6 +63,7 @@ pub struct OnlineChecker {
     pub(super) has_lost_session_commit: bool,
     /// The database restarted before the checker learned how the writer of a dirty read ended.
     has_unresolved_dirty_read: bool,
+    /// Whether some committed transaction has depended on another. Otherwise no level was tested.
     pub(super) has_dependency: bool,
     findings: Vec<AnomalyFinding>,
     violated_levels: Vec<Level>,
@@ -83,8 +89,7 @@ impl OnlineChecker {
                 self.ingest(&commit.access_log)
             }
             DatabaseEvent::StepExecuted(outcome) => {
-                let is_commit = outcome.result == StepResult::Ended { committed: true };
-                self.pending_session_commits += u64::from(is_commit);
+                self.pending_session_commits += u64::from(outcome.result.is_commit());
                 false
             }
             DatabaseEvent::CommitRecovered(_, commit) => {
@@ -125,13 +130,14 @@ impl OnlineChecker {
         }
     }
 
+    /// Adds this checker's findings and violated levels to the verdict on the sessions' history.
     pub(super) fn merge_into(&self, mut verdict: IsolationVerdict) -> IsolationVerdict {
         for finding in &self.findings {
             if !verdict.findings.iter().any(|existing| existing.phenomenon == finding.phenomenon) {
                 verdict.findings.push(finding.clone());
             }
         }
-        verdict.findings.sort_by_key(|it| it.phenomenon);
+        verdict.findings.sort_by_key(|finding| finding.phenomenon);
         let new_levels =
             self.violated_levels.iter().filter(|level| !verdict.violated_levels.contains(level));
         let new_levels: Vec<Level> = new_levels.copied().collect();
@@ -149,7 +155,7 @@ impl OnlineChecker {
             self.open_txns.entry(access.txn).or_default().accesses.push(access.kind.clone());
         }
         let mut found_new = false;
-        for (id, is_committed) in &access_log.ended {
+        for EndedTxn { id, is_committed } in &access_log.ended {
             self.finished_count += 1;
             let mut txn = self.open_txns.remove(id).unwrap_or_default();
             txn.is_committed = *is_committed;
@@ -169,6 +175,7 @@ impl OnlineChecker {
     /// its part in dirty reads.
     fn place(&mut self, txn: &WorkloadTxn) -> Option<Suspect> {
         let number = self.finished_count;
+        // Find the earliest transaction that committed after reading one of this one's writes.
         let written = txn.accesses.iter().filter_map(|access| match access {
             AccessKind::Write(_, version, _) => Some(version),
             AccessKind::Read(..) | AccessKind::Undo(..) => None,
@@ -199,6 +206,7 @@ impl OnlineChecker {
             let writer = number.saturating_sub(age + 1);
             dirty_writer = Some(dirty_writer.map_or(writer, |other| other.min(writer)));
         }
+        // A row that a read did not find counts as a read of its version before the insert.
         for key in txn.reads().flat_map(|read| self.catalog.missing_rows(read)) {
             if self.catalog.initial_row(key).is_some() {
                 // The row has vanished. Like a dirty read, this is an anomaly without a cycle.
@@ -209,6 +217,7 @@ impl OnlineChecker {
         }
         let misplaced = self.order.place(number, &reads, &writes, dirty_reader);
         self.has_dependency |= self.order.has_dependency;
+        // If there are two reasons for suspicion, one check must cover both.
         let suspects = misplaced.into_iter().chain(dirty_writer.map(dirty_read_since));
         suspects.reduce(|one, other| Suspect {
             suspicion: one.suspicion.max(other.suspicion),
@@ -222,13 +231,17 @@ impl OnlineChecker {
     fn examine(&mut self, suspect: Suspect) -> bool {
         let (finished_count, retained) = (self.finished_count, self.window.len() as u64);
         let count_since = |earliest: u64| finished_count + 1 - earliest.max(1);
-        let (direct, transitive) =
-            (count_since(suspect.earliest_successor), count_since(suspect.earliest_in_cycle));
+        // These count the latest transactions back to the suspect's earliest direct successor, and
+        // back to the earliest possible member of a cycle.
+        let direct = count_since(suspect.earliest_successor);
+        let transitive = count_since(suspect.earliest_in_cycle);
+        // The longer search is pointless once the levels that it concerns are violated anyway.
         let seeks_long_cycle =
             !LONG_CYCLE_LEVELS.iter().all(|level| self.violated_levels.contains(level));
-        let count = match seeks_long_cycle && transitive <= retained {
-            true => direct.max(transitive),
-            false => direct.min(retained),
+        let count = if seeks_long_cycle && transitive <= retained {
+            direct.max(transitive)
+        } else {
+            direct.min(retained)
         };
         self.may_have_missed_long_cycle |= count < transitive;
         let is_affordable = self.examined_count + count <= CHECK_BUDGET;

@@ -1,4 +1,9 @@
-//! Summarizes the result of each interleaving of transaction steps, to group equal outcomes.
+//! Groups the interleavings of a scenario by their outcome.
+//!
+//! The CLI and the page can run a scenario's sessions in every possible order. Each run is reduced
+//! to its anomalies and to the transactions that did not commit, and equal outcomes are counted.
+//! For the classic write skew under snapshot isolation, for example, 18 of the 20 interleavings
+//! show the anomaly and the two serial ones are clean.
 
 use super::history::TransactionStatus;
 use super::inspect::DatabaseView;
@@ -7,7 +12,9 @@ use super::verdict::AnomalyFinding;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
+/// What went wrong in one run, without the details that differ between similar runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InterleavingOutcome {
     /// For example, `write skew on x, y`.
@@ -22,14 +29,17 @@ impl InterleavingOutcome {
     #[must_use]
     pub fn new(db: &DatabaseView) -> Self {
         let is_rolled_back_by_session = |index: usize| {
-            db.steps.iter().any(|it| it.transaction == Some(index) && it.step == SessionStep::Abort)
+            db.steps
+                .iter()
+                .any(|step| step.transaction == Some(index) && step.step == SessionStep::Abort)
         };
         let names_with_status = |status: TransactionStatus| {
-            let txns = db.transactions.iter().enumerate().filter(|(_, it)| it.status == status);
-            let mut names: Vec<String> = txns
-                .filter(|(index, _)| !is_rolled_back_by_session(*index))
-                .map(|(_, it)| it.name.clone())
-                .collect();
+            let mut names = Vec::new();
+            for (index, txn) in db.transactions.iter().enumerate() {
+                if txn.status == status && !is_rolled_back_by_session(index) {
+                    names.push(txn.name.clone());
+                }
+            }
             names.sort();
             names
         };
@@ -62,18 +72,33 @@ impl InterleavingOutcome {
     }
 }
 
+/// One outcome, and the interleavings that had it.
+#[derive(Clone, Debug)]
+pub struct TallyEntry {
+    pub outcome: InterleavingOutcome,
+    pub count: u64,
+    /// The number of the first such interleaving, which serves as an example.
+    pub first_interleaving: u64,
+}
+
+/// How often each outcome has occurred in one database.
 #[derive(Clone, Debug, Default)]
 pub struct OutcomeTally {
-    /// Outcome, count and the number of the first interleaving with it; most frequent first.
-    pub entries: Vec<(InterleavingOutcome, u64, u64)>,
+    /// Most frequent first.
+    pub entries: Vec<TallyEntry>,
 }
 
 impl OutcomeTally {
+    /// Counts the outcome of the interleaving with the given number.
     pub fn add(&mut self, outcome: InterleavingOutcome, interleaving: u64) {
-        match self.entries.iter_mut().find(|(existing, ..)| *existing == outcome) {
-            Some((_, count, _)) => *count += 1,
-            None => self.entries.push((outcome, 1, interleaving)),
+        match self.entries.iter_mut().find(|entry| entry.outcome == outcome) {
+            Some(entry) => entry.count += 1,
+            None => self.entries.push(TallyEntry {
+                outcome,
+                count: 1,
+                first_interleaving: interleaving,
+            }),
         }
-        self.entries.sort_by_key(|(_, count, interleaving)| (u64::MAX - count, *interleaving));
+        self.entries.sort_by_key(|entry| (Reverse(entry.count), entry.first_interleaving));
     }
 }

@@ -1,25 +1,25 @@
-//! A replica of the database, under primary-backup replication
-//! ([`shardlab_raft::primary_backup`]).
+//! A replica of the database, under primary-backup replication ([`shardlab_raft::primary_backup`]).
+//! The crate root defines the terms.
 //!
-//! Only the leader runs the `Database` and its transaction engine. Each commit becomes one log
-//! entry, and its response waits until that entry commits.
+//! Only the leader runs the `Database` and its isolation engine, so locks and open transactions are
+//! never replicated. Each commit becomes one log entry, and its response waits until that entry
+//! commits. A deposed leader drops its open transactions, as in a crash. The next leader opens the
+//! database from the applied state and reports the commits that it finds in the log.
 //!
-//! A deposed leader drops its open transactions, as in a crash. The next leader opens the database
-//! from the applied state and reports the commits that it finds in the log, so an outcome stays in
-//! doubt no longer than an election takes.
+//! For example, the leader replicates t1's commit and crashes before acknowledging it. The session
+//! resends the step to the new leader, which finds its sequence number in the replicated table and
+//! acknowledges it without running it again.
 //!
 //! **Invariant:** no response, not even to a read, depends on an uncommitted log entry.
 //!
-//! There are two kinds of client input: a `WorkloadRequest` comes from a generated workload, and a
-//! `StepRequest` is one statement (a "step") of a session scripted in the scenario. The latter is
-//! unrelated to `Replica::step`, which handles any input.
+//! `Replica::step` handles any input of the simulator, and is unrelated to a session's step.
 
-use super::database::Database;
-use super::log::{CommitRecord, ReplicatedTable, TableApp};
+use super::database::{Ctx, Database};
+use super::log::{CommitRecord, CommitStep, ReplicatedTable, TableApp};
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    ConflictDetail, DatabaseEvent, Message, StepOutcome, StepRequest, StepResult, Timer,
-    WorkloadReply, WorkloadRequest, WorkloadResponse,
+    ConflictDetail, DatabaseEvent, Message, StepRequest, StepResult, Timer, WorkloadReply,
+    WorkloadRequest, WorkloadResponse,
 };
 use super::step::SessionCommand;
 use alloc::collections::BTreeMap;
@@ -40,6 +40,7 @@ pub struct Config {
     pub db_config: Rc<DatabaseConfig>,
 }
 
+/// The size of the Raft log above which a replica compacts it into a snapshot.
 const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
 
 /// One member of a replicated database.
@@ -64,8 +65,6 @@ struct LatestStep {
     seq: u32,
     is_acknowledged: bool,
 }
-
-type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl From<raft::Message<TableApp>> for Message {
     fn from(message: raft::Message<TableApp>) -> Self {
@@ -119,6 +118,7 @@ impl Replica {
         self.replication.replica().node()
     }
 
+    /// The rows as of the last applied log entry.
     #[must_use]
     pub fn table(&self) -> &ReplicatedTable {
         self.replication.replica().state()
@@ -158,6 +158,8 @@ impl Replica {
         self.finish_step(ctx);
     }
 
+    /// The leader to which a client should turn; `None` if it is unknown, or is this node and not
+    /// yet serving.
     fn leader_hint(&self, self_id: NodeId) -> Option<NodeId> {
         self.raft().leader().filter(|leader| *leader != self_id)
     }
@@ -167,21 +169,14 @@ impl Replica {
             // Here `step` is the statement's index within the workload's transaction attempt.
             let WorkloadRequest { client, attempt, step, .. } = *request;
             let reply = WorkloadReply::Redirect(self.leader_hint(ctx.id));
-            return ctx.send(
-                from,
-                WorkloadResponse {
-                    client,
-                    attempt,
-                    step,
-                    reply,
-                    conflict: ConflictDetail::default(),
-                }
-                .into(),
-            );
+            let conflict = ConflictDetail::default();
+            let response = WorkloadResponse { client, attempt, step, reply, conflict };
+            return ctx.send(from, response.into());
         }
         self.with_database(ctx, |database, ctx| database.serve(from, request, ctx));
     }
 
+    /// Runs a session's step, unless it is a retransmission or this node is not the primary.
     fn on_step(&mut self, from: NodeId, request: &StepRequest, ctx: Ctx<'_, '_>) {
         let StepRequest { session, seq, step } = request;
         // The replicated `dedup_table` holds each session's last logged commit step.
@@ -290,12 +285,12 @@ impl Primary {
     }
 
     /// The outcome and step sequence number, if the effect reports a session's commit.
-    fn committed_step(&self, effect: &Effect<Process>) -> Option<(Rc<StepOutcome>, u32)> {
+    fn committed_step(&self, effect: &Effect<Process>) -> Option<CommitStep> {
         let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
             return None;
         };
         let LatestStep { seq, .. } = self.latest_steps.get(&outcome.session)?;
-        (outcome.result == StepResult::Ended { committed: true }).then(|| (outcome.clone(), *seq))
+        outcome.result.is_commit().then(|| CommitStep { outcome: outcome.clone(), seq: *seq })
     }
 
     /// Emits an effect, and remembers acknowledgements so that they can be repeated.

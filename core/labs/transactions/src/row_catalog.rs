@@ -27,6 +27,7 @@ pub(super) struct RowCatalog {
     initial_rows: Rc<[WrittenVersion]>,
     /// Every row that has had a version, committed or not.
     keys: BTreeSet<Key>,
+    /// The value of every version; `None` for a tombstone.
     values: CowTree<(Key, VersionId), Option<Value>>,
 }
 
@@ -50,6 +51,7 @@ impl RowCatalog {
         self.values.get(&(key, version)).and_then(|(_, value)| *value)
     }
 
+    /// The row as it was when the database opened; `None` if it was inserted later.
     pub(super) fn initial_row(&self, key: Key) -> Option<&WrittenVersion> {
         self.initial_rows.get(usize::try_from(key).ok()?)
     }

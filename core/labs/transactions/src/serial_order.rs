@@ -2,9 +2,10 @@
 //!
 //! A history is serializable if its committed transactions have an order that all dependencies
 //! follow. This module builds such an order as they commit, by giving each a *position*. A
-//! transaction that used only the newest versions goes to the end. One that read a version which has
-//! since been replaced must go before the replacing transaction, but after the writers of all that
-//! it read and after the earlier users of all that it wrote. If there is room, no cycle exists.
+//! transaction that used only the newest versions goes to the end. One that read a version which
+//! has since been replaced must go before the replacing transaction, but after the writers of all
+//! that it read and after the earlier users of all that it wrote. If there is room, no cycle
+//! exists.
 //!
 //! For example, a reader of an old snapshot fits between the last commit that it saw and the first
 //! that it missed. A lost update does not fit, since it must both precede and follow the other
@@ -21,7 +22,8 @@ use core::ops::{Bound, RangeInclusive};
 use shardlab_isolation::{Key, VersionId};
 use shardlab_storage::{CowTree, OrderedStore};
 
-/// The distance between the positions of consecutive transactions that go to the end.
+/// The distance between the positions of consecutive transactions that go to the end. It leaves
+/// room for others to be placed between them.
 const SPACING: u64 = 1 << 16;
 
 /// Why a transaction is suspect. Each reason can violate weaker levels than the one before.
@@ -53,13 +55,14 @@ struct Placed {
     position: u64,
 }
 
+/// A serial order of the committed transactions, reduced to what is needed to place the next one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SerialOrder {
     /// The writer of each committed version.
     writers: CowTree<(Key, VersionId), Placed>,
     /// For each row, the highest position of a transaction that read or wrote it.
     last_use: BTreeMap<Key, u64>,
-    /// Disjoint and ascending.
+    /// The ranges of positions that a backward dependency spans. They are disjoint and ascending.
     disordered: Vec<RangeInclusive<u64>>,
     /// Whether some transaction has read or overwritten the write of another.
     pub(super) has_dependency: bool,
@@ -93,7 +96,10 @@ impl SerialOrder {
         writes: &BTreeMap<Key, VersionId>,
         dirty_reader: Option<u64>,
     ) -> Option<Suspect> {
-        let (mut last_predecessor, mut successors) = (0, Vec::new());
+        // Collect the constraints: the highest position that the transaction must follow, and the
+        // committed transactions that it must precede.
+        let mut last_predecessor = 0;
+        let mut successors = Vec::new();
         let mut suspicion = Suspicion::StaleRead;
         for &(key, version) in reads {
             let writer =
@@ -122,10 +128,11 @@ impl SerialOrder {
         }
         self.has_dependency |= !successors.is_empty();
 
+        // Choose the position: the end, or just before the first successor if there is room.
         let end = number * SPACING;
         let last_disordered = self.disordered.last().map_or(0, |range| *range.end());
-        let (position, suspect) = match successors.iter().map(|successor| successor.position).min()
-        {
+        let first_successor = successors.iter().map(|successor| successor.position).min();
+        let (position, suspect) = match first_successor {
             None => (end, None),
             Some(first) if first > last_predecessor.max(last_disordered) + 1 => (first - 1, None),
             Some(first) => {
@@ -136,6 +143,7 @@ impl SerialOrder {
                 (end, Some(Suspect { suspicion, earliest_successor, earliest_in_cycle }))
             }
         };
+        // Record the transaction's accesses, which constrain later transactions.
         for key in reads.iter().map(|(key, _)| key).chain(writes.keys()) {
             let last_use = self.last_use.entry(*key).or_default();
             *last_use = position.max(*last_use);

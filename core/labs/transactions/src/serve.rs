@@ -1,30 +1,55 @@
-//! Handles requests from workload clients, which generate transactions and retry aborted ones.
+//! Serves the requests of workload clients. The crate root defines the terms.
 //!
-//! An *attempt* is one try at a transaction, and a *step* is the index of a statement within it.
-//! `ctx.fence()` holds back later messages and trace events until pending writes are durable.
+//! A client sends one statement at a time, identified by its attempt and its index within that
+//! attempt. The network can lose, duplicate and reorder requests, so the database remembers each
+//! client's latest one and ignores anything that is not newer. There is no request to begin or to
+//! roll back. The first statement of an attempt does both.
+//!
+//! For example, a client times out while its attempt 7 holds a lock, and starts attempt 8. That
+//! rolls attempt 7 back. If a delayed statement of attempt 7 arrives afterward, it is ignored.
 
 use super::database::{Ctx, Database};
 use super::machine::{CommitBatch, DatabaseWrite};
 use super::message::{
-    ConflictDetail, DatabaseEvent, TxnAttemptOutcome, WorkloadCommit, WorkloadOp, WorkloadReply,
-    WorkloadRequest, WorkloadResponse,
+    ConflictDetail, DatabaseEvent, EndedTxn, TxnAttemptOutcome, WorkloadCommit, WorkloadOp,
+    WorkloadReply, WorkloadRequest, WorkloadResponse,
 };
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_isolation::{
     Filter, Statement, StatementOutput, StatementStatus, TransactionId, TxnError, WaitPolicy,
 };
 
-/// The client's node and its client ID on that node.
-type ClientKey = (NodeId, u32);
+/// Identifies a workload client by its node and its ID on that node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ClientKey {
+    node: NodeId,
+    client: u32,
+}
 
-/// Attempt ID and statement index within the attempt.
-type RequestId = (u32, u32);
+/// Identifies a request among those of its client.
+#[derive(Clone, Copy, Debug)]
+struct RequestId {
+    attempt: u32,
+    /// The index of the statement within the attempt.
+    step: u32,
+}
 
+impl RequestId {
+    fn is_newer_than(self, other: Self) -> bool {
+        if self.attempt == other.attempt {
+            return self.step > other.step;
+        }
+        // Attempt IDs wrap around, so they are compared by the sign of their difference.
+        (self.attempt.wrapping_sub(other.attempt) as i32) > 0
+    }
+}
+
+/// The database's side of a workload client.
 #[derive(Clone, Debug)]
 pub(super) struct ClientConnection {
     last_request: RequestId,
+    /// The transaction of the latest attempt; `None` once it has ended.
     pub(super) txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age, which is their
     /// priority under wound-wait and wait-die.
@@ -32,76 +57,77 @@ pub(super) struct ClientConnection {
 }
 
 impl Database {
+    /// Runs one statement of a workload client, and responds unless the statement blocks.
     pub(super) fn serve(&mut self, from: NodeId, request: &WorkloadRequest, ctx: Ctx<'_, '_>) {
-        let WorkloadRequest { client, attempt, step, op } = request;
-        let client_key = (from, *client);
+        let client_key = ClientKey { node: from, client: request.client };
+        let request_id = RequestId { attempt: request.attempt, step: request.step };
         let previous = self.clients.get(&client_key).map(|connection| connection.last_request);
-        let is_stale =
-            |(last_attempt, _): RequestId| (attempt.wrapping_sub(last_attempt) as i32) < 0;
-        let is_duplicate =
-            |(last_attempt, last_step): RequestId| last_attempt == *attempt && last_step >= *step;
-        if previous.is_some_and(|last| is_stale(last) || is_duplicate(last)) {
-            // A duplicate, or part of an abandoned attempt.
+        if previous.is_some_and(|previous| !request_id.is_newer_than(previous)) {
+            // The request is a duplicate, or part of an abandoned attempt.
             return;
         }
-        if *step == 0 {
-            // A new attempt aborts the client's previous transaction.
-            if let Some(open_txn) =
-                self.clients.get(&client_key).and_then(|connection| connection.txn)
-            {
-                self.engine.abort(open_txn);
-                self.record_end(open_txn, /* is_committed */ false);
-            }
-            let id = self.engine.begin(self.level);
-            let first_attempt = self
-                .clients
-                .get(&client_key)
-                .and_then(|connection| connection.first_attempt)
-                .unwrap_or(id);
-            self.engine.inherit_age(id, first_attempt);
-            self.client_ids.insert(id, *client);
-            self.clients.insert(
-                client_key,
-                ClientConnection {
-                    last_request: (*attempt, 0),
-                    txn: Some(id),
-                    first_attempt: Some(first_attempt),
-                },
-            );
+        if request.step == 0 {
+            self.begin_attempt(client_key, request_id);
         }
         self.advance_hybrid_clock(ctx);
+        let connection = self.clients.get_mut(&client_key);
         let Some(connection) =
-            self.clients.get_mut(&client_key).filter(|it| it.last_request.0 == *attempt)
+            connection.filter(|connection| connection.last_request.attempt == request.attempt)
         else {
             // The attempt is unknown, as after a restart. A commit request may then be a duplicate
             // of one that succeeded before the restart, so it must not be reported as aborted.
-            let outcome = if matches!(op, WorkloadOp::Commit { .. }) {
+            let outcome = if matches!(request.op, WorkloadOp::Commit { .. }) {
                 TxnAttemptOutcome::Unknown
             } else {
                 TxnAttemptOutcome::Aborted
             };
-            return self.send_reply(
-                client_key,
-                (*attempt, *step),
-                WorkloadReply::Ended(outcome),
-                ctx,
-            );
+            return self.send_outcome(client_key, request_id, outcome, ctx);
         };
-        connection.last_request = (*attempt, *step);
+        connection.last_request = request_id;
         let Some(id) = connection.txn else {
-            return self.send_reply(
-                client_key,
-                (*attempt, *step),
-                WorkloadReply::Ended(TxnAttemptOutcome::Aborted),
-                ctx,
-            );
+            return self.send_outcome(client_key, request_id, TxnAttemptOutcome::Aborted, ctx);
         };
+        match (&request.op, self.execute_op(id, &request.op)) {
+            (
+                WorkloadOp::Commit { expected_delta },
+                StatementStatus::Done(StatementOutput::Ended { committed: true }),
+            ) => {
+                self.persist_and_acknowledge_commit(client_key, id, *expected_delta, ctx);
+            }
+            (_, result) => self.respond(client_key, id, result, ctx),
+        }
+        self.run_unblocked_statements(ctx);
+    }
+
+    /// Begins a transaction for a new attempt, and aborts the client's previous one if it is open.
+    fn begin_attempt(&mut self, client_key: ClientKey, request_id: RequestId) {
+        let previous = self.clients.get(&client_key);
+        let open_txn = previous.and_then(|connection| connection.txn);
+        let first_attempt = previous.and_then(|connection| connection.first_attempt);
+        if let Some(open_txn) = open_txn {
+            self.engine.abort(open_txn);
+            self.record_end(EndedTxn { id: open_txn, is_committed: false });
+        }
+        let id = self.engine.begin(self.level);
+        let first_attempt = first_attempt.unwrap_or(id);
+        self.engine.inherit_age(id, first_attempt);
+        self.client_ids.insert(id, client_key.client);
+        let connection = ClientConnection {
+            last_request: request_id,
+            txn: Some(id),
+            first_attempt: Some(first_attempt),
+        };
+        self.clients.insert(client_key, connection);
+    }
+
+    /// Translates a client's statement for the engine, and runs it in the transaction `id`.
+    fn execute_op(&mut self, id: TransactionId, op: &WorkloadOp) -> StatementStatus {
         let statement = match op {
-            WorkloadOp::Commit { .. } => None,
+            WorkloadOp::Commit { .. } => return self.engine.commit(id),
             // `Min` asks for the smallest value of all rows; `respond` computes it.
             WorkloadOp::Min => Some(Statement::Read(Filter::All)),
-            WorkloadOp::Scan { start_row: row, count } => self
-                .intern_key(row)
+            WorkloadOp::Scan { start_row, count } => self
+                .intern_key(start_row)
                 .map(|key| Statement::Read(Filter::Range { first: key, count: *count })),
             WorkloadOp::Insert { row, value } => {
                 self.intern_key(row).map(|key| Statement::Insert(key, *value))
@@ -116,22 +142,11 @@ impl Database {
                 self.intern_key(row).map(|key| Statement::Update(Filter::Key(key), *assignment))
             }
         };
-        let result = match (op, statement) {
-            (WorkloadOp::Commit { .. }, _) => self.engine.commit(id),
-            (_, Some(statement)) => self.engine.execute(id, statement),
+        match statement {
+            Some(statement) => self.engine.execute(id, statement),
             // `intern_key` failed because the database has reached its limit of distinct rows.
-            (_, None) => StatementStatus::Failed(TxnError::InvalidState),
-        };
-        match (op, result) {
-            (
-                WorkloadOp::Commit { expected_delta },
-                StatementStatus::Done(StatementOutput::Ended { committed: true }),
-            ) => {
-                self.persist_and_acknowledge_commit(client_key, id, *expected_delta, ctx);
-            }
-            (_, result) => self.respond(client_key, id, result, ctx),
+            None => StatementStatus::Failed(TxnError::InvalidState),
         }
-        self.run_unblocked_statements(ctx);
     }
 
     /// Sends a statement's result, unless it is blocked.
@@ -160,18 +175,17 @@ impl Database {
             connection.txn = None;
             conflict = self.describe_conflict(id).unwrap_or_default();
             self.engine.abort(id);
-            self.record_end(id, /* is_committed */ false);
+            self.record_end(EndedTxn { id, is_committed: false });
         }
-        let ((node, client), (attempt, step)) = (client_key, request_id);
-        self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
+        self.send_response(client_key, request_id, reply, conflict, ctx);
     }
 
     /// Adds the end of a transaction to the in-memory `access_log`, which the isolation checker
     /// receives in the trace event of the next commit.
-    fn record_end(&mut self, id: TransactionId, is_committed: bool) {
+    fn record_end(&mut self, ended: EndedTxn) {
         if let Some(access_log) = &mut self.access_log {
             access_log.accesses.extend(self.engine.take_accesses());
-            access_log.ended.push((id, is_committed));
+            access_log.ended.push(ended);
             access_log.tracked_reads = self.engine.ssi_read_count();
         }
     }
@@ -188,13 +202,11 @@ impl Database {
         let Some(connection) = self.clients.get_mut(&client_key) else { return };
         let request_id = connection.last_request;
         (connection.txn, connection.first_attempt) = (None, None);
-        let written = self.engine.write_set(id);
-        let write_set = written.into_iter().map(|(key, value)| (self.row_name(key), value));
-        let write_set: Vec<_> = write_set.collect();
+        let write_set = self.write_set(id);
         self.engine.collect_garbage();
         // Forget the clients of transactions that the engine has just garbage-collected.
         self.client_ids.extract_if(..self.engine.first_retained(), |_, _| true).for_each(drop);
-        self.record_end(id, /* is_committed */ true);
+        self.record_end(EndedTxn { id, is_committed: true });
         let access_log = self.access_log.as_mut().map(core::mem::take).unwrap_or_default();
         let event = DatabaseEvent::WorkloadCommitted(Rc::new(WorkloadCommit {
             rows: write_set.clone(),
@@ -204,12 +216,7 @@ impl Database {
         if self.early_ack {
             // Planted bug: acknowledge before the commit is durable.
             ctx.trace(event);
-            self.send_reply(
-                client_key,
-                request_id,
-                WorkloadReply::Ended(TxnAttemptOutcome::Committed),
-                ctx,
-            );
+            self.send_outcome(client_key, request_id, TxnAttemptOutcome::Committed, ctx);
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
             return;
         }
@@ -219,31 +226,36 @@ impl Database {
         }
         ctx.fence();
         ctx.trace(event);
-        self.send_reply(
-            client_key,
-            request_id,
-            WorkloadReply::Ended(TxnAttemptOutcome::Committed),
-            ctx,
-        );
+        self.send_outcome(client_key, request_id, TxnAttemptOutcome::Committed, ctx);
     }
 
-    fn send_reply(
+    /// Tells a client that its attempt has ended, for a reason other than a conflict.
+    fn send_outcome(
+        &self,
+        client_key: ClientKey,
+        request_id: RequestId,
+        outcome: TxnAttemptOutcome,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let reply = WorkloadReply::Ended(outcome);
+        self.send_response(client_key, request_id, reply, ConflictDetail::default(), ctx);
+    }
+
+    /// Responds once pending writes are durable, so that no response depends on state that a crash
+    /// could lose.
+    fn send_response(
         &self,
         client_key: ClientKey,
         request_id: RequestId,
         reply: WorkloadReply,
+        conflict: ConflictDetail,
         ctx: Ctx<'_, '_>,
     ) {
-        let conflict = ConflictDetail::default();
-        let ((node, client), (attempt, step)) = (client_key, request_id);
-        self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
-    }
-
-    /// Waits for pending writes, so that no response depends on non-durable state.
-    fn send_response(&self, to: NodeId, response: WorkloadResponse, ctx: Ctx<'_, '_>) {
         if !self.early_ack {
             ctx.fence();
         }
-        ctx.send(to, response.into());
+        let ClientKey { node, client } = client_key;
+        let RequestId { attempt, step } = request_id;
+        ctx.send(node, WorkloadResponse { client, attempt, step, reply, conflict }.into());
     }
 }

@@ -1,19 +1,23 @@
-//! The client side of scripted sessions on a replicated database. Steps are retransmitted until the
-//! leader acknowledges them, and deduplicated by sequence number.
+//! The client side of sessions on a replicated database. The crate root defines the terms.
+//!
+//! A session must not lose a step or run it twice, even across a failover. It therefore numbers its
+//! steps, sends one at a time, and retransmits that one until the leader acknowledges it. The
+//! leader recognizes duplicates by their number (`replica.rs`). If a replica neither answers nor
+//! names a leader, the next retransmission goes to another one.
 
+use super::database::Ctx;
 use super::message::{Message, StepRequest, Timer};
-use super::step::SessionCommand;
-use super::{Process, step::SessionStep};
+use super::step::{SessionCommand, SessionStep};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
-use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId};
 
 const RETRANSMIT_TIMEOUT: Duration = Duration::millis(250);
 /// Retry delay while no leader is known.
 const ELECTION_BACKOFF: Duration = Duration::millis(50);
 
+/// The client side of one session.
 #[derive(Clone, Debug, Default)]
 struct SessionClient {
     /// Sequence number of the latest step sent.
@@ -22,6 +26,7 @@ struct SessionClient {
     queue: VecDeque<SessionStep>,
 }
 
+/// All sessions of a replicated database, hosted on one node.
 #[derive(Clone, Debug)]
 pub struct SessionClients {
     replicas: Rc<[NodeId]>,
@@ -32,18 +37,18 @@ pub struct SessionClients {
     sessions: BTreeMap<Arc<str>, SessionClient>,
 }
 
-type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
-
 impl SessionClients {
     pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
         Self { replicas, target: 0, target_confirmed: false, sessions: BTreeMap::new() }
     }
 
+    /// The number of steps that are queued or awaiting acknowledgment, over all sessions.
     #[must_use]
     pub fn pending_steps(&self) -> usize {
         self.sessions.values().map(|client| client.queue.len()).sum()
     }
 
+    /// Queues a step, and sends it at once if the session has none in flight.
     pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
         let client = self.sessions.entry(command.session.clone()).or_default();
         client.queue.push_back(command.step.clone());
@@ -76,7 +81,8 @@ impl SessionClients {
     /// Handles a leader hint. A leader names itself while a step waits for a lock or for
     /// replication, so that the client does not try another replica.
     pub(super) fn on_redirect(&mut self, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
-        let index = leader.and_then(|it| self.replicas.iter().position(|replica| *replica == it));
+        let index =
+            leader.and_then(|leader| self.replicas.iter().position(|replica| *replica == leader));
         self.target_confirmed = index.is_some();
         if index == Some(self.target) {
             return;
@@ -89,7 +95,7 @@ impl SessionClients {
     }
 
     pub(super) fn on_ack(&mut self, session: &Arc<str>, seq: u32, ctx: Ctx<'_, '_>) {
-        let Some(client) = self.sessions.get_mut(session).filter(|it| it.seq == seq) else {
+        let Some(client) = self.sessions.get_mut(session).filter(|client| client.seq == seq) else {
             return;
         };
         client.queue.pop_front();

@@ -14,6 +14,7 @@ use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_isolation::{DeadlockPolicy, IsolationLevel};
 use shardlab_raft as raft;
 
+/// Limit on the rows of a database, apart from those that a workload inserts.
 pub const MAX_ROWS: usize = 500;
 /// Limit on rows declared as `x = 10`. It is below `MAX_ROWS` because the UI lists each of them.
 pub const MAX_NAMED_ROWS: usize = 64;
@@ -23,6 +24,7 @@ const MAX_REPLICAS: u64 = 9;
 pub(super) const MAX_NAME_BYTES: usize = 24;
 const ELECTION_TIMEOUT_MICROS: core::ops::RangeInclusive<i64> = 10_000..=60_000_000;
 
+/// A database as its `database` statement declares it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// The real database whose isolation behavior is modeled.
@@ -120,6 +122,7 @@ impl Spec {
         Ok(())
     }
 
+    /// Parses one of the statement's comma-separated options.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
             return self.parse_option_with_count(reader);
@@ -201,6 +204,8 @@ impl Spec {
 /// Words that cannot name a row, because a step such as `read all` would be ambiguous.
 const RESERVED_NAMES: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
+/// Parses a row name. Dots and parentheses are forbidden because metrics use them, as in
+/// `last-read(t1.x)`.
 pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
     let name = reader.text("a row name")?;
     if RESERVED_NAMES.contains(&name) {

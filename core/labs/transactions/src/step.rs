@@ -1,4 +1,5 @@
-//! Steps of a database session (`t1` below) and their scenario syntax. A row is a named integer.
+//! The steps of a session, with their parser and their printer. The crate root defines the terms.
+//! These examples show the syntax, for a session called `t1`:
 //!
 //! ```text
 //! t1: begin serializable read only deferrable
@@ -28,12 +29,14 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_isolation::{Assignment, WaitPolicy};
 
+/// The rows to which a step applies, like a WHERE clause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum RowPredicate {
     All,
     Named(Vec<Arc<str>>),
     /// Rows that hold this value.
     Value(i64),
+    /// Rows whose value is a multiple of this number.
     MultipleOf(i64),
 }
 
@@ -54,13 +57,14 @@ pub enum SnapshotChoice {
 
 tagged!(SnapshotChoice { 0 Now, 1 Deferrable, 2 AtCommit(payload), 3 AtTime(payload) });
 
+/// One statement of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum SessionStep {
-    /// Optionally overrides the isolation level.
+    /// Begins a transaction. The keyword of an isolation level overrides the database's default.
     Begin(Option<&'static str>),
     /// Begins a read-only transaction, optionally overriding the isolation level.
     BeginReadOnly(Option<&'static str>, SnapshotChoice),
-    /// With a wait policy, reads FOR UPDATE.
+    /// Reads rows. With a wait policy, it also locks them, like SELECT FOR UPDATE.
     Read(RowPredicate, Option<WaitPolicy>),
     Write(RowPredicate, Assignment),
     Insert {
@@ -77,8 +81,8 @@ pub enum SessionStep {
 
 tagged!(SessionStep {
     0 Begin(payload),
-    1 Read(a, b),
-    2 Write(a, b),
+    1 Read(rows, wait_policy),
+    2 Write(rows, assignment),
     3 Insert { row, value },
     4 Remove(payload),
     5 Commit,
@@ -86,9 +90,10 @@ tagged!(SessionStep {
     7 Savepoint(payload),
     8 RollbackTo(payload),
     9 Release(payload),
-    10 BeginReadOnly(a, b),
+    10 BeginReadOnly(level, snapshot),
 });
 
+/// A line of the scenario such as `t1: read x`, which is a step and the session that runs it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SessionCommand {
     pub session: Arc<str>,
@@ -130,7 +135,7 @@ pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionS
 fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     // `read` also starts levels such as `read committed`, so the second word decides.
     let is_read_only_next =
-        |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
+        |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|token| token.raw == "only");
     let has_level =
         !matches!(reader.peek_text(), "" | "as" | "deferrable") && !is_read_only_next(reader);
     let level = if has_level { Some(level::parse(reader)?) } else { None };
@@ -146,9 +151,10 @@ fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
         });
     }
     reader.accept("of");
-    let snapshot = match reader.accept("commit") {
-        true => SnapshotChoice::AtCommit(reader.count("a commit count", 0, u32::MAX.into())?),
-        false => SnapshotChoice::AtTime(reader.duration("a time or `commit`")?.0),
+    let snapshot = if reader.accept("commit") {
+        SnapshotChoice::AtCommit(reader.count("a commit count", 0, u32::MAX.into())?)
+    } else {
+        SnapshotChoice::AtTime(reader.duration("a time or `commit`")?.0)
     };
     Ok(SessionStep::BeginReadOnly(level, snapshot))
 }
@@ -178,7 +184,7 @@ fn parse_rows(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
     }
     let mut names = Vec::from([parse_row_name(reader)?]);
     while reader.accept(",")
-        || reader.peek().is_some_and(|it| it.kind != TokenKind::Punct && it.raw != "for")
+        || reader.peek().is_some_and(|token| token.kind != TokenKind::Punct && token.raw != "for")
     {
         names.push(parse_row_name(reader)?);
     }
@@ -204,6 +210,7 @@ fn parse_condition(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
     Ok(RowPredicate::Value(parse_value(reader)?))
 }
 
+/// Parses an optional `for update`, which `nowait` or `skip locked` may follow.
 fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPolicy>> {
     if !reader.accept("for") {
         return Ok(None);
@@ -223,12 +230,11 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     const EXAMPLE: &str = "`write x = 11` or `write x = x + 5`";
     // The target `value` stands for every row, or for those that a `where` clause selects.
     let is_predicate_write = reader.accept("value");
-    let (mut rows, target) = match is_predicate_write {
-        true => (RowPredicate::All, Arc::from("value")),
-        false => {
-            let name = parse_row_name(reader)?;
-            (RowPredicate::Named(Vec::from([name.clone()])), name)
-        }
+    let (mut rows, target) = if is_predicate_write {
+        (RowPredicate::All, Arc::from("value"))
+    } else {
+        let name = parse_row_name(reader)?;
+        (RowPredicate::Named(Vec::from([name.clone()])), name)
     };
     expect_equals(reader, EXAMPLE)?;
     let relative = reader.accept(&target);
@@ -248,6 +254,15 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
 }
 
 impl RowPredicate {
+    /// Whether a step with this predicate looks at the row. Only a list of names leaves any out.
+    #[must_use]
+    pub fn covers(&self, row: &str) -> bool {
+        match self {
+            Self::Named(names) => names.iter().any(|name| **name == *row),
+            Self::All | Self::Value(_) | Self::MultipleOf(_) => true,
+        }
+    }
+
     /// The predicate in scenario syntax.
     #[must_use]
     pub fn text(&self) -> String {

@@ -2,8 +2,8 @@
 //!
 //! The engine logs every write as a read of the version that it replaced. After a rollback to a
 //! savepoint, however, the session is left with a row count, which shows only that the row matched.
-//! For example, T1 runs `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1 then
-//! writes x again. No update is lost, because T1 would have seen the same results after T2.
+//! For example, T1 runs `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1
+//! then writes x again. No update is lost, because T1 would have seen the same results after T2.
 //!
 //! The exception is an increment whose result the transaction inspects before the rollback, since
 //! that result reveals the old value.
@@ -31,6 +31,7 @@ pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -
     let has_examined =
         |row: &str| step.outcome.examined.iter().flatten().any(|(name, _)| **name == *row);
     let own_steps = history.steps.iter().filter(|other| other.transaction == Some(txn));
+    // The write was undone. It counts only if it was an increment whose result was inspected.
     let mut inspected =
         own_steps.filter(inspects_values).flat_map(|other| other.outcome.examined.iter().flatten());
     matches!(step.outcome.step, SessionStep::Write(_, Assignment::By(_)))

@@ -1,12 +1,19 @@
-//! Checks a history for Adya's phenomena (Adya, 1999) and gives the anomalies their common names.
+//! Checks the sessions' history for Adya's phenomena (Adya, 1999). The crate root defines the
+//! terms.
 //!
-//! A *step* is one statement of a session. The checker (`check_exact`) names anomalies as Elle
-//! does, and works on interned strings (`Symbol`). `ABSENT` is the value of a deleted row, and
-//! `OPEN` the end time of an unfinished transaction.
+//! A history is serializable if the dependencies between its committed transactions form no cycle,
+//! and each weaker level forbids only some kinds of cycle. This module translates the `History` for
+//! the general checker, `check_exact`, which builds the dependency graph and searches it.
+//! `classify.rs` then gives the cycles their common names.
 //!
-//! G-single is a dependency cycle with exactly one anti-dependency (read-write edge), G2 allows
-//! several, and in G-nonadjacent no two are consecutive. `-item` means that no predicate is
-//! involved.
+//! For example, t1 and t2 both read x and y, and then t1 writes x and t2 writes y. Each has missed
+//! the other's write, which is an *anti-dependency*. Two of them form a cycle, known as write skew.
+//!
+//! G-single is a cycle with exactly one anti-dependency, G2 allows several, and in G-nonadjacent no
+//! two are consecutive. The suffix `-item` means that no predicate is involved.
+//!
+//! The checker works on interned strings (`Symbol`). `ABSENT` is the value of a deleted row, and
+//! `OPEN` is the end time of an unfinished transaction.
 
 use super::classify::classify_anomalies;
 use super::history::{History, StepRecord, TransactionStatus};
@@ -16,7 +23,6 @@ use super::undone_writes::step_uses_values;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_check::isolation::{
@@ -79,11 +85,13 @@ impl Phenomenon {
     }
 }
 
+/// An anomaly that occurred in a history, with the evidence for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AnomalyFinding {
     pub phenomenon: Phenomenon,
     /// The formal name, such as `G2-item`.
     pub name: &'static str,
+    /// The names of the rows involved.
     pub rows: Vec<String>,
     /// The dependencies that demonstrate the anomaly: a cycle or a single forbidden edge. Their
     /// endpoints are transaction indexes.
@@ -101,6 +109,7 @@ impl AnomalyFinding {
     }
 }
 
+/// The anomalies in a history, and the isolation levels that they violate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IsolationVerdict {
     /// Most severe first.
@@ -113,6 +122,7 @@ pub struct IsolationVerdict {
     pub hit_work_limit: bool,
 }
 
+/// Checks the whole history from scratch. That is affordable, because sessions run few steps.
 #[must_use]
 pub fn check_history(history: &History) -> IsolationVerdict {
     let mut symbols = SymbolTable::default();
@@ -139,77 +149,89 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let key = symbols.intern(&version.row);
         let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
         decoded.insert(value, version.value.unwrap_or_default());
-        // A version is retained unless a rollback to a savepoint undid it.
-        let (txn_index, is_retained) = (version.writer, version.rollback_step.is_none());
         versions.push(isolation::Version {
-            writer: txn_index,
+            writer: version.writer,
             key,
             number: version_id,
             value,
-            is_retained,
+            is_retained: version.rollback_step.is_none(),
         });
     }
-    let mut predicate_reads = Vec::new();
-    for step in &history.steps {
-        // `examined` lists the row versions that the step looked at, whether or not they matched.
-        let (Some(txn_index), Some(seen)) = (step.transaction, &step.outcome.examined) else {
-            continue;
-        };
-        let Some(predicate) = predicate_of(&step.outcome.step) else { continue };
-        let resolve_version = |(row, version_id): &(Arc<str>, u64)| {
-            Some((symbols.intern(row), history.version_index(txn_index, *version_id)? as u64))
-        };
-        // The engine keeps no version for some rows deleted before the transaction began, so they
-        // are missing from `seen`. Add their tombstones: the statement did find those rows absent.
-        let tombstones = history
-            .implicit_tombstones(txn_index)
-            .map(|index| (&history.versions[index].row, index as u64));
-        let in_scope = |row: &Arc<str>| match &predicate {
-            RowPredicate::Named(names) => names.contains(row),
-            RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => true,
-        };
-        let tombstones: Vec<(&Arc<str>, u64)> = tombstones
-            .filter(|(row, _)| in_scope(row) && !seen.iter().any(|(other, _)| other == *row))
-            .collect();
-        let mut visible: Vec<_> = seen.iter().filter_map(resolve_version).collect();
-        // The session learned nothing about the rows that `skip locked` passed over.
-        let skipped = seen.iter().filter(|(_, version_id)| *version_id == SKIPPED_VERSION);
-        let skipped: Vec<Symbol> = skipped.map(|(row, _)| symbols.intern(row)).collect();
-        visible.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
-        visible.retain(|(row, _)| !skipped.contains(row));
-        let keys = match &predicate {
-            RowPredicate::Named(names) => {
-                let rows = names.iter().map(|name| symbols.intern(name));
-                Some(rows.filter(|row| !skipped.contains(row)).collect())
-            }
-            RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => None,
-        };
-        predicate_reads.push(StatementRead {
-            reader: txn_index,
-            keys,
-            predicate: matcher(predicate, skipped, &decoded),
-            visible,
-            uses_values: step_uses_values(history, txn_index, step),
-        });
-    }
+    let predicate_reads: Vec<_> = history
+        .steps
+        .iter()
+        .filter_map(|step| statement_read(history, step, &mut symbols, &decoded))
+        .collect();
+
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);
     let (weakest_violated, stronger_violated) = report.violated_levels();
     let violated_levels = weakest_violated.into_iter().chain(stronger_violated).collect();
     let has_writes =
         |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
     // These suffixes mark cycles that need a session-order or real-time edge.
-    let needs_order_edge =
-        |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
+    let needs_order_edge = |anomaly: &Anomaly| {
+        anomaly.name.ends_with("-process") || anomaly.name.ends_with("-realtime")
+    };
     let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =
         report.anomalies.into_iter().partition(needs_order_edge);
     let realtime_cycle_description =
-        realtime_cycle.first().map(|it| describe_realtime_cycle(history, it));
+        realtime_cycle.first().map(|cycle| describe_realtime_cycle(history, cycle));
     IsolationVerdict {
         findings: classify_anomalies(&has_writes, anomalies),
         violated_levels,
         realtime_cycle_description,
         hit_work_limit: report.hit_work_limit,
     }
+}
+
+/// Describes to the checker which versions a step saw, and which rows its predicate would match.
+/// `None` if the step did not search for rows.
+fn statement_read<'d>(
+    history: &History,
+    step: &StepRecord,
+    symbols: &mut SymbolTable,
+    decoded: &'d BTreeMap<Symbol, i64>,
+) -> Option<StatementRead<impl Fn(Symbol, Symbol) -> bool + use<'d>>> {
+    let txn_index = step.transaction?;
+    let examined = step.outcome.examined.as_ref()?;
+    let predicate = predicate_of(&step.outcome.step)?;
+
+    let mut visible = Vec::new();
+    // The session learned nothing about the rows that `skip locked` passed over.
+    let mut skipped = Vec::new();
+    for (name, version_id) in examined {
+        let row = symbols.intern(name);
+        if let Some(index) = history.version_index(txn_index, *version_id) {
+            visible.push((row, index as u64));
+        }
+        if *version_id == SKIPPED_VERSION {
+            skipped.push(row);
+        }
+    }
+    // The engine keeps no version for some rows deleted before the transaction began, so they are
+    // missing from `examined`. Add their tombstones, because the statement did find them absent.
+    for index in history.implicit_tombstones(txn_index) {
+        let name = &history.versions[index].row;
+        if predicate.covers(name) && examined.iter().all(|(other, _)| other != name) {
+            visible.push((symbols.intern(name), index as u64));
+        }
+    }
+    visible.retain(|(row, _)| !skipped.contains(row));
+
+    let keys = match &predicate {
+        RowPredicate::Named(names) => {
+            let rows = names.iter().map(|name| symbols.intern(name));
+            Some(rows.filter(|row| !skipped.contains(row)).collect())
+        }
+        RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => None,
+    };
+    Some(StatementRead {
+        reader: txn_index,
+        keys,
+        predicate: matcher(predicate, skipped, decoded),
+        visible,
+        uses_values: step_uses_values(history, txn_index, step),
+    })
 }
 
 /// Whether the step tried to change a row. One that found no row to change has only read.
@@ -232,8 +254,8 @@ struct RowAccess {
     has_waited: bool,
 }
 
-/// Whether a committed transaction and another have statements on a common row, of which at least one
-/// writes. Without such a conflict, every isolation level behaves alike.
+/// Whether a committed transaction and another have statements on a common row, of which at least
+/// one writes. Without such a conflict, every isolation level behaves alike.
 ///
 /// What an open transaction has seen is not judged yet. Its statement therefore counts only if the
 /// database made it wait, or if it is a write that the committed transaction could have seen.
@@ -288,7 +310,8 @@ pub(super) fn depends_on_open_transaction(history: &History) -> bool {
 }
 
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
-    let name = |index: u32| history.transactions.get(index as usize).map_or("", |it| &*it.session);
+    let name =
+        |index: u32| history.transactions.get(index as usize).map_or("", |txn| &*txn.session);
     let edges = anomaly.edges.iter().map(|edge| {
         let (from, to, row) = (name(edge.from), name(edge.to), &edge.key);
         match edge.kind {
@@ -303,6 +326,7 @@ fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
     format!("{}: {}", anomaly.name, edges.collect::<Vec<_>>().join(", "))
 }
 
+/// The rows that a step searches for; `None` if it only controls the transaction.
 pub(super) fn predicate_of(step: &SessionStep) -> Option<RowPredicate> {
     match step {
         SessionStep::Read(rows, _) | SessionStep::Write(rows, _) | SessionStep::Remove(rows) => {

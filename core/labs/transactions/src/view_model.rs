@@ -1,4 +1,5 @@
-//! Owned, serializable data for the UI of the transaction isolation lab.
+//! The functions through which the UI reads the transactions lab. They return owned data, so the UI
+//! holds no reference into the simulation.
 //!
 //! `Session` is the running simulation, not a database session. Each of its clusters that runs
 //! this lab's `Process` is one database, and `cluster` is an index among all its clusters.

@@ -1,8 +1,9 @@
 //! The exact check of a *window*: the latest transactions of a database with workload clients.
 //!
-//! `check_exact` expects a whole history, so this module builds one from the window. A version whose
-//! writer lies outside the window enters it as an initial version. That drops the dependencies on
-//! older transactions, and `online_checker` chooses a window for which they do not matter.
+//! `check_exact` expects a whole history, so this module builds one from the window. A version
+//! whose writer lies outside the window enters it as an initial version. That drops the
+//! dependencies on older transactions, and `online_checker` chooses a window for which they do not
+//! matter.
 
 use super::classify::classify_anomalies;
 use super::row_catalog::{BEFORE_INSERT, RowCatalog};
@@ -33,8 +34,8 @@ pub(super) struct LoggedRead<'t> {
     pub(super) filter: Filter,
     /// The versions that the statement examined, whether or not they matched.
     pub(super) visible: &'t [(Key, VersionId)],
-    /// The last version written since the previous read. If the statement is an update or delete that
-    /// matched a row, the version is its own.
+    /// The last version written since the previous read. If the statement is an update or delete
+    /// that matched a row, the version is its own.
     pub(super) last_write: Option<VersionId>,
 }
 
@@ -65,6 +66,7 @@ impl WorkloadTxn {
             .any(|access| matches!(access, AccessKind::Write(_, id, _) if *id == version))
     }
 
+    /// The reads of the transaction's statements, in order.
     pub(super) fn reads(&self) -> impl Iterator<Item = LoggedRead<'_>> {
         let mut last_write: Option<VersionId> = None;
         self.accesses.iter().filter_map(move |access| match access {
@@ -131,6 +133,7 @@ impl HistoryBuilder<'_> {
         })
     }
 
+    /// Records `txn` as the writer of its versions.
     fn add_writes(&mut self, txn_index: u32, txn: &WorkloadTxn) {
         for access in &txn.accesses {
             if let AccessKind::Write(key, number, _) = *access {
@@ -141,6 +144,7 @@ impl HistoryBuilder<'_> {
         }
     }
 
+    /// Translates one read of `txn`, whose index in the window is `reader`.
     fn statement(
         &mut self,
         reader: u32,
@@ -149,7 +153,9 @@ impl HistoryBuilder<'_> {
     ) -> StatementRead<ReadCondition> {
         let catalog = self.catalog;
         let tests_values = matches!(read.filter, Filter::ValueEquals(_) | Filter::MultipleOf(_));
-        let (mut keys, mut visible, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut visible = Vec::new();
+        let mut ignored = Vec::new();
         let mut examined = read.visible.to_vec();
         // Reading one's own write adds no dependency. A scan must list the version nonetheless,
         // because the checker takes a row that a scan omits to be absent.
@@ -208,6 +214,8 @@ pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> Iso
     }
     let HistoryBuilder { symbols, values, versions, .. } = builder;
     let values = &values;
+    // The checker takes predicates as closures, which can borrow `values` only now that it is
+    // complete.
     let with_closure = |statement: StatementRead<ReadCondition>| {
         let StatementRead { reader, keys, predicate: condition, visible, uses_values } = statement;
         let predicate = move |row: Symbol, value: Symbol| {

@@ -1,8 +1,11 @@
-//! Workload options: `32 clients increment for update, zipf 0.99, backoff 1ms..50ms`.
+//! Describes a generated workload and parses its options, such as
+//! `32 clients increment for update, zipf 0.99, backoff 1ms..50ms`. `spec.rs` calls the parser, and
+//! `clients.rs` runs the workload. YCSB and SIBENCH are standard benchmarks whose mixes of
+//! transactions are imitated here.
 
 use shardlab_base::Duration;
 use shardlab_base::text::KeywordDoc;
-use shardlab_base::text::quantity::Unit;
+use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_runtime::client::Backoff;
 use shardlab_runtime::client::workload::KeyDistribution;
@@ -17,6 +20,7 @@ const MAX_BACKOFF_MICROS: i64 = 60_000_000;
 /// One percent, in millionths.
 const PERCENT: u32 = 10_000;
 
+/// The transactions that workload clients can run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TxnKind {
     /// Client-side read-modify-write of one row.
@@ -26,16 +30,18 @@ pub enum TxnKind {
     Add,
     /// Reads two rows and moves an amount between them.
     Transfer,
+    /// Reads one row.
     Read,
     /// Reads up to 100 consecutive rows.
     Scan,
     /// Finds the minimum value of all rows.
     Min,
+    /// Inserts one new row.
     Insert,
 }
 
 impl TxnKind {
-    /// Includes the commit.
+    /// The number of statements in such a transaction, including the commit.
     #[must_use]
     pub fn statement_count(self) -> u32 {
         match self {
@@ -50,6 +56,7 @@ const INCREMENT: KeywordDoc = ("increment", "read a row, then write back its val
 const ADD: KeywordDoc = ("add", "increment a row in a single update statement");
 const TRANSFER: KeywordDoc = ("transfer", "read two rows and move an amount between them");
 
+/// The keywords that can follow `N clients`, with their help texts.
 pub const WORKLOADS: &[KeywordDoc] = &[
     INCREMENT,
     ADD,
@@ -62,12 +69,21 @@ pub const WORKLOADS: &[KeywordDoc] = &[
     ("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
 ];
 
+/// A second kind of transaction that a workload mixes in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SecondaryKind {
+    pub kind: TxnKind,
+    /// The share of transactions that are of this kind, in parts per million.
+    pub share_ppm: u32,
+}
+
+/// The clients of a workload, and the transactions that they generate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnWorkload {
     pub clients: u32,
     pub txn_kind: TxnKind,
-    /// A second transaction kind and its share, in millionths.
-    pub secondary_kind: Option<(TxnKind, u32)>,
+    /// `None` if all transactions are of `txn_kind`.
+    pub secondary_kind: Option<SecondaryKind>,
     /// Whether reads lock their rows, as with `SELECT ... FOR UPDATE`.
     pub for_update: bool,
     pub key_distribution: KeyDistribution,
@@ -84,11 +100,13 @@ impl TxnWorkload {
             return reader.expected_next("a workload such as `increment`");
         };
         let mut key_distribution = KeyDistribution::Uniform;
+        let mixed_with =
+            |kind, percent: u32| Some(SecondaryKind { kind, share_ppm: percent * PERCENT });
         let (txn_kind, secondary_kind) = match token.raw {
             "increment" => (TxnKind::Increment, None),
             "add" => (TxnKind::Add, None),
             "transfer" => (TxnKind::Transfer, None),
-            "sibench" => (TxnKind::Min, Some((TxnKind::Add, 50 * PERCENT))),
+            "sibench" => (TxnKind::Min, mixed_with(TxnKind::Add, 50)),
             "ycsb" => {
                 let has_letter = !matches!(reader.peek_text(), "" | "," | "for");
                 let letter =
@@ -100,12 +118,12 @@ impl TxnWorkload {
                     KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
                 };
                 match letter {
-                    "a" => (TxnKind::Read, Some((TxnKind::Add, 50 * PERCENT))),
-                    "b" => (TxnKind::Read, Some((TxnKind::Add, 5 * PERCENT))),
+                    "a" => (TxnKind::Read, mixed_with(TxnKind::Add, 50)),
+                    "b" => (TxnKind::Read, mixed_with(TxnKind::Add, 5)),
                     "c" => (TxnKind::Read, None),
-                    "d" => (TxnKind::Read, Some((TxnKind::Insert, 5 * PERCENT))),
-                    "e" => (TxnKind::Scan, Some((TxnKind::Insert, 5 * PERCENT))),
-                    "f" => (TxnKind::Read, Some((TxnKind::Increment, 50 * PERCENT))),
+                    "d" => (TxnKind::Read, mixed_with(TxnKind::Insert, 5)),
+                    "e" => (TxnKind::Scan, mixed_with(TxnKind::Insert, 5)),
+                    "f" => (TxnKind::Read, mixed_with(TxnKind::Increment, 50)),
                     _ => return reader.fail_not_one_of(letter, &["a", "b", "c", "d", "e", "f"]),
                 }
             }
@@ -145,7 +163,7 @@ impl TxnWorkload {
         }
         let text = reader.word("a backoff range such as `1ms..50ms`")?;
         // A time quantity is in millionths of a second, that is, microseconds.
-        let to_duration = |amount: shardlab_base::text::quantity::Quantity| {
+        let to_duration = |amount: Quantity| {
             let is_valid =
                 amount.unit == Unit::Time && (0..=MAX_BACKOFF_MICROS).contains(&amount.millionths);
             is_valid.then_some(Duration(amount.millionths as u64))

@@ -1,18 +1,30 @@
-//! Throughput, latency and wasted work of a generated workload.
+//! Measures the throughput, latency and wasted work of a generated workload. `DatabaseMetrics`
+//! passes the trace events to this module, and the crate root defines the terms.
 
 use super::message::{ConflictDetail, DatabaseEvent, TxnAttempt, TxnAttemptOutcome};
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::metric::{CommonMetrics, RequestLatency};
 
+/// Converts a count per microsecond into millionths per second.
+const RATE_SCALE: u128 = 1_000_000 * 1_000_000;
+
+/// A conflict that aborted an attempt of a workload client.
+#[derive(Clone, Debug, Default)]
+pub struct ClientConflict {
+    pub client: u32,
+    pub detail: ConflictDetail,
+}
+
+/// The counters and latencies of one database's workload.
 #[derive(Clone, Debug, Default)]
 pub struct WorkloadMetrics {
     /// Commits at the database, whether or not the client received the acknowledgement.
     pub committed: u64,
     /// Attempts aborted by the database.
     pub aborted: u64,
-    /// The client most recently aborted by a conflict, and that conflict.
-    pub last_conflict: (u32, ConflictDetail),
+    /// The most recent conflict. Its `detail` is empty until there has been one.
+    pub last_conflict: ClientConflict,
     /// Attempts abandoned before commit.
     pub timed_out: u64,
     /// Commits whose outcome the client never learned. Not counted as aborts.
@@ -76,7 +88,7 @@ impl WorkloadMetrics {
         }
         // `text` describes the conflict, and is `None` if the attempt failed without one.
         if conflict.text.is_some() {
-            self.last_conflict = (*client, conflict.clone());
+            self.last_conflict = ClientConflict { client: *client, detail: conflict.clone() };
         }
         self.wasted_statements += statements;
         bucket.failed += 1;
@@ -87,6 +99,7 @@ impl WorkloadMetrics {
         self.committed > 0 || self.attempts() > 0
     }
 
+    /// The number of attempts that have ended, however they ended.
     pub(super) fn attempts(&self) -> u64 {
         self.latency.succeeded() + self.aborted + self.timed_out + self.unknown_outcomes
     }
@@ -112,10 +125,7 @@ pub fn metric<'m>(
     }
     Some(match keyword {
         "throughput" => {
-            // Commits per microsecond, scaled to millionths of a commit per second.
-            Number::rate(
-                u128::from(acknowledged_commits) * 1_000_000_000_000 / u128::from(now.0.max(1)),
-            )
+            Number::rate(u128::from(acknowledged_commits) * RATE_SCALE / u128::from(now.0.max(1)))
         }
         "latency" => max_latency(&|metrics| metrics.latency.histogram(now).mean())?,
         // Quantiles are given in thousandths.

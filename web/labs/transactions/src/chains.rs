@@ -2,7 +2,9 @@
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, RowVersionView, SnapshotView};
+use shardlab_lab_transactions::inspect::{
+    DatabaseView, RowVersionView, SnapshotView, VersionPosition,
+};
 
 use super::chart::{hue, status_class};
 
@@ -39,7 +41,7 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         let txn = &db.transactions[snapshot.transaction];
         view! { <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>{format!("▲ {} snapshot", txn.name)}</span> }
     });
-    let readers = readers(db, (row, index));
+    let readers = readers(db, VersionPosition { row, version: index });
     view! {
         <li>
             <span class=format!("row-version {}", status_class(status)) style=("--hue", writer.map(|txn| hue(txn.session)))>
@@ -51,7 +53,7 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
     }
 }
 
-fn readers(db: &DatabaseView, version: (usize, usize)) -> String {
+fn readers(db: &DatabaseView, version: VersionPosition) -> String {
     let has_read = |txn| {
         db.steps.iter().any(|step| step.transaction == Some(txn) && step.reads.contains(&version))
     };

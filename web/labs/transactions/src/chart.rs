@@ -161,8 +161,8 @@ fn step_mark(
     });
     let completed_x = step_x(step.completed_during_step.unwrap_or(index).max(index));
     let mut lines = String::new();
-    for (row, _version) in step.reads.iter().chain(&step.writes) {
-        let to = lane_y(db.sessions.len() + row) - 10;
+    for position in step.reads.iter().chain(&step.writes) {
+        let to = lane_y(db.sessions.len() + position.row) - 10;
         let _ = write!(lines, "M{completed_x} {}V{to}", center_y + 9);
     }
     let line_class = if step.writes.is_empty() { "line" } else { "line writes" };

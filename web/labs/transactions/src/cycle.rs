@@ -4,7 +4,7 @@
 //! anomaly that the checker found. Lengths are in pixels.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::{Witness, dependencies, witnesses};
+use shardlab_lab_transactions::explain::{Dependency, Witness, dependencies, witnesses};
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
@@ -32,7 +32,7 @@ struct Edge {
 /// edges from the writer of the version that was read and then overwritten.
 fn explanation(db: &DatabaseView, dependency_edges: &[DependencyEdge]) -> AnyView {
     let lines = dependency_edges.iter().map(|dependency| {
-        let witness_item = |(index, value): Witness| {
+        let witness_item = |Witness { step: index, value }| {
             let step = &db.steps[index];
             let version = value.map_or_else(
                 || format!("no {}", dependency.key),
@@ -73,7 +73,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         let others: Vec<DependencyEdge> = dependency_edges
             .get()
             .into_iter()
-            .filter_map(|(dependency, in_anomaly)| (!in_anomaly).then_some(dependency))
+            .filter_map(|dependency| (!dependency.in_anomaly).then_some(dependency.edge))
             .collect();
         let list = explanation(database.as_ref().filter(|_| !others.is_empty())?, &others);
         Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
@@ -108,13 +108,10 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
     graph("Deadlock", &nodes, &edges)
 }
 
-/// Each edge comes with whether it is part of an anomaly, and therefore highlighted.
-fn dependency_graph(
-    db: &DatabaseView,
-    dependency_edges: &[(DependencyEdge, bool)],
-) -> impl IntoView + use<> {
+/// Draws the transactions and their dependencies, and highlights the edges of anomalies.
+fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
-    for (dependency, highlighted) in dependency_edges {
+    for Dependency { edge: dependency, in_anomaly: highlighted } in dependency_edges {
         let [from, to] = [dependency.from, dependency.to].map(|id| {
             let transaction = &db.transactions[id as usize];
             let node = (transaction.name.as_str(), transaction.session);

@@ -2,7 +2,7 @@
 //! outcomes. Each interleaving is a scenario of its own, simulated in a new `Session`.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally};
+use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::session::{Interleavings, Session};
@@ -140,7 +140,7 @@ fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + us
     let interleavings = Interleavings::from_source(labs, &exploration.text);
     let is_sampled = exploration.planned_runs < exploration.total;
     let sections = exploration.databases.iter().enumerate().map(|(index, (name, tally))| {
-        let outcome_row = |(outcome, count, first_interleaving): &(InterleavingOutcome, u64, u64)| {
+        let outcome_row = |TallyEntry { outcome, count, first_interleaving }: &TallyEntry| {
             let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, is_sampled));
             let href = format!("#{}", encode_link(&text.unwrap_or_default()));
             let class = outcome_class(outcome);

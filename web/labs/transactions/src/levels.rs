@@ -54,7 +54,7 @@ impl Table {
         let (_product, level, _keyword_doc) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", encode_link(text));
         if let Some(pasted_sessions) = &self.pasted_sessions {
-            let (initial_rows, steps) = columns::parse(pasted_sessions);
+            let columns::Schedule { initial_rows, steps } = columns::parse(pasted_sessions);
             let text = hermitage::scenario(level, initial_rows, &steps);
             let diagnostic =
                 Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());

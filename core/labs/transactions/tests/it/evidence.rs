@@ -1,4 +1,5 @@
-//! The least evidence that each invariant of this lab accepts, and the limits of the online checker.
+//! The least evidence that each invariant of this lab accepts, and the limits of the online
+//! checker.
 
 use shardlab_runtime::session::Outcome;
 use shardlab_testkit::evidence::{EmptiestRun, assert_all_need_evidence, verdict_on};

@@ -22,7 +22,8 @@ fn latency_includes_starved_clients() {
          expect unfinished-transactions = 32",
     );
     assert_holds(&session);
-    // An upper bound in an `expect` would be untested, because the starved clients are still waiting.
+    // An upper bound in an `expect` would be untested, because the starved clients are still
+    // waiting.
     let metrics = session.final_metrics();
     let latency = metrics.iter().find(|metric| metric.name == "latency").unwrap();
     assert!(latency.value < 200_000, "{}", latency.formatted);

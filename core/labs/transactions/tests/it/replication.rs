@@ -13,7 +13,9 @@
 
 use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, database};
+use shardlab_lab_transactions::inspect::{
+    DatabaseView, SessionStepView, VersionPosition, database,
+};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{metric, run_strict, scale};
@@ -240,9 +242,9 @@ fn history_includes_deposed_leader_responses() {
         (&db.steps[1].result, db.steps[1].transaction),
         (&StepResult::RowsAffected(1), Some(0))
     );
-    let (row_x, initial_version) = (0, 0);
-    assert_eq!(db.steps[2].reads, [(row_x, initial_version)]);
-    assert!(db.transactions.iter().all(|it| it.status == TransactionStatus::Aborted));
+    let initial_version_of_x = VersionPosition { row: 0, version: 0 };
+    assert_eq!(db.steps[2].reads, [initial_version_of_x]);
+    assert!(db.transactions.iter().all(|txn| txn.status == TransactionStatus::Aborted));
 }
 
 /// A single client has no conflicts, so only the transaction that the crash interrupts can fail. It
@@ -308,11 +310,10 @@ fn transfers_preserve_total_under_all_fault_kinds() {
         while !session.compute(/* max_events */ 100_000) {}
         commits += metric(&session, "commits") as usize;
         // Without an outage, `expect recovered` is untested rather than true; accept that.
-        let failed = session
-            .verdicts()
-            .into_iter()
-            .filter(|it| it.holds != Some(true) && !it.measured.starts_with("nothing lost"));
-        violations.extend(failed.map(|it| format!("seed {seed}: {it:?}")));
+        let failed = session.verdicts().into_iter().filter(|verdict| {
+            verdict.holds != Some(true) && !verdict.measured.starts_with("nothing lost")
+        });
+        violations.extend(failed.map(|verdict| format!("seed {seed}: {verdict:?}")));
     }
     println!("{commits} commits");
     assert!(violations.is_empty() && commits > 50 * seeds.len(), "{}", violations.join("\n"));

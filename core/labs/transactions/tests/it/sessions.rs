@@ -14,6 +14,7 @@
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
+use shardlab_lab_transactions::explain::{Dependency, Witness};
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, align_steps, database};
 use shardlab_lab_transactions::message::StepError;
@@ -73,7 +74,8 @@ fn step_syntax_round_trips() {
     ] {
         let (scenario, diagnostics) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
         assert_eq!(diagnostics, [], "{step}");
-        let Some(Command::Lab(lab_command)) = scenario.statements.first().map(|it| &it.command)
+        let Some(Command::Lab(lab_command)) =
+            scenario.statements.first().map(|statement| &statement.command)
         else {
             panic!("`{step}` should parse as a lab command");
         };
@@ -91,7 +93,9 @@ fn untimed_steps_run_one_second_apart() {
     let times_ms: Vec<u64> = scenario
         .statements
         .iter()
-        .filter_map(|it| if let When::At(at) = it.when { Some(at.0 / 1_000) } else { None })
+        .filter_map(
+            |statement| if let When::At(at) = statement.when { Some(at.0 / 1_000) } else { None },
+        )
         .collect();
     assert_eq!(times_ms, [1_000, 1_000, 2_000, 5_000, 6_000]);
 }
@@ -185,8 +189,8 @@ fn blocked_session_queues_later_steps() {
     // Steps are numbered in execution order. t2's commit waits behind its blocked write, so step 2
     // is t1's commit, during which that write completes.
     assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_during_step), (1, Some(2)));
-    assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
-    assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
+    assert_eq!(views[0].rows[0].versions.last().and_then(|version| version.value), Some(3));
+    assert!(views[0].transactions.iter().all(|txn| txn.status == TransactionStatus::Committed));
 }
 
 #[test]
@@ -211,7 +215,7 @@ fn savepoint_rollback_aborts_its_versions() {
     let session = run_strict(LABS, text);
     let views = views(&session);
     let statuses = |row: usize| -> Vec<(Option<i64>, TransactionStatus)> {
-        views[0].rows[row].versions.iter().map(|it| (it.value, it.status)).collect()
+        views[0].rows[row].versions.iter().map(|version| (version.value, version.status)).collect()
     };
     assert_eq!(
         statuses(0),
@@ -286,7 +290,7 @@ fn only_unlocked_read_committed_transfers_lose_updates_under_faults() {
                 .collect();
             let has_drift = db.name == "unlocked" && metric_value(&session, "drift(unlocked)") > 0;
             assert!(db.is_serializable || db.name == "unlocked", "{seed} {found:?}");
-            let has_lost_update = found.iter().any(|it| it.starts_with("lost update"));
+            let has_lost_update = found.iter().any(|finding| finding.starts_with("lost update"));
             assert!(has_lost_update || !has_drift, "{seed}: {found:?}");
         }
         runs_with_drift += usize::from(metric_value(&session, "drift(unlocked)") > 0);
@@ -334,10 +338,14 @@ fn parses_workload_options() {
     ] {
         let (_, diagnostics) = parse(LABS, &format!("database a: {text}\n"));
         assert!(
-            diagnostics.iter().any(|it| it.message.contains(expected)),
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
         );
     }
+}
+
+fn witness(step: usize, value: i64) -> Witness {
+    Witness { step, value: Some(value) }
 }
 
 #[test]
@@ -348,8 +356,8 @@ fn conflicts_and_dependency_edges_identify_both_statements() {
         Some("its \"read x y\" conflicts with t1's \"write x = 0\" on x")
     );
     let edge = views[0].findings[0].edges.iter().find(|edge| edge.key == "y").expect("an edge");
-    // A witness is a step index and a value: step 0 reads y = 1, and step 3 writes y = 0.
-    assert_eq!(explain::witnesses(&views[0], edge), Some([(0, Some(1)), (3, Some(0))]));
+    // Step 0 reads y = 1, and step 3 writes y = 0.
+    assert_eq!(explain::witnesses(&views[0], edge), Some([witness(0, 1), witness(3, 0)]));
 }
 
 #[test]
@@ -360,7 +368,7 @@ fn view_shows_locks_and_watermark() {
         );
         let db = run_database(&text).expect("a database view");
         let locks: Vec<_> =
-            db.locks.iter().map(|it| (&*it.session, &*it.target, it.granted)).collect();
+            db.locks.iter().map(|lock| (&*lock.session, &*lock.target, lock.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
         // t1 has the oldest snapshot, and the first commit that it cannot see is at step 2.
         assert_eq!(db.watermark, Some(("t1".into(), 2)));
@@ -371,8 +379,12 @@ fn view_shows_locks_and_watermark() {
 fn restart_discards_old_snapshots() {
     let text = "end 7s\ndatabase x = 1, timestamps hybrid\nt1: write x = 2\nt1: commit\nat 3s crash n1\nat 3500ms restart n1\n\
         at 4s t2: begin as of 1s\nt2: begin as of commit 0\nt2: begin as of 4s\n";
-    let result: Vec<StepResult> =
-        run_database(text).expect("a database view").steps.drain(2..).map(|it| it.result).collect();
+    let result: Vec<StepResult> = run_database(text)
+        .expect("a database view")
+        .steps
+        .drain(2..)
+        .map(|step| step.result)
+        .collect();
     // The snapshot at 1 s predates the restart. `as of commit 0` names a commit number, which a
     // database with hybrid timestamps does not accept.
     assert_eq!(
@@ -399,7 +411,7 @@ fn hermitage_table_matches_published_results_except_known_differences() {
                 "{anomaly} {cell:?}"
             );
             let db = run_database(&cell.scenario_text).expect("a database view");
-            for edge in db.findings.iter().flat_map(|it| &it.edges) {
+            for edge in db.findings.iter().flat_map(|finding| &finding.edges) {
                 assert!(explain::witnesses(&db, edge).is_some(), "{edge:?} {}", cell.scenario_text);
             }
         }
@@ -408,13 +420,16 @@ fn hermitage_table_matches_published_results_except_known_differences() {
 
 #[test]
 fn sessions_can_be_written_as_columns() {
-    let (rows, steps) =
+    let columns::Schedule { initial_rows: rows, steps } =
         columns::parse("x = 1\nann | bob\n---|---\nread x; |\n | write x = 2\ncommit | commit\n");
     assert_eq!(
         (rows, &*steps),
         ("x = 1", "ann: read x\nbob: write x = 2\nann: commit\nbob: commit")
     );
-    assert_eq!(columns::parse("read x\n\tread y"), ("", "t1: read x\nt2: read y".to_owned()));
+    assert_eq!(
+        columns::parse("read x\n\tread y"),
+        columns::Schedule { initial_rows: "", steps: "t1: read x\nt2: read y".to_owned() }
+    );
 }
 
 #[test]
@@ -433,7 +448,10 @@ fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
         let verdicts = session.verdicts();
         assert_eq!(verdicts[0].is_untested(), letter == "c");
         assert!(
-            verdicts.iter().skip(usize::from(letter == "c")).all(|it| it.holds == Some(true)),
+            verdicts
+                .iter()
+                .skip(usize::from(letter == "c"))
+                .all(|verdict| verdict.holds == Some(true)),
             "{letter} {verdicts:?}"
         );
         // Rows start at zero and each write adds one, so `total` counts the writes.
@@ -451,7 +469,7 @@ fn graph_highlights_only_the_cycle() {
         .expect("a database view");
     let mut edges: Vec<_> = explain::dependencies(&db)
         .iter()
-        .map(|(it, in_anomaly)| (it.from, it.to, *in_anomaly))
+        .map(|Dependency { edge, in_anomaly }| (edge.from, edge.to, *in_anomaly))
         .collect();
     edges.sort_unstable();
     assert_eq!(edges, [(0, 1, true), (0, 2, false), (1, 0, true)]);
@@ -487,7 +505,8 @@ fn aborts_name_the_conflicting_statements() {
             ),
         );
         let mut abort_events = session.events(0, session.event_count());
-        abort_events.retain(|it| it.kind == "attempt-ended" && it.text.contains("aborted"));
+        abort_events
+            .retain(|event| event.kind == "attempt-ended" && event.text.contains("aborted"));
         assert!(abort_events.len() > 5, "{options}");
         for event in abort_events {
             let (own, other) = event.text.split_once(" conflicts with ").expect(options);
@@ -544,9 +563,9 @@ fn anti_dependency_is_derived_from_wr_and_ww_edges() {
     let steps = edge
         .premises()
         .expect("an anti-dependency should have underlying edges")
-        .map(|it| explain::witnesses(&db, &it));
+        .map(|premise| explain::witnesses(&db, &premise));
     // Step 0 writes y = 2, which step 2 reads (wr) and step 5 overwrites with 0 (ww).
-    assert_eq!(steps, [Some([(0, Some(2)), (2, Some(2))]), Some([(0, Some(2)), (5, Some(0))])]);
+    assert_eq!(steps, [Some([witness(0, 2), witness(2, 2)]), Some([witness(0, 2), witness(5, 0)])]);
 }
 
 #[test]
@@ -643,8 +662,10 @@ fn lost_update_has_rw_and_ww_edges() {
     let text = "database like postgresql read-committed, x = 10\nend 8s\nt1: read x\nt2: read x\n\
                 t1: write x = 11\nt1: commit\nt2: write x = 12\nt2: commit\n";
     let edges = explain::dependencies(&views(&run_strict(LABS, text))[0]);
-    let edges: Vec<_> =
-        edges.iter().map(|(it, in_anomaly)| (it.from, it.to, it.kind, *in_anomaly)).collect();
+    let edges: Vec<_> = edges
+        .iter()
+        .map(|Dependency { edge, in_anomaly }| (edge.from, edge.to, edge.kind, *in_anomaly))
+        .collect();
     assert_eq!(edges, [(1, 0, ReadWrite, true), (0, 1, WriteWrite, true)]);
 }
 
