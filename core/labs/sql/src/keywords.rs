@@ -94,7 +94,7 @@ pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
         ReferenceSection::new(kind.title, kind.options, |entry| {
             match kind.example.contains(&format!(", {}", entry.0)) {
                 true => kind.example.into(),
-                false => format!("{}, {}", kind.example, PartKind::split_doc(entry).1),
+                false => format!("{}, {}", kind.example, PartKind::split_doc(entry).example),
             }
         })
     });

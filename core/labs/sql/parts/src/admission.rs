@@ -7,6 +7,8 @@
 //! lose both.
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
+//!
+//! The crate root defines *part*, *standby* and *side table*.
 
 use crate::Deployment;
 use alloc::rc::Rc;
@@ -15,6 +17,7 @@ use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
 use shardlab_sql::{Dialect, SqlError, SqlState};
 
+/// The most parts that one cluster can have.
 const MAX_PARTS: usize = 64;
 
 /// The reason for refusing a command while `is_placement_fixed`.
@@ -41,11 +44,14 @@ pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
 
 /// The error for a statement that would move the rows of a table whose placement matters to a part.
 pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
-    let mut placed = deployed.iter().flat_map(|part| part.spec.placed_tables()).peekable();
-    placed.peek()?;
+    if !is_placement_fixed(deployed) {
+        return None;
+    }
     let statements = parse(sql, Dialect::Postgres).ok()?;
-    let moves_placed_rows = match &statements.first()?.0 {
+    let (statement, _span) = statements.first()?;
+    let moves_placed_rows = match statement {
         Statement::Reshard(ReshardAction::ShardBy(table, _)) => {
+            let mut placed = deployed.iter().flat_map(|part| part.spec.placed_tables());
             placed.any(|name| *name == *table.text)
         }
         // A split applies to all tables, or to all those with the same sharding rule.

@@ -1,6 +1,6 @@
 //! Planted bugs of the parts. A scenario enables one to show that the part's observer detects it.
 
-/// A deliberate error in a part.
+/// A deliberate error in a part. [`PART_BUGS`] describes each of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartBug {
     UnboundedBurst,

@@ -3,6 +3,8 @@
 //! A part reaches the database only through SQL, but its observer has to check claims such as "no
 //! personal value left its region". The lab therefore describes its messages, log entries and disks
 //! in the types of this module, which leave out routing and replication.
+//!
+//! The crate root defines *part* and *observer*.
 
 use crate::Payload;
 use alloc::collections::BTreeMap;
@@ -24,6 +26,7 @@ pub struct AppliedRequest<'a> {
     pub context: &'a TxnContext,
     pub request: &'a ShardRequest,
     pub response: &'a ShardResponse,
+    /// The outcome for the shard's data, such as the row changes that the request committed.
     pub effects: &'a Effects,
 }
 
@@ -43,7 +46,9 @@ pub enum SentMessage<'a> {
         error: Option<&'a SqlError>,
         catalog: Option<&'a Catalog>,
     },
+    /// A message between the instances of one part on two nodes.
     Part(&'a dyn Payload),
+    /// A gateway's request to a shard, with the transaction to which it belongs.
     ShardRequest {
         context: &'a TxnContext,
         request: &'a ShardRequest,
@@ -51,6 +56,7 @@ pub enum SentMessage<'a> {
     ShardResponse(&'a ShardResponse),
     /// Rows of a shard that is moving to another group.
     Transfer(&'a TransferBatch),
+    /// Requests to the metadata service, which stores the catalog and issues timestamps.
     MetadataRequests(Vec<&'a MetadataRequest>),
     MetadataReplies {
         replies: Vec<&'a MetadataReply>,

@@ -1,4 +1,7 @@
 //! The facts about a cluster that its parts may depend on.
+//!
+//! The SQL lab derives them from the scenario, and a part reads them through its `PartContext`. The
+//! crate root defines the kinds of node.
 
 use crate::bugs::PartBug;
 use crate::geography::Geography;
@@ -38,8 +41,11 @@ pub struct PartConfig {
     pub workers: Rc<[NodeId]>,
     /// The interval of keep-alives and announcements.
     pub tick: Duration,
+    /// How long a statement may run before it fails.
     pub statement_timeout: Duration,
+    /// How long a node waits for a reply before it sends a message again.
     pub retransmit_timeout: Duration,
+    /// The planted bugs that the scenario has switched on.
     pub bugs: Vec<PartBug>,
     /// The real-time limit on one event, for an observer that executes SQL itself.
     pub budget: BudgetRef,
@@ -52,9 +58,15 @@ impl PartConfig {
 
     /// The nodes that run parts, beginning with `clients`.
     pub(crate) fn application_nodes(&self) -> impl Iterator<Item = NodeId> {
-        [&self.clients].into_iter().chain(&*self.caches).chain(&*self.workers).copied()
+        core::iter::once(self.clients).chain(self.caches_and_workers())
     }
 
+    /// The application nodes other than `clients`.
+    pub(crate) fn caches_and_workers(&self) -> impl Iterator<Item = NodeId> {
+        self.caches.iter().chain(self.workers.iter()).copied()
+    }
+
+    /// The duration of `count` ticks.
     pub(crate) fn ticks(&self, count: u64) -> Duration {
         Duration(self.tick.0.saturating_mul(count))
     }

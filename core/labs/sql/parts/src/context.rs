@@ -6,14 +6,15 @@
 //! are only queued as an `Action`, which the node's `Host` performs after the callback has
 //! returned.
 //!
-//! A *token* is a number that the part chooses for a statement or a timer. It comes back with the
-//! result or the timeout, so that the part can tell which one has ended.
+//! The crate root defines *part*, *call*, *token* and *worker*.
 
 use crate::geography::RegionId;
 use crate::takeover::Peers;
 use crate::{ClientId, Node, PartConfig, PartEffect, Payload, Sql};
 use alloc::collections::VecDeque;
+use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, SqlResult};
@@ -28,13 +29,14 @@ pub struct PartId(pub u16);
 
 impl PartId {
     /// The name under which gateways and shards know one of the part's own sessions.
-    pub fn session_name(self, number: usize) -> alloc::string::String {
-        alloc::format!("part {} session {number}", self.0)
+    pub fn session_name(self, number: usize) -> String {
+        format!("part {} session {number}", self.0)
     }
 
     /// The inverse of `session_name`.
     pub fn of_session(name: &str) -> Option<Self> {
-        name.strip_prefix("part ")?.split_once(' ')?.0.parse().ok().map(Self)
+        let (number, _) = name.strip_prefix("part ")?.split_once(' ')?;
+        number.parse().ok().map(Self)
     }
 }
 
@@ -68,7 +70,7 @@ impl Call {
     }
 
     /// The name under which gateways and shards know the session, if it belongs to the workload.
-    pub(super) fn workload_session(&self) -> Option<alloc::string::String> {
+    pub(super) fn workload_session(&self) -> Option<String> {
         let ClientId::Workload(number) = self.session else { return None };
         Some(ClientId::workload_name(number))
     }
@@ -77,8 +79,8 @@ impl Call {
 /// An effect that is queued for the node's `Host` to perform.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    /// Runs a statement on this session, or else on any idle one.
-    Execute(Option<ClientId>, Sql, Caller),
+    /// Runs a statement on `session`, or on any idle shared session if that is `None`.
+    Execute { session: Option<ClientId>, sql: Sql, caller: Caller },
     /// Delivers the result of a statement to its caller.
     Respond(Caller, PartResult),
     /// Connects a session to the gateways of a region.
@@ -94,6 +96,7 @@ pub struct PartContext<'a> {
     pub(super) peers: &'a Peers,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,
+    /// The simulated node, which supplies the time and the RNG, and performs the effects.
     pub(super) process: &'a mut dyn Node,
 }
 
@@ -114,7 +117,8 @@ impl PartContext<'_> {
     #[must_use]
     pub fn worker(&self) -> Option<NodeId> {
         let workers = &self.config.workers;
-        Some(workers[usize::from(self.part.0).checked_rem(workers.len())?])
+        let index = usize::from(self.part.0).checked_rem(workers.len())?;
+        Some(workers[index])
     }
 
     #[must_use]
@@ -122,12 +126,18 @@ impl PartContext<'_> {
         self.config.workers.contains(&self.node())
     }
 
-    /// Whether this node should run the part now: it is the worker `home`, or it comes after `home`
-    /// and all workers in between are silent. `None` stands for the part's default home.
+    /// Whether this node should run the part now, as its home worker or in place of that.
     #[must_use]
-    pub fn is_on_duty(&self, home: Option<NodeId>) -> bool {
-        let (workers, home) = (&self.config.workers, home.or(self.worker()));
-        let first = workers.iter().position(|worker| Some(*worker) == home).unwrap_or(0);
+    pub fn is_on_duty(&self) -> bool {
+        self.worker().is_some_and(|home| self.is_on_duty_for(home))
+    }
+
+    /// Whether this node is the first worker from `home` onward that is not silent (see
+    /// `takeover`).
+    #[must_use]
+    pub fn is_on_duty_for(&self, home: NodeId) -> bool {
+        let workers = &self.config.workers;
+        let first = workers.iter().position(|worker| *worker == home).unwrap_or(0);
         let mut successors = workers[first..].iter().chain(&workers[..first]).copied();
         let is_up = |worker: &NodeId| {
             *worker == self.node() || !self.peers.is_silent(*worker, self.now(), self.config)
@@ -147,7 +157,7 @@ impl PartContext<'_> {
     /// Runs an autocommit statement on any idle connection. Outstanding statements need distinct
     /// tokens.
     pub fn query(&mut self, sql: impl Into<Sql>, token: u64) {
-        self.submit(None, sql.into(), token);
+        self.submit(/* session */ None, sql.into(), token);
     }
 
     /// Runs a statement on one of the part's own sessions. After an error in a transaction block,
@@ -159,17 +169,20 @@ impl PartContext<'_> {
     /// Connects one of the part's own sessions to the gateways of a region.
     pub fn locate(&mut self, session: u32, region: Option<RegionId>) {
         let session = ClientId::Part(self.part, session);
-        self.actions.extend(region.map(|it| Action::Locate(session, it)));
+        self.actions.extend(region.map(|region| Action::Locate(session, region)));
     }
 
     /// Runs a statement on the session of a call that the part has kept.
     pub fn forward(&mut self, call: &Call, sql: impl Into<Sql>, token: u64) {
-        self.actions.extend(call.region.map(|it| Action::Locate(call.session.clone(), it)));
+        if let Some(region) = call.region {
+            self.actions.push_back(Action::Locate(call.session.clone(), region));
+        }
         self.submit(Some(call.session.clone()), sql.into(), token);
     }
 
     fn submit(&mut self, session: Option<ClientId>, sql: Sql, token: u64) {
-        self.actions.push_back(Action::Execute(session, sql, Caller::Part(self.part, token)));
+        let caller = Caller::Part(self.part, token);
+        self.actions.push_back(Action::Execute { session, sql, caller });
     }
 
     /// Answers a call that the part has kept. Each such call must be answered exactly once.
@@ -196,7 +209,7 @@ impl PartContext<'_> {
     pub fn find_region(&mut self, name: &str) -> Option<RegionId> {
         let region = self.config.geography.find(name);
         if region.is_none() {
-            self.report_error(alloc::format!("`{name}` is not a region"));
+            self.report_error(format!("`{name}` is not a region"));
         }
         region
     }
@@ -204,7 +217,7 @@ impl PartContext<'_> {
     /// Raises an alert for `error`, unless a retry could fix it. `source` names the part.
     pub fn report_if_permanent(&mut self, source: &str, error: &shardlab_sql::SqlError) {
         if !super::is_transient(error) {
-            self.report_error(alloc::format!("{source}: {error}"));
+            self.report_error(format!("{source}: {error}"));
         }
     }
 

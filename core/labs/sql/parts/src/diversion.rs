@@ -4,6 +4,8 @@
 //! outdated values. For example, once `salt posts` sends increments to `posts_salts`, an audit of
 //! `posts` misses them. The cluster's invariant checker passes the parts' events and the committed
 //! changes to this module to learn when that has begun.
+//!
+//! The crate root defines *standby*, *salted* counters and their *sub-keys*.
 
 use crate::migration::Released;
 use crate::{Payload, Redirected};
@@ -29,7 +31,9 @@ pub fn announced_by(event: &dyn Payload) -> Option<Diversion> {
 /// The diversion that a committed change reveals, if it changes an existing sub-key of a salted
 /// counter. The side table is recognised by its name and its columns.
 pub fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
-    let base = change.table.strip_suffix("_salts").filter(|_| change.before.is_some())?;
+    // A new sub-key is zero, so its creation diverts nothing yet.
+    let is_existing_row = change.before.is_some();
+    let base = change.table.strip_suffix("_salts").filter(|_| is_existing_row)?;
     let side = catalog.tables.get(&*change.table)?;
     let [_key, salt, counter] = &side.columns[..] else { return None };
     (salt.name == "salt").then(|| Diversion {

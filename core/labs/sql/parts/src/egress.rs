@@ -4,12 +4,14 @@
 //! the opposite direction as it was. The part handles no statements. It only records its prices in
 //! the trace, for the metric `transfer-cost`, and its observer checks that messages are charged at
 //! them.
+//!
+//! The crate root defines *part*, *observer* and *planted bug*.
 
 use crate::bugs::PartBug;
 use crate::geography::{Geography, RegionId};
 use crate::{
-    ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables,
-    Verdict,
+    ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Status,
+    Tables, Verdict,
 };
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -53,7 +55,15 @@ pub(super) const KIND: PartKind = PartKind {
 #[derive(Clone, Debug)]
 struct Egress {
     from: Rc<str>,
-    prices: Vec<(String, u64)>,
+    prices: Vec<DestinationPrice>,
+}
+
+/// One `to` option of an `egress` command.
+#[derive(Clone, Debug)]
+struct DestinationPrice {
+    to: String,
+    /// In millionths of a dollar per gigabyte.
+    price: u64,
 }
 
 /// The trace event that sets prices, keyed by source and destination region.
@@ -65,6 +75,7 @@ pub struct Prices(pub BTreeMap<(RegionId, RegionId), u64>);
 pub struct Charge {
     /// The message's source and destination.
     pub route: (RegionId, RegionId),
+    /// In millionths of a dollar per gigabyte.
     pub price: u64,
 }
 
@@ -83,7 +94,8 @@ fn parse(from: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartS
         if to == &*from {
             return reader.expected("another region");
         }
-        prices.push((to.into(), reader.quantity_millionths("dollars per GB", Unit::Unitless)?));
+        let price = reader.quantity_millionths("dollars per GB", Unit::Unitless)?;
+        prices.push(DestinationPrice { to: to.into(), price });
     }
     Ok(Rc::new(Egress { from, prices }))
 }
@@ -107,9 +119,12 @@ impl PartSpec for Egress {
         if cx.is_client() {
             let from = cx.find_region(&self.from)?;
             let is_reversed = cx.config.has_bug(PartBug::ReversedEgressPrices);
-            let route = |to| if is_reversed { (to, from) } else { (from, to) };
-            let prices = self.prices.iter().map(|(to, it)| Some((route(cx.find_region(to)?), *it)));
-            let prices = prices.collect::<Option<_>>()?;
+            let mut prices = BTreeMap::new();
+            for declared in &self.prices {
+                let to = cx.find_region(&declared.to)?;
+                let route = if is_reversed { (to, from) } else { (from, to) };
+                prices.insert(route, declared.price);
+            }
             cx.trace(Prices(prices));
         }
         None
@@ -137,14 +152,17 @@ impl Observer for ChargeChecker {
     }
 
     fn on_charge(&mut self, Charge { route, price }: Charge, geography: &Geography) {
-        let (from, to) = (&geography.names[route.0], &geography.names[route.1]);
+        let (source, destination) = route;
+        let (from, to) = (&geography.names[source], &geography.names[destination]);
         if !self.is_in_effect || **from != *self.spec.from {
             return;
         }
-        let Some((_, declared)) = self.spec.prices.iter().rfind(|it| it.0 == *to) else { return };
+        // If a destination is listed twice, the later price applies.
+        let declared = self.spec.prices.iter().rfind(|declared| declared.to == *to);
+        let Some(declared) = declared else { return };
         self.checked += 1;
-        if price != *declared && self.violation.is_none() {
-            let [price, declared] = [price, *declared].map(format_price);
+        if price != declared.price && self.violation.is_none() {
+            let [price, declared] = [price, declared.price].map(format_price);
             self.violation = Some(format!("{from} to {to} cost ${price} per GB, not ${declared}"));
         }
     }
@@ -165,9 +183,11 @@ impl Observer for ChargeChecker {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
-        let prices =
-            self.spec.prices.iter().map(|(to, it)| format!("${} to {to}", format_price(*it)));
-        Vec::from([("Per GB", Vec::from_iter(prices).join(", "))])
+    fn status(&self, _: Time) -> Status {
+        let describe = |DestinationPrice { to, price }: &DestinationPrice| {
+            format!("${} to {to}", format_price(*price))
+        };
+        let prices: Vec<String> = self.spec.prices.iter().map(describe).collect();
+        Vec::from([("Per GB", prices.join(", "))])
     }
 }

@@ -1,4 +1,7 @@
 //! The regions of a cluster's nodes.
+//!
+//! A scenario places nodes with statements such as `region eu: n1 gateway`. The parts that route by
+//! region, price traffic or check data residency look up those places here.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -13,9 +16,9 @@ pub type RegionId = usize;
 /// The regions that a scenario declares, and the nodes in each.
 #[derive(Clone, Debug, Default)]
 pub struct Geography {
-    /// In the order of declaration.
+    /// The names of the regions, in the order of declaration.
     pub names: Vec<String>,
-    /// Node names as the scenario gives them.
+    /// The region of each node name that the scenario mentions, even if no such node exists yet.
     members: BTreeMap<String, RegionId>,
     nodes: BTreeMap<NodeId, RegionId>,
 }
@@ -24,7 +27,7 @@ impl Geography {
     /// Reads the scenario's `region` statements, and locates `nodes` in them.
     pub fn new<L: Lab>(builder: &Builder<'_, L>, nodes: &[NodeId]) -> Self {
         let mut geography = Self::default();
-        for location in builder.locations().iter().filter(|it| it.is_region) {
+        for location in builder.locations().iter().filter(|location| location.is_region) {
             let region = geography.find(&location.name).unwrap_or_else(|| {
                 geography.names.push(location.name.clone());
                 geography.names.len() - 1
@@ -38,6 +41,7 @@ impl Geography {
         geography
     }
 
+    /// Locates a node, which the scenario may name with or without its cluster's prefix.
     fn add_node(&mut self, node: NodeId, short_name: &str, full_name: &str) {
         let region = self.members.get(full_name).or(self.members.get(short_name));
         self.nodes.extend(region.map(|region| (node, *region)));
@@ -54,9 +58,10 @@ impl Geography {
 
     #[must_use]
     pub fn find(&self, name: &str) -> Option<RegionId> {
-        self.names.iter().position(|it| it == name)
+        self.names.iter().position(|known| known == name)
     }
 
+    /// `None` if the scenario has put the node in no region.
     #[must_use]
     pub fn region_of(&self, node: NodeId) -> Option<RegionId> {
         self.nodes.get(&node).copied()

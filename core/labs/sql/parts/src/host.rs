@@ -10,9 +10,12 @@
 //!
 //! Application nodes have no disk, so they forget their parts in a crash. The list of deployments
 //! is therefore announced periodically, and a node starts whichever parts it lacks.
+//!
+//! The crate root defines *part*, *application node*, *call* and *token*.
 
 use crate::context::Action;
 use crate::geography::RegionId;
+use crate::limits::Limits;
 use crate::prepared::PreparedStatements;
 use crate::takeover::Peers;
 use crate::{
@@ -32,25 +35,39 @@ use shardlab_sql::catalog::Catalog;
 /// Without that state, statements would miss salted increments or leave copies and columns stale.
 const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
 
+/// A part's place in the chain. Parts of the same kind follow the order of their deployment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    layer: usize,
+    part: PartId,
+}
+
+/// Identifies a running statement of a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct StatementId {
+    part: PartId,
+    token: u64,
+}
+
 /// The parts on one application node, and the queue of actions that they have requested.
 #[derive(Clone, Debug)]
 pub struct Host {
     config: Rc<PartConfig>,
     /// Indexed by `PartId`.
     deployments: Vec<Rc<Deployment>>,
-    /// Keyed by layer first, which is the order in which the parts see statements.
-    parts: BTreeMap<(usize, PartId), Box<dyn Part>>,
+    /// The parts that have a role on this node, in the order in which they see statements.
+    parts: BTreeMap<Position, Box<dyn Part>>,
     actions: VecDeque<Action>,
     peers: Peers,
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
     /// The settings that gateways enforce on this node's statements.
-    pub limits: Rc<super::limits::Limits>,
-    /// The pool of sessions behind `PartContext::query`. A busy one holds the part and token of its
-    /// statement.
-    shared_sessions: Vec<Option<(PartId, u64)>>,
+    pub limits: Rc<Limits>,
+    /// The pool of sessions behind `PartContext::query`, each with its statement or `None` if it is
+    /// idle.
+    shared_sessions: Vec<Option<StatementId>>,
     /// The waiting workload client on whose behalf a part runs a statement, for cost accounting.
-    clients_served: BTreeMap<(PartId, u64), u32>,
+    clients_served: BTreeMap<StatementId, u32>,
     pub prepared: PreparedStatements,
     /// The newest catalog that a gateway has sent.
     catalog: Rc<Catalog>,
@@ -68,7 +85,6 @@ pub enum Output {
 
 impl Host {
     pub fn new(config: PartConfig) -> Self {
-        let (deployments, parts, actions, shared_sessions, clients_served) = Default::default();
         Self {
             config: Rc::new(config),
             limits: Rc::default(),
@@ -76,11 +92,11 @@ impl Host {
             catalog: Rc::default(),
             peers: Peers::default(),
             lost_part: None,
-            deployments,
-            parts,
-            actions,
-            shared_sessions,
-            clients_served,
+            deployments: Vec::new(),
+            parts: BTreeMap::new(),
+            actions: VecDeque::new(),
+            shared_sessions: Vec::new(),
+            clients_served: BTreeMap::new(),
         }
     }
 
@@ -89,10 +105,10 @@ impl Host {
     }
 
     /// Handles a scenario command on the clients' node, which distributes it.
-    pub fn deploy(&mut self, new: &Rc<Deployment>, ctx: &mut dyn Node) {
-        ctx.perform(PartEffect::Deployed(Rc::clone(new)));
-        self.start(new, ctx);
-        self.announce(ctx);
+    pub fn deploy(&mut self, new: &Rc<Deployment>, process: &mut dyn Node) {
+        process.perform(PartEffect::Deployed(Rc::clone(new)));
+        self.start(new, process);
+        self.announce(process);
     }
 
     /// Sends the list of deployments to the other application nodes. This is repeated periodically,
@@ -100,31 +116,37 @@ impl Host {
     ///
     /// Normally `clients` announces. The others stand in while it is silent, and workers that could
     /// take over from each other announce to show that they are up.
-    pub fn announce(&self, ctx: &mut dyn Node) {
-        let (config, own) = (&self.config, ctx.id());
+    pub fn announce(&self, process: &mut dyn Node) {
+        let (config, own) = (&self.config, process.id());
+        let is_worker_with_peers = config.workers.len() > 1 && config.workers.contains(&own);
         let is_announcer = own == config.clients
-            || self.peers.is_silent(config.clients, ctx.now(), config)
-            || config.workers.len() > 1 && config.workers.contains(&own);
+            || self.peers.is_silent(config.clients, process.now(), config)
+            || is_worker_with_peers;
         if is_announcer && !self.deployments.is_empty() {
             let all: Rc<[Rc<Deployment>]> = self.deployments[..].into();
             for to in config.application_nodes().filter(|node| *node != own) {
-                ctx.perform(PartEffect::Announce { to, deployments: Rc::clone(&all) });
+                process.perform(PartEffect::Announce { to, deployments: Rc::clone(&all) });
             }
         }
     }
 
-    pub fn on_announcement(&mut self, from: NodeId, all: &[Rc<Deployment>], ctx: &mut dyn Node) {
-        self.catch_up(all, ctx);
-        self.peers.on_heard(from, ctx.now());
+    pub fn on_announcement(
+        &mut self,
+        from: NodeId,
+        all: &[Rc<Deployment>],
+        process: &mut dyn Node,
+    ) {
+        self.catch_up(all, process);
+        self.peers.on_heard(from, process.now());
     }
 
     /// Starts the parts that this node lacks. `clients` lacks some only after a crash.
-    pub fn catch_up(&mut self, all: &[Rc<Deployment>], ctx: &mut dyn Node) {
+    pub fn catch_up(&mut self, all: &[Rc<Deployment>], process: &mut dyn Node) {
         for deployment in all.iter().skip(self.deployments.len()) {
             let part = PartId(self.deployments.len() as u16);
-            self.start(deployment, ctx);
-            if ctx.id() == self.config.clients {
-                self.with_part(part, ctx, |state, _| state.on_recovery());
+            self.start(deployment, process);
+            if process.id() == self.config.clients {
+                self.with_part(part, process, |state, _| state.on_recovery());
                 if UNRECOVERABLE.contains(&deployment.kind().command.keyword) {
                     self.lost_part = Some(Rc::clone(deployment));
                 }
@@ -138,6 +160,7 @@ impl Host {
         Some(format!("refused the workload: `{part}` lost its state when `clients` crashed").into())
     }
 
+    /// The error for a statement that would move rows whose placement a deployed part relies on.
     pub fn resharding_error(&self, sql: &str) -> Option<SqlError> {
         admission::resharding_error(sql, &self.deployments)
     }
@@ -157,9 +180,9 @@ impl Host {
             process,
         };
         deployment.spec.add_limits(Rc::make_mut(&mut self.limits), &mut cx);
-        self.parts.extend(
-            Rc::clone(&deployment.spec).start(&mut cx).map(|it| ((deployment.layer, part), it)),
-        );
+        if let Some(state) = Rc::clone(&deployment.spec).start(&mut cx) {
+            self.parts.insert(Position { layer: deployment.layer, part }, state);
+        }
     }
 
     /// Takes the catalog that accompanies a successful result. A gateway can lag behind another, so
@@ -171,9 +194,10 @@ impl Host {
         self.parts.values_mut().for_each(|part| part.on_catalog(&self.catalog));
     }
 
-    /// The part's place in the chain, which is also its key in `parts`.
-    fn position(&self, part: PartId) -> Option<(usize, PartId)> {
-        Some((self.deployments.get(usize::from(part.0))?.layer, part))
+    /// `None` if this node has not heard of the part.
+    fn position(&self, part: PartId) -> Option<Position> {
+        let deployment = self.deployments.get(usize::from(part.0))?;
+        Some(Position { layer: deployment.layer, part })
     }
 
     /// Calls `step` with a part's state and context. Does nothing if the part has no role on this
@@ -184,7 +208,8 @@ impl Host {
         process: &mut dyn Node,
         step: impl FnOnce(&mut dyn Part, &mut PartContext<'_>),
     ) {
-        if let Some(state) = self.position(part).and_then(|it| self.parts.get_mut(&it)) {
+        if let Some(state) = self.position(part).and_then(|position| self.parts.get_mut(&position))
+        {
             step(
                 &mut **state,
                 &mut PartContext {
@@ -199,6 +224,7 @@ impl Host {
         }
     }
 
+    /// Queues the result of a statement for its caller. `poll` delivers it.
     pub fn respond(&mut self, caller: Caller, result: PartResult) {
         self.actions.push_back(Action::Respond(caller, result));
     }
@@ -207,15 +233,18 @@ impl Host {
     pub fn client_served(&self, caller: Caller) -> Option<u32> {
         match caller {
             Caller::Workload(client) => Some(client),
-            Caller::Part(part, token) => self.clients_served.get(&(part, token)).copied(),
+            Caller::Part(part, token) => {
+                self.clients_served.get(&StatementId { part, token }).copied()
+            }
         }
     }
 
     /// Attributes the statements queued from position `first` on to a workload client.
     fn attribute_actions(&mut self, first: usize, client: Option<u32>) {
+        let Some(client) = client else { return };
         for action in self.actions.iter().skip(first) {
-            if let Action::Execute(_, _, Caller::Part(part, token)) = action {
-                self.clients_served.extend(client.map(|client| ((*part, *token), client)));
+            if let Action::Execute { caller: Caller::Part(part, token), .. } = *action {
+                self.clients_served.insert(StatementId { part, token }, client);
             }
         }
     }
@@ -225,36 +254,42 @@ impl Host {
         if let (ClientId::Workload(client), Caller::Part(part, token)) =
             (&call.session, call.caller)
         {
-            self.clients_served.insert((part, token), *client);
+            self.clients_served.insert(StatementId { part, token }, *client);
         }
-        let (first, client) = (self.actions.len(), self.client_served(call.caller));
+        // Any statement that a part queues in response to the call serves the same client.
+        let first = self.actions.len();
+        let client = self.client_served(call.caller);
         let unhandled = self.offer(call, process);
         self.attribute_actions(first, client);
         unhandled
     }
 
-    fn offer(&mut self, call: Call, process: &mut dyn Node) -> Option<Call> {
+    /// Passes a call down the chain until a part keeps it, unless it must be refused.
+    fn offer(&mut self, mut call: Call, process: &mut dyn Node) -> Option<Call> {
         let intercepted = self.parts.values().filter_map(|part| part.intercepted_table());
         if let Some(error) = self.prepared.refusal(&call, intercepted, &self.catalog) {
             self.respond(call.caller, Err(error));
             return None;
         }
-        let origin =
-            if let Caller::Part(part, _) = call.caller { self.position(part) } else { None };
-        let mut later = self.parts.iter_mut().filter(|(position, _)| Some(**position) > origin);
-        later.try_fold(call, |call, (&(_, part), state)| {
-            state.on_call(
-                call,
-                &mut PartContext {
-                    config: &self.config,
-                    catalog: &self.catalog,
-                    peers: &self.peers,
-                    part,
-                    actions: &mut self.actions,
-                    process,
-                },
-            )
-        })
+        let origin = match call.caller {
+            Caller::Part(part, _) => self.position(part),
+            Caller::Workload(_) => None,
+        };
+        for (position, state) in &mut self.parts {
+            if origin.is_some_and(|origin| *position <= origin) {
+                continue;
+            }
+            let mut cx = PartContext {
+                config: &self.config,
+                catalog: &self.catalog,
+                peers: &self.peers,
+                part: position.part,
+                actions: &mut self.actions,
+                process: &mut *process,
+            };
+            call = state.on_call(call, &mut cx)?;
+        }
+        Some(call)
     }
 
     /// Performs the parts' actions until one concerns the database or the workload. `in_block`
@@ -262,44 +297,59 @@ impl Host {
     pub fn poll(
         &mut self,
         in_block: impl Fn(&ClientId) -> bool,
-        ctx: &mut dyn Node,
+        process: &mut dyn Node,
     ) -> Option<Output> {
         loop {
             match self.actions.pop_front()? {
                 Action::Locate(session, region) => return Some(Output::Locate(session, region)),
-                Action::Execute(session, sql, caller) => {
+                Action::Execute { session, sql, caller } => {
                     let session = session.unwrap_or_else(|| self.acquire_session(caller));
-                    if let Some(call) = self.route(
-                        Call { sql, in_block: in_block(&session), region: None, session, caller },
-                        ctx,
-                    ) {
+                    let call =
+                        Call { sql, in_block: in_block(&session), region: None, session, caller };
+                    if let Some(call) = self.route(call, process) {
                         return Some(Output::Database(call));
                     }
                 }
                 Action::Respond(Caller::Workload(client), result) => {
-                    self.clients_served.retain(|_, it| *it != client);
+                    self.clients_served.retain(|_, served| *served != client);
                     return Some(Output::Workload(client, result));
                 }
                 Action::Respond(Caller::Part(part, token), result) => {
-                    self.shared_sessions
-                        .iter_mut()
-                        .for_each(|it| _ = it.take_if(|it| *it == (part, token)));
-                    let (first, client) =
-                        (self.actions.len(), self.clients_served.remove(&(part, token)));
-                    self.with_part(part, ctx, |state, cx| state.on_result(token, result, cx));
-                    self.attribute_actions(first, client);
+                    self.deliver_result(StatementId { part, token }, result, process);
                 }
             }
         }
+    }
+
+    /// Frees the statement's shared session, if it has one, and passes the result to its part. Any
+    /// statement with which the part continues serves the same workload client.
+    fn deliver_result(
+        &mut self,
+        statement: StatementId,
+        result: PartResult,
+        process: &mut dyn Node,
+    ) {
+        for session in &mut self.shared_sessions {
+            if *session == Some(statement) {
+                *session = None;
+            }
+        }
+        let first = self.actions.len();
+        let client = self.clients_served.remove(&statement);
+        let StatementId { part, token } = statement;
+        self.with_part(part, process, |state, cx| state.on_result(token, result, cx));
+        self.attribute_actions(first, client);
     }
 
     /// Reserves the first idle shared session for `caller`, and adds a session if all are busy.
     fn acquire_session(&mut self, caller: Caller) -> ClientId {
         let sessions = &mut self.shared_sessions;
         let index = sessions.iter().position(Option::is_none).unwrap_or(sessions.len());
-        sessions.resize(sessions.len().max(index + 1), None);
+        if index == sessions.len() {
+            sessions.push(None);
+        }
         if let Caller::Part(part, token) = caller {
-            sessions[index] = Some((part, token));
+            sessions[index] = Some(StatementId { part, token });
         }
         ClientId::Shared(index as u32)
     }

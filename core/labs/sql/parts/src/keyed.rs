@@ -7,8 +7,11 @@
 //!
 //! For example, changing a post's author from Ann to Bob is a deletion under the key `author = ann`
 //! and an insertion under `author = bob`.
+//!
+//! The crate root defines *salted* counters, their *sub-keys*, and the *row ID*.
 
 use crate::shape::Equalities;
+use crate::tables::is_repeated_report;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -34,7 +37,7 @@ pub(super) struct Key(Rc<BTreeMap<String, String>>);
 impl Key {
     pub(super) fn new(equalities: &Equalities) -> Self {
         let terms =
-            equalities.iter().map(|(name, it)| (name.clone(), it.to_text(Dialect::Postgres)));
+            equalities.iter().map(|(name, value)| (name.clone(), value.to_text(Dialect::Postgres)));
         Self(Rc::new(terms.collect()))
     }
 
@@ -48,7 +51,7 @@ impl Key {
 
     /// Whether one row can have both keys.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        self.0.iter().all(|(name, value)| other.0.get(name).is_none_or(|it| it == value))
+        self.0.iter().all(|(name, value)| other.0.get(name).is_none_or(|theirs| theirs == value))
     }
 
     /// Whether every row with this key also has `other`.
@@ -64,13 +67,19 @@ impl fmt::Display for Key {
     }
 }
 
+/// A row before and after a change. An image is `None` if the row did not exist, or had another
+/// key.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Images {
+    pub(super) before: Option<Row>,
+    pub(super) after: Option<Row>,
+}
+
 /// A committed change of one row, as it appears under one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyedChange {
     table: Rc<Table>,
-    /// The row before and after the change. An image is `None` if the row did not exist, or had
-    /// another key.
-    images: [Option<Row>; 2],
+    images: Images,
     pub(super) timestamp: Timestamp,
     /// The row holds only one share of a salted counter.
     pub(super) is_salted: bool,
@@ -79,18 +88,21 @@ pub(super) struct KeyedChange {
 impl KeyedChange {
     /// Whether a unique column proves that no other row has `key`.
     pub(super) fn is_only_row(&self, key: &Key) -> bool {
-        let mut columns = key.0.keys().filter_map(|it| self.table.column_position(it));
-        columns.any(|it| self.table.is_unique_column(it))
+        let mut columns = key.0.keys().filter_map(|name| self.table.column_position(name));
+        columns.any(|position| self.table.is_unique_column(position))
     }
 
     /// The values before and after the change. Columns that the table lacks are NULL.
-    pub(super) fn project(&self, columns: &[String]) -> [Option<Row>; 2] {
-        let project =
-            |row: &Row| columns.iter().map(|name| field(&self.table, row, name)).collect();
-        self.images.each_ref().map(|row| row.as_ref().map(project))
+    pub(super) fn project(&self, columns: &[String]) -> Images {
+        let project = |row: &Row| -> Row {
+            columns.iter().map(|name| field(&self.table, row, name)).collect()
+        };
+        let Images { before, after } = &self.images;
+        Images { before: before.as_ref().map(project), after: after.as_ref().map(project) }
     }
 }
 
+/// The value of a declared column or of the row ID, or NULL if the table has no such column.
 fn field(table: &Table, row: &Row, column: &str) -> Value {
     let value = match table.column_position(column) {
         Some(position) => row.get(position),
@@ -174,55 +186,68 @@ impl KeyWatcher {
     pub(super) fn watch(&mut self, equalities: &Equalities) -> Key {
         let key = Key::new(equalities);
         self.column_sets.insert(key.columns());
-        let typed = equalities.iter().map(|(name, literal)| {
-            let table = self.catalog.tables.get(&*self.table)?;
-            let data_type = match table.columns[table.column_position(name)?].data_type {
-                // An unquoted number is compared in double precision, so `0.1` selects no REAL.
-                Type::Float4 if !matches!(literal, Value::Text(_)) => Type::Real,
-                other => other,
-            };
-            let text = literal.to_text(Dialect::Postgres);
-            // `id = 1.0` selects the integer 1.
-            let text = match text.trim_end_matches('0').strip_suffix('.') {
-                Some(whole) if data_type.is_integer() => whole,
-                _ => text.as_str(),
-            };
-            Some((name.clone(), key_term(compared_value(text, data_type)?)))
-        });
-        typed.collect::<Option<Equalities>>().map_or(key, |terms| Key::new(&terms))
+        let typed: Option<Equalities> = equalities
+            .iter()
+            .map(|(name, literal)| Some((name.clone(), self.selected_term(name, literal)?)))
+            .collect();
+        typed.map_or(key, |terms| Key::new(&terms))
+    }
+
+    /// The key term of the rows that `column = literal` selects. `None` if the column is unknown,
+    /// or if the literal is no value of its type.
+    fn selected_term(&self, column: &str, literal: &Value) -> Option<Value> {
+        let table = self.catalog.tables.get(&*self.table)?;
+        let data_type = match table.columns[table.column_position(column)?].data_type {
+            // An unquoted number is compared in double precision, so `0.1` selects no REAL.
+            Type::Float4 if !matches!(literal, Value::Text(_)) => Type::Real,
+            other => other,
+        };
+        let text = literal.to_text(Dialect::Postgres);
+        // `id = 1.0` selects the integer 1.
+        let text = match text.trim_end_matches('0').strip_suffix('.') {
+            Some(whole) if data_type.is_integer() => whole,
+            _ => text.as_str(),
+        };
+        compared_value(text, data_type).map(key_term)
     }
 
     /// Returns the change under each watched key that the row had before or has after it. A change
     /// to a reference table, which every shard reports, counts only on the first shard.
     pub(super) fn attribute(&self, shard: usize, change: &Change) -> BTreeMap<Key, KeyedChange> {
-        let mut changes = BTreeMap::new();
+        let mut changes = BTreeMap::<Key, KeyedChange>::new();
         let is_salted = change.table.strip_suffix("_salts") == Some(&*self.table);
-        let table = self
-            .catalog
-            .tables
-            .get(&*change.table)
-            .filter(|_| is_salted || change.table == self.table);
-        let Some(table) = table.filter(|it| shard == 0 || !it.is_reference()) else {
+        let Some(table) = self.catalog.tables.get(&*change.table) else { return changes };
+        let is_watched = is_salted || change.table == self.table;
+        if !is_watched || is_repeated_report(table, shard) {
             return changes;
-        };
+        }
         let empty = || KeyedChange {
             table: Rc::clone(table),
-            images: [None, None],
+            images: Images::default(),
             timestamp: change.timestamp,
             is_salted,
         };
-        for (side, row) in [change.before.as_ref(), change.after.row()].into_iter().enumerate() {
-            let Some(row) = row else { continue };
-            for columns in &self.column_sets {
-                let term = |name: &String| (name.clone(), key_term(field(table, row, name)));
-                let terms: Equalities = columns.iter().map(term).collect();
-                // No equality selects a NULL, although its text is that of the empty string.
-                if !terms.values().any(Value::is_null) {
-                    let change = changes.entry(Key::new(&terms)).or_insert_with(empty);
-                    change.images[side] = Some(Rc::clone(row));
-                }
+        if let Some(row) = &change.before {
+            for key in self.keys_of(table, row) {
+                changes.entry(key).or_insert_with(empty).images.before = Some(Rc::clone(row));
+            }
+        }
+        if let Some(row) = change.after.row() {
+            for key in self.keys_of(table, row) {
+                changes.entry(key).or_insert_with(empty).images.after = Some(Rc::clone(row));
             }
         }
         changes
+    }
+
+    /// The key of `row` on each watched set of columns.
+    fn keys_of(&self, table: &Table, row: &Row) -> impl Iterator<Item = Key> {
+        self.column_sets.iter().filter_map(move |columns| {
+            let term = |name: &String| (name.clone(), key_term(field(table, row, name)));
+            let terms: Equalities = columns.iter().map(term).collect();
+            // No equality selects a NULL, although its text is that of the empty string.
+            let has_null = terms.values().any(Value::is_null);
+            (!has_null).then(|| Key::new(&terms))
+        })
     }
 }

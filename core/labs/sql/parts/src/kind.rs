@@ -2,6 +2,8 @@
 //!
 //! A `PartKind` is the static description of one command, from which the parser, the reference and
 //! the Build panel take their keywords. A `Deployment` is one use of that command in a scenario.
+//!
+//! The crate root defines *part*.
 
 use crate::{KINDS, PartSpec};
 use alloc::rc::Rc;
@@ -12,13 +14,14 @@ use shardlab_base::text::{
     CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader, ReferenceSection,
 };
 
+/// Parses the options of a command into the settings of the part with the given name.
 type Parser = fn(Rc<str>, &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>>;
 
 /// Describes the command `keyword name, option value, flag`, for the parser, reference and builder.
 #[derive(Clone, Copy, Debug)]
 pub struct PartKind {
     pub command: CommandDoc,
-    /// The heading in the builder and on the stage, such as "Write buffer".
+    /// The part's heading on the page, such as "Write buffer".
     pub title: &'static str,
     /// The shortest valid command, for the table `posts (id, author, likes, created_at)`.
     pub example: &'static str,
@@ -35,19 +38,36 @@ pub struct PartKind {
     pub parse: Parser,
 }
 
+/// The two halves of an option's description, such as "entry lifetime: ttl 1s".
+#[derive(Clone, Copy, Debug)]
+pub struct OptionHelp {
+    pub description: &'static str,
+    pub example: &'static str,
+}
+
 impl PartKind {
     /// Splits an option's description into its prose and its example. Without an example, the
     /// keyword itself serves as one.
     #[must_use]
-    pub fn split_doc(doc @ (_, description): KeywordDoc) -> (&'static str, &'static str) {
-        let example = description.rsplit_once(": ").filter(|(_, it)| it.contains(doc.0));
-        example.map_or((description, doc.0), |(text, all)| {
-            (text, if all.contains('"') { all } else { ReferenceSection::example(doc) })
-        })
+    pub fn split_doc(doc: KeywordDoc) -> OptionHelp {
+        let (keyword, text) = doc;
+        match text.rsplit_once(": ") {
+            Some((description, examples)) if examples.contains(keyword) => {
+                // Commas separate several examples, except in quoted SQL.
+                let is_quoted = examples.contains('"');
+                let example = if is_quoted { examples } else { ReferenceSection::example(doc) };
+                OptionHelp { description, example }
+            }
+            _ => OptionHelp { description: text, example: keyword },
+        }
     }
 }
 
 /// Appends one table of every [`PartKind`] to `$own` at compile time.
+///
+/// For example, `collect_keywords!(DATABASE_EVENTS, |kind| kind.events)` lists the events of the
+/// database and of all parts. Constants cannot use iterators or allocate, so one loop adds up the
+/// length of the array, and a second one fills it. `$own` must not be empty.
 #[macro_export]
 macro_rules! collect_keywords {
     ($own:expr, |$kind:ident| $table:expr) => {{
@@ -91,14 +111,17 @@ impl Deployment {
         let Some(layer) = KINDS.iter().position(|kind| kind.command.keyword == keyword) else {
             return Ok(None);
         };
-        let tokens = reader.line().tokens[reader.position()..].iter().map(|it| it.raw);
-        let text = Vec::from_iter([keyword].into_iter().chain(tokens)).join(" ").replace(" ,", ",");
+        // The text is rebuilt from the tokens, so that spacing does not affect equality.
+        let mut words = Vec::from([keyword]);
+        words.extend(reader.line().tokens[reader.position()..].iter().map(|token| token.raw));
+        let text = words.join(" ").replace(" ,", ",");
         let expected = alloc::format!("a name, as in `{}`", KINDS[layer].example);
         let name: Rc<str> = reader.word(&expected)?.into();
         let spec = (KINDS[layer].parse)(Rc::clone(&name), reader)?;
         Ok(Some(Self { layer, name, text: text.into(), spec }))
     }
 
+    /// Whether this is the command `keyword name`, such as `salt posts`.
     pub(super) fn is(&self, keyword: &str, name: &str) -> bool {
         self.kind().command.keyword == keyword && *self.name == *name
     }

@@ -11,21 +11,54 @@
 //! - An *application node* is a node that runs parts: `clients`, which also runs the workload, a
 //!   cache node such as `cache1`, or a *worker* such as `worker1`, which does background work.
 //! - A *kind* ([`PartKind`]) describes a command, such as `cache`. [`KINDS`] lists them all.
-//! - A *deployment* ([`Deployment`]) is one use of that command, and a [`PartSpec`] holds its parsed
-//!   settings.
+//! - A *deployment* ([`Deployment`]) is one use of that command, and a [`PartSpec`] holds its
+//!   parsed settings.
 //! - A [`Part`] is the state machine of a deployment on one node. It has no I/O, and acts through
 //!   its [`PartContext`].
 //! - The *host* ([`Host`]) runs the parts of one node, and passes statements between them.
 //! - A *call* ([`Call`]) is a statement on its way through the parts.
 //! - A *token* is a number that a part attaches to a statement or timer, and gets back with the
 //!   result or when the timer fires.
-//! - An *observer* ([`Observer`]) measures and checks a deployment from outside the simulated system.
+//! - A *tick* is the interval at which nodes send keep-alives ([`PartConfig::tick`]).
+//! - The *workload* is the scenario's generated traffic. A *script* is a client whose statements
+//!   the scenario spells out, and which bypasses the parts.
+//!
+//! These terms concern the checking of parts:
+//!
+//! - The *trace* is the list of all events of a run. A `seq` is the sequence number of one of them,
+//!   unless its documentation says otherwise.
+//! - An *observer* ([`Observer`]) measures and checks a deployment from outside the simulated
+//!   system.
+//! - A *verdict* ([`Verdict`]) says that an invariant held, that it was violated, or that it is
+//!   *untested*, because the run could not have revealed a violation.
+//! - A *planted bug* ([`bugs::PartBug`]) is a deliberate error that a scenario can switch on, to
+//!   show that an observer detects it.
+//!
+//! These terms concern the database:
+//!
+//! - A *gateway* is a node that receives statements, plans them and sends requests to the shards.
+//! - A *row ID* is a hidden integer that follows the declared columns of a stored row. A row keeps
+//!   it when it moves to another shard.
+//! - A shard's *share* of a commit is the changes to the rows that it stores. The shards apply
+//!   their shares at different times, and the commit is *settled* once all have done so.
+//! - A *row event* reports one committed change of a row to the observers. A schema change can
+//!   alter rows without any.
+//! - A *reference table* is stored in full on every shard.
+//! - An *asynchronous index* is updated some time after the commit, so a lookup may miss a recent
+//!   write.
+//!
+//! Two parts keep a table's data elsewhere, which many others must allow for:
+//!
+//! - `salt` spreads the increments of a *salted* counter over extra rows, its *sub-keys*, in a
+//!   *side table* such as `posts_salts`. A read adds them up (see [`hot`]).
+//! - A *standby* is an asynchronous copy of a *source* table. If the source is lost, the standby is
+//!   *promoted*, and statements are redirected to it.
 //!
 //! # The boundary with the lab
 //!
 //! The SQL lab depends on this crate, so a part cannot name the lab's nodes, messages or checkers.
-//! The lab supplies a [`PartConfig`] and performs each [`PartEffect`]. It shows observers its events
-//! as an [`Observation`], its messages as a [`SentMessage`], and its data as [`Tables`] and
+//! The lab supplies a [`PartConfig`] and performs each [`PartEffect`]. It shows observers its
+//! events as an [`Observation`], its messages as a [`SentMessage`], and its data as [`Tables`] and
 //! [`Disks`]. Its gateways enforce the pools and throttles of [`limits`].
 //!
 //! # Modules
@@ -78,13 +111,13 @@ pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogPositions, SentMessage}
 pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
 pub use context::{Call, Caller, PartContext, PartId, PartResult};
 pub use host::{Host, Output};
-pub use kind::{Deployment, PartKind};
+pub use kind::{Deployment, OptionHelp, PartKind};
 pub use node::{Node, PartEffect, RunsParts};
-pub use observer::{Observation, Observer, Observers, Verdict};
+pub use observer::{Observation, Observer, Observers, Status, Verdict};
 pub use quoted_sql::parse_quoted_sql;
 pub use session::ClientId;
 pub use sql::Sql;
-pub use tables::{ColumnRename, CommittedTables, Tables};
+pub use tables::{ColumnRename, CommittedTables, StoredRow, TableSnapshot, Tables};
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -96,7 +129,7 @@ use core::hash::{Hash, Hasher};
 use dyn_clone::DynClone;
 use feeds::Redirected;
 use shardlab_base::hash::StableHasher;
-use shardlab_base::{MessageClass, NodeId};
+use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ValueVisitor;
 
@@ -133,7 +166,21 @@ pub const KINDS: &[PartKind] = &[
 
 /// Whether an error comes from a fault, a conflict or overload, so that a retry may succeed.
 fn is_transient(error: &shardlab_sql::SqlError) -> bool {
-    ["08", "40", "53", "55", "57"].iter().any(|class| error.state.code().starts_with(class))
+    const TRANSIENT_CLASSES: [&str; 5] = [
+        "08", // connection exception
+        "40", // transaction rollback
+        "53", // insufficient resources
+        "55", // object not in prerequisite state
+        "57", // operator intervention
+    ];
+    TRANSIENT_CLASSES.iter().any(|class| error.state.code().starts_with(class))
+}
+
+/// The number from which a part that starts at `now` counts its requests. A restarted node has
+/// forgotten its earlier IDs, but late replies must not match new requests. Reserving 65,536 IDs
+/// for each microsecond puts the new IDs above all old ones.
+fn first_request_id(now: Time) -> u64 {
+    now.0 << 16
 }
 
 /// The settings of a part.
@@ -201,6 +248,7 @@ pub trait Part: DynClone + Debug {
     /// reordered.
     fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_>) {}
 
+    /// Fires the timer that the part set with this token.
     fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_>) {}
 }
 dyn_clone::clone_trait_object!(Part);
@@ -222,6 +270,7 @@ pub trait Payload: Any + Debug {
     /// Visits the user data in a message, for the residency checker.
     fn visit_values(&self, _visit: ValueVisitor<'_>) {}
 
+    /// The category that selects the symbol with which the page draws a message.
     fn class(&self) -> MessageClass {
         MessageClass::Request
     }
@@ -236,6 +285,7 @@ impl dyn Payload {
 }
 
 impl Hash for dyn Payload {
+    // Payloads need not implement `Hash`, so only their kind and size enter the trace's hash.
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(StableHasher::of(&(self.kind(), self.bytes())));
     }

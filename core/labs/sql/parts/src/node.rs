@@ -3,6 +3,8 @@
 //! The lab defines the messages, timers and trace events of its nodes, and this crate cannot name
 //! those types. Parts therefore emit a `PartEffect`, which the lab's machine translates in
 //! `RunsParts::perform`. `Node` hides the machine's type, so that parts can be trait objects.
+//!
+//! The crate root defines *part*, *host*, *token* and *observer*.
 
 use crate::{Deployment, PartId, Payload};
 use alloc::rc::Rc;
@@ -23,6 +25,7 @@ pub enum PartEffect {
         to: NodeId,
         deployments: Rc<[Rc<Deployment>]>,
     },
+    /// Schedules `Part::on_timer`, and replaces any timer of the part with the same token.
     SetTimer {
         part: PartId,
         token: u64,

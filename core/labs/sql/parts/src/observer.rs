@@ -3,9 +3,13 @@
 //! An observer is not part of the simulated system, so it sees all nodes and survives their
 //! crashes. Each deployed part has one `Observer`. `Observers` passes the events of a run to all of
 //! them, and combines their metrics and verdicts.
+//!
+//! The crate root defines the terms of checking, such as *untested*, and a shard's *share* of a
+//! commit.
 
 use crate::egress::Charge;
 use crate::geography::Geography;
+use crate::tables::is_repeated_report;
 use crate::{
     AppliedRequest, ClientId, Deployment, Disks, PartId, Payload, Redirected, SentMessage, Tables,
 };
@@ -16,8 +20,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
-use shardlab_base::number::{DisplayUnit, Number};
-use shardlab_base::{Duration, NodeTable, Time};
+use shardlab_base::number::{DisplayUnit, Number, pluralize};
+use shardlab_base::{Duration, NodeId, NodeTable, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sim::Fault;
@@ -27,6 +31,11 @@ use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
+/// Background work that makes no progress for this long, beyond its own interval, has stopped.
+/// A verdict about the work that was done would then hide the work that was not.
+pub(super) const STALL_TIME: Duration = Duration::seconds(2);
+
+/// The number of distinct alerts that are kept for display.
 const MAX_ERRORS: usize = 3;
 
 /// The counts that describe the worst backup, so that their sum means nothing.
@@ -47,11 +56,13 @@ pub enum Observation<'a> {
     },
     /// The catalog at deployment, and each later version.
     Catalog(&'a Rc<Catalog>),
+    /// A fault of the event's node, such as a crash.
     Fault(Fault),
     /// An event of another part.
     OtherPart(&'a dyn Payload),
     /// A shard's leader has applied a request from its log. A later leader may report it again.
     Applied(AppliedRequest<'a>),
+    /// A step of the workload, such as the start of a request.
     Workload(&'a TrafficEvent),
     /// The workload or a part was told that its transaction committed.
     Acknowledged(&'a TxnTrace),
@@ -80,13 +91,13 @@ impl Verdict {
     pub fn holds_except(checked: String, unchecked: u64, noun: &str) -> Self {
         Self::Holds(match unchecked {
             0 => checked,
-            count => alloc::format!(
-                "{checked}; {} unchecked",
-                shardlab_base::number::pluralize(count, noun)
-            ),
+            count => alloc::format!("{checked}; {} unchecked", pluralize(count, noun)),
         })
     }
 }
+
+/// The summary that the page shows for a part, as labels with their values.
+pub type Status = Vec<(&'static str, String)>;
 
 /// Derives the metrics, status and verdict of one deployed part from the events of a run.
 ///
@@ -144,10 +155,31 @@ pub trait Observer: DynClone + Debug {
     /// Evaluates an invariant at the end of the run. `None` if it does not concern this part.
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict>;
 
-    /// Up to five labelled values for the stage, such as ("Hit rate", "93 %").
-    fn status(&self, now: Time) -> Vec<(&'static str, String)>;
+    /// Up to five labelled values, such as ("Hit rate", "93 %").
+    fn status(&self, now: Time) -> Status;
 }
 dyn_clone::clone_trait_object!(Observer);
+
+/// One line of a status that shows a metric.
+pub(super) struct MetricLine {
+    pub label: &'static str,
+    pub keyword: &'static str,
+}
+
+/// A status that consists of the observer's metrics. Those without a value are left out.
+pub(super) fn status_of_metrics(
+    observer: &dyn Observer,
+    lines: &[MetricLine],
+    now: Time,
+) -> Status {
+    let mut status = Status::new();
+    for line in lines {
+        if let Some(value) = observer.metric(line.keyword, now) {
+            status.push((line.label, value.format()));
+        }
+    }
+    status
+}
 
 /// Adds up two parts' values of a metric if it is a total, and otherwise picks the greater.
 fn combine(keyword: &str, left: Number, right: Number) -> Number {
@@ -161,11 +193,19 @@ fn combine(keyword: &str, left: Number, right: Number) -> Number {
     }
 }
 
+/// A deployed part with its observer.
+#[derive(Clone, Debug)]
+struct ObservedPart {
+    deployment: Rc<Deployment>,
+    observer: Box<dyn Observer>,
+}
+
 /// The observers of all deployed parts, indexed by `PartId`.
 #[derive(Clone, Debug, Default)]
 pub struct Observers {
-    parts: Vec<(Rc<Deployment>, Box<dyn Observer>)>,
+    parts: Vec<ObservedPart>,
     catalog: Rc<Catalog>,
+    /// The latest trace event, to which a fault is attributed.
     last_seq: u32,
     /// A part was deployed, the schema changed or a standby was promoted since the last
     /// `reload_rows`.
@@ -176,8 +216,9 @@ pub struct Observers {
 }
 
 impl Observers {
+    /// Maps each deployment to its observer, in the order of deployment.
     pub fn iter(&self) -> impl Iterator<Item = (&Deployment, &dyn Observer)> {
-        self.parts.iter().map(|(deployment, observer)| (&**deployment, &**observer))
+        self.parts.iter().map(|part| (&*part.deployment, &*part.observer))
     }
 
     /// The first few distinct errors.
@@ -198,11 +239,12 @@ impl Observers {
         for redirection in &self.redirections {
             observer.observe(meta, Observation::OtherPart(&**redirection));
         }
-        self.parts.push((Rc::clone(deployment), observer));
+        self.parts.push(ObservedPart { deployment: Rc::clone(deployment), observer });
         self.needs_rows = true;
         self.on_event(meta, Observation::Other);
     }
 
+    /// Records a problem that a part has reported to the user.
     pub fn on_alert(&mut self, meta: EventMeta, error: &Rc<str>) {
         if self.errors.len() < MAX_ERRORS && !self.errors.contains(error) {
             self.errors.push(Rc::clone(error));
@@ -235,14 +277,14 @@ impl Observers {
             return;
         }
         if let Some(part) = PartId::of_session(&txn.client)
-            && let Some((_, owner)) = self.parts.get_mut(usize::from(part.0))
+            && let Some(owner) = self.parts.get_mut(usize::from(part.0))
         {
             let is_original = |change: &&Rc<Change>| {
                 let table = self.catalog.tables.get(&*change.table);
-                shard == 0 || table.is_none_or(|table| !table.is_reference())
+                table.is_none_or(|table| !is_repeated_report(table, shard))
             };
             let originals = Vec::from_iter(changes.iter().filter(is_original).cloned());
-            owner.on_own_commit(meta, txn.id, &originals);
+            owner.observer.on_own_commit(meta, txn.id, &originals);
         }
         let part_query = ClientId::is_shared(&txn.client).then_some(txn.id);
         self.notify(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
@@ -256,10 +298,12 @@ impl Observers {
         }
     }
 
-    pub fn on_fault(&mut self, node: shardlab_base::NodeId, at: Time, fault: Fault) {
+    pub fn on_fault(&mut self, node: NodeId, at: Time, fault: Fault) {
         self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
     }
 
+    /// Offers the committed rows to the observers, if something has changed them without row
+    /// events.
     pub fn reload_rows(&mut self, tables: Tables<'_>) {
         if core::mem::take(&mut self.needs_rows) {
             self.iter_mut().for_each(|observer| observer.reload_rows(tables));
@@ -267,11 +311,11 @@ impl Observers {
     }
 
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Box<dyn Observer>> {
-        self.parts.iter_mut().map(|(_, observer)| observer)
+        self.parts.iter_mut().map(|part| &mut part.observer)
     }
 
     fn notify(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.parts.iter_mut().for_each(|(_, observer)| observer.observe(meta, observation));
+        self.iter_mut().for_each(|observer| observer.observe(meta, observation));
     }
 
     /// The metric of the parts with this name, or of all. Totals are added up, quotients such as a
@@ -352,7 +396,3 @@ impl Observers {
         verdicts.max()
     }
 }
-
-/// Background work that makes no progress for this long, beyond its own interval, has stopped.
-/// A verdict about the work that was done would then hide the work that was not.
-pub(super) const STALL_TIME: Duration = Duration::seconds(2);

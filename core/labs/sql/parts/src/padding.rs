@@ -20,6 +20,7 @@ pub(super) fn stored_rows(reply: &Reply) -> Vec<Row> {
     rows
 }
 
+/// Removes the trailing spaces of a text, or of each text in an array.
 fn trim(value: &mut Value) {
     match value {
         Value::Text(text) => *text = Rc::from(text.trim_end_matches(' ')),

@@ -4,6 +4,8 @@
 //! gateway. A cache would therefore send no invalidation for it, and a salted counter would be read
 //! without its sub-keys. The application node remembers what each of its sessions has prepared, and
 //! refuses to EXECUTE a statement on a table that one of its parts intercepts.
+//!
+//! The crate root defines *part*, *call* and *salted* counters.
 
 use crate::usage::Usage;
 use crate::{Call, ClientId, Sql};
@@ -49,6 +51,7 @@ impl PreparedStatements {
         });
         let prepared = with_null_parameters(text?);
         let statement = prepared.statement();
+        // A text that cannot be parsed might use any table.
         let table = tables.find(|table| {
             statement.is_none_or(|statement| Usage::of(statement, table, catalog).mentions > 0)
         })?;

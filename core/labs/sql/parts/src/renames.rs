@@ -4,6 +4,8 @@
 //! is therefore recognised by its creation timestamp, which a rename preserves. Columns have no
 //! such identity, and two catalogs cannot tell `rename a to b` from `drop a, add b`. Only an
 //! observer can follow them, because it sees the statements that changed the schema.
+//!
+//! The crate root defines *part* and *observer*.
 
 use crate::Tables;
 use alloc::collections::BTreeMap;
@@ -19,9 +21,11 @@ use shardlab_sql::value::Row;
 #[derive(Clone, Debug, Default)]
 pub(super) struct FollowedTable {
     first_name: String,
+    /// `None` while no such table exists.
     pub table: Option<Rc<Table>>,
     /// The current name of each renamed column, by its former names.
     renamed_columns: BTreeMap<String, String>,
+    /// The version of the catalog at the latest `follow_columns`.
     catalog_version: Timestamp,
 }
 
@@ -30,6 +34,7 @@ impl FollowedTable {
         Self { first_name: name.into(), ..Self::default() }
     }
 
+    /// The table's present name, or its first one while it does not exist.
     pub(super) fn name(&self) -> &str {
         self.table.as_ref().map_or(self.first_name.as_str(), |table| table.name.as_str())
     }
@@ -53,6 +58,7 @@ impl FollowedTable {
             return false;
         }
         for rename in tables.column_renames(&old, old_version) {
+            // After `a` has become `b` and then `c`, both `a` and `b` must lead to `c`.
             for name in self.renamed_columns.values_mut().filter(|name| **name == rename.old) {
                 name.clone_from(&rename.new);
             }
@@ -82,6 +88,7 @@ impl FollowedTable {
         self.table.as_ref()?.column_position(column).or_else(|| self.original_position(column))
     }
 
+    /// The value in `row` of the column that `position` finds.
     pub(super) fn field<'r>(&self, row: &'r Row, column: &str) -> Option<&'r Value> {
         row.get(self.position(column)?)
     }

@@ -2,6 +2,8 @@
 //!
 //! Gateways and shards know a session only by its name, so observers use the name to tell on whose
 //! behalf a transaction ran.
+//!
+//! The crate root defines *application node*, *workload* and *script*.
 
 use crate::PartId;
 use alloc::format;
@@ -11,14 +13,18 @@ use alloc::string::String;
 /// The owner of a database session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientId {
+    /// A client that the scenario names, such as `ann`.
     Scripted(Rc<str>),
+    /// The workload client with this number.
     Workload(u32),
+    /// One of a part's own sessions, with the number that the part chose for it.
     Part(PartId, u32),
     /// Runs the autocommit statements of any part.
     Shared(u32),
 }
 
 impl ClientId {
+    /// The name of the session of the workload client with this number.
     pub fn workload_name(number: u32) -> String {
         format!("client {number}")
     }

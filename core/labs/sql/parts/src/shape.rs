@@ -43,12 +43,19 @@ pub enum Operation {
     /// Any other SELECT from one table.
     Query,
     /// An UPDATE without RETURNING whose assignments are all `c = c + n` or `c = c - n`.
-    Increment(Vec<(String, i64)>),
+    Increment(Vec<ColumnIncrement>),
     /// Any other UPDATE, with the assigned columns.
     Update(Vec<String>),
     Insert,
     /// A DELETE or a TRUNCATE.
     Delete,
+}
+
+/// The assignment `column = column + amount`. A subtraction has a negative amount.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ColumnIncrement {
+    pub column: String,
+    pub amount: i64,
 }
 
 impl Shape {
@@ -62,19 +69,24 @@ impl Shape {
         }
     }
 
+    /// Like [`Self::of`], for a statement that has been parsed already.
     #[must_use]
     pub fn of_statement(statement: &Statement) -> Option<Self> {
         let shape = match statement {
             Statement::Query(query) => Self::of_query(query),
             Statement::Update(update) => Some(Self::of_update(update)),
-            Statement::Delete(it) => {
-                let filter = it.filter.as_ref().filter(|_| it.using.is_empty());
-                Some(Self::new(&it.table, Operation::Delete, filter))
+            Statement::Delete(delete) => {
+                // With USING, a column in the condition may belong to another table.
+                let filter = delete.filter.as_ref().filter(|_| delete.using.is_empty());
+                Some(Self::new(&delete.table, Operation::Delete, filter))
             }
-            Statement::Truncate(it) => Some(Self::new(it.tables.first()?, Operation::Delete, None)),
-            Statement::Insert(it) => {
-                let equalities = inserted_constants(it).unwrap_or_default();
-                Some(Self { equalities, ..Self::new(&it.table, Operation::Insert, None) })
+            Statement::Truncate(truncate) => {
+                Some(Self::new(truncate.tables.first()?, Operation::Delete, /* filter */ None))
+            }
+            Statement::Insert(insert) => {
+                let equalities = inserted_constants(insert).unwrap_or_default();
+                let shape = Self::new(&insert.table, Operation::Insert, /* filter */ None);
+                Some(Self { equalities, ..shape })
             }
             _ => None,
         }?;
@@ -88,7 +100,7 @@ impl Shape {
 
     fn new(table: &Ident, operation: Operation, filter: Option<&Expr>) -> Self {
         let mut equalities = Equalities::new();
-        let is_point = filter.is_some_and(|it| collect_equalities(it, &mut equalities));
+        let is_point = filter.is_some_and(|filter| collect_equalities(filter, &mut equalities));
         let filter_start = filter.map(|filter| filter.span.start as usize);
         Self { table: table.clone(), operation, equalities, is_point, filter_start }
     }
@@ -116,22 +128,26 @@ impl Shape {
     }
 
     fn of_update(update: &Update) -> Self {
-        let operation = match update.assignments.iter().map(increment).collect() {
-            Some(amounts) if update.returning.is_empty() => Operation::Increment(amounts),
-            _ => Operation::Update(update.assignments.iter().map(|it| it.0.text.clone()).collect()),
+        let increments: Option<Vec<_>> = update.assignments.iter().map(increment).collect();
+        let operation = match increments {
+            Some(increments) if update.returning.is_empty() => Operation::Increment(increments),
+            _ => {
+                let columns = update.assignments.iter().map(|(column, _)| column.text.clone());
+                Operation::Update(columns.collect())
+            }
         };
-        Self::new(
-            &update.table,
-            operation,
-            update.filter.as_ref().filter(|_| update.from.is_empty()),
-        )
+        // With FROM, a column in the condition may belong to another table.
+        let filter = update.filter.as_ref().filter(|_| update.from.is_empty());
+        Self::new(&update.table, operation, filter)
     }
 }
 
+/// The name of the column, if `expr` is nothing but a column.
 fn column(expr: &Expr) -> Option<&String> {
     if let ExprKind::Column { name, .. } = &expr.kind { Some(&name.text) } else { None }
 }
 
+/// The value of a literal other than NULL, which equals nothing.
 fn constant(expr: &Expr) -> Option<&Value> {
     match &expr.kind {
         ExprKind::Literal(value) if !value.is_null() => Some(value),
@@ -139,23 +155,40 @@ fn constant(expr: &Expr) -> Option<&Value> {
     }
 }
 
-fn binary(expr: &Expr) -> Option<(&Expr, BinaryOp, &Expr)> {
+/// An expression with exactly one operator, such as `likes + 1`.
+struct Binary<'e> {
+    left: &'e Expr,
+    operator: BinaryOp,
+    right: &'e Expr,
+}
+
+fn binary(expr: &Expr) -> Option<Binary<'_>> {
     let ExprKind::Chain(left, rest) = &expr.kind else { return None };
-    if let [(operator, right)] = &rest[..] { Some((left, *operator, right)) } else { None }
+    let [(operator, right)] = &rest[..] else { return None };
+    Some(Binary { left, operator: *operator, right })
 }
 
 /// Adds the `column = constant` terms of `filter`, and returns whether they express all of it.
 fn collect_equalities(filter: &Expr, equalities: &mut Equalities) -> bool {
     if let ExprKind::And(terms) = &filter.kind {
-        return terms.iter().filter(|it| collect_equalities(it, equalities)).count() == terms.len();
+        // Every term is visited, even after one that is no equality.
+        let mut is_complete = true;
+        for term in terms {
+            is_complete &= collect_equalities(term, equalities);
+        }
+        return is_complete;
     }
-    let Some((left, BinaryOp::Compare(Comparison::Equal), right)) = binary(filter) else {
+    let Some(Binary { left, operator, right }) = binary(filter) else { return false };
+    if !matches!(operator, BinaryOp::Compare(Comparison::Equal)) {
         return false;
-    };
+    }
     let term = column(left).zip(constant(right)).or(column(right).zip(constant(left)));
-    term.is_some_and(|(name, value)| equalities.insert(name.clone(), value.clone()).is_none())
+    let Some((name, value)) = term else { return false };
+    // The map cannot express two terms on one column, as in `id = 1 and id = 2`.
+    equalities.insert(name.clone(), value.clone()).is_none()
 }
 
+/// The names in a select list of plain columns without aliases, which are none for `*`.
 fn selected_columns(items: &[SelectItem]) -> Option<Vec<String>> {
     let name = |item: &SelectItem| match item {
         SelectItem::Expr(expr, None) => column(expr).cloned(),
@@ -168,22 +201,28 @@ fn selected_columns(items: &[SelectItem]) -> Option<Vec<String>> {
     }
 }
 
-fn increment((target, value): &Assignment) -> Option<(String, i64)> {
-    let (left, operator, right) = binary(value)?;
+fn increment((target, value): &Assignment) -> Option<ColumnIncrement> {
+    let Binary { left, operator, right } = binary(value)?;
     let amount = match (operator, constant(right)?) {
         (BinaryOp::Add, Value::Integer(amount)) => *amount,
         (BinaryOp::Subtract, Value::Integer(amount)) => amount.checked_neg()?,
         _ => return None,
     };
-    (*column(left)? == target.text).then(|| (target.text.clone(), amount))
+    (*column(left)? == target.text).then(|| ColumnIncrement { column: target.text.clone(), amount })
 }
 
+/// The columns that an INSERT of exactly one row sets to constants.
 fn inserted_constants(insert: &Insert) -> Option<Equalities> {
-    let query = insert.rows.as_ref().filter(|it| it.set_operations.is_empty())?;
+    let query = insert.rows.as_ref().filter(|query| query.set_operations.is_empty())?;
     let QueryTerm::Values(rows, _) = &query.first else { return None };
     let [row] = &rows[..] else { return None };
-    let pairs = insert.columns.iter().zip(row);
-    Some(pairs.filter_map(|(name, it)| Some((name.text.clone(), constant(it)?.clone()))).collect())
+    let mut constants = Equalities::new();
+    for (name, expr) in insert.columns.iter().zip(row) {
+        if let Some(value) = constant(expr) {
+            constants.insert(name.text.clone(), value.clone());
+        }
+    }
+    Some(constants)
 }
 
 /// Renders a value as SQL. Values without a literal syntax become strings, which take their type
@@ -204,6 +243,6 @@ pub fn literal(value: &Value) -> String {
 #[must_use]
 pub fn predicate(equalities: &Equalities) -> String {
     let terms =
-        equalities.iter().map(|(name, it)| format!("{} = {}", identifier(name), literal(it)));
+        equalities.iter().map(|(name, value)| format!("{} = {}", identifier(name), literal(value)));
     Vec::from_iter(terms).join(" and ")
 }

@@ -2,6 +2,8 @@
 //!
 //! A statement may pass through several parts on its way to the database. They hand it on as an
 //! `Sql`, so that it is parsed at most once.
+//!
+//! The crate root defines *part*, and the module `shape` explains a statement's shape.
 
 use crate::shape::Shape;
 use alloc::rc::Rc;

@@ -1,6 +1,8 @@
 //! The committed contents of the database, against which observers check their parts.
 //!
 //! The lab's checker keeps its own copy of every committed row, and lends it to the observers.
+//!
+//! The crate root defines *row ID*, *row event*, and a shard's *share* of a commit.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -19,17 +21,19 @@ pub trait CommittedTables {
 
     fn catalog(&self) -> &Catalog;
 
-    /// The committed rows of a table with their shards. Each row ends in its row ID.
-    fn rows(&self, table: &str) -> Box<dyn Iterator<Item = (usize, &Row)> + '_>;
+    /// The committed rows of a table. Those of a reference table are listed only once.
+    fn rows(&self, table: &str) -> Box<dyn Iterator<Item = StoredRow<'_>> + '_>;
 
-    /// The definition and rows of a table at an earlier snapshot.
-    fn at(&self, table: &str, snapshot: Timestamp) -> Option<(&Table, Vec<&Row>)>;
+    /// The table as it was at an earlier snapshot, or `None` if it did not exist then.
+    fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>>;
 
-    /// The last rows that a table had under the catalog `version`, whatever later schema changes did.
+    /// The last rows that a table had under the catalog `version`, whatever later schema changes
+    /// did.
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_>;
 
     /// Whether a schema change after the catalog `version` replaced the table or changed its rows.
-    /// Such a change has no row events, so sums over an observer's events no longer describe the table.
+    /// Such a change has no row events, so sums over an observer's events no longer describe the
+    /// table.
     fn is_rewritten_since(&self, table: &str, version: Timestamp) -> bool;
 
     /// The renames of the table's columns after the catalog `version`, oldest first.
@@ -43,6 +47,26 @@ pub trait CommittedTables {
 
     /// False while some shard has yet to apply its share of a commit.
     fn is_settled(&self) -> bool;
+}
+
+/// A committed row, which ends in its row ID, and the shard that stores it.
+#[derive(Clone, Copy, Debug)]
+pub struct StoredRow<'a> {
+    pub shard: usize,
+    pub row: &'a Row,
+}
+
+/// The definition and the rows of a table at one snapshot.
+#[derive(Clone, Debug)]
+pub struct TableSnapshot<'a> {
+    pub table: &'a Table,
+    pub rows: Vec<&'a Row>,
+}
+
+/// Whether an observer must ignore the changes to `table` that `shard` reports. Every shard reports
+/// a change to a reference table, and only the report of the first shard counts.
+pub(crate) fn is_repeated_report(table: &Table, shard: usize) -> bool {
+    shard > 0 && table.is_reference()
 }
 
 /// A RENAME COLUMN that has committed.

@@ -8,6 +8,9 @@
 //! Silence does not prove a crash, so two workers can run one part during a partition. Only parts
 //! for which that is safe take over: they commit each effect together with a compare-and-set of
 //! their progress, or their statements are idempotent.
+//!
+//! `PartContext::is_on_duty` makes the choice from the `Peers` of this module. The crate root
+//! defines *worker* and *tick*.
 
 use crate::PartConfig;
 use alloc::collections::BTreeMap;

@@ -32,10 +32,13 @@ pub(super) struct Usage<'s> {
     /// Whether a CTE with the table's name could not stand in for the table. That is so in a view,
     /// for a partition, under WITH RECURSIVE, and if the statement defines such a CTE itself.
     pub defeats_shadowing: bool,
+    /// The columns that an UPDATE of the table assigns.
     assigned: BTreeSet<&'s str>,
+    /// The names of all columns that the statement reads, from any table.
     read: BTreeSet<&'s str>,
     /// The names under which the table appears. As a column, each denotes a whole row.
     aliases: BTreeSet<&'s str>,
+    /// Whether `*`, a natural join or a whole-row value may read columns without naming them.
     reads_all_columns: bool,
 }
 
@@ -51,6 +54,7 @@ impl<'s> Usage<'s> {
         };
         while let Some(root) = finder.pending.pop() {
             walk(root, &mut |node| finder.visit(node));
+            // Every tree after the statement itself is the query of a view.
             finder.is_in_view = true;
         }
         finder.usage
@@ -151,7 +155,9 @@ impl<'s> Finder<'_, 's> {
                     self.usage.deletes |= insert.default_resolution == ConflictResolution::Replace;
                     let upsert =
                         insert.on_conflict.as_ref().and_then(|clause| clause.do_update.as_ref());
-                    upsert.into_iter().for_each(|(assignments, _)| self.assign(assignments));
+                    if let Some((assignments, _)) = upsert {
+                        self.assign(assignments);
+                    }
                 }
                 self.visit_items(&insert.returning);
             }
@@ -195,7 +201,9 @@ impl<'s> Finder<'_, 's> {
 /// The names that a statement reads from or writes to.
 #[derive(Default)]
 pub(super) struct Relations<'s> {
+    /// The names of tables, views and CTEs alike.
     pub used: BTreeSet<&'s str>,
+    /// The names that the statement defines in WITH clauses.
     pub ctes: BTreeSet<&'s str>,
 }
 

@@ -3,12 +3,15 @@
 //! The part runs on `clients`, and labels each matching statement with a region unless an earlier
 //! population has done so. Users can travel: given several regions, they spend `stay` in each and
 //! then start over. A transaction block remains in the region where it began.
+//!
+//! For example, `users visitors, in east, matching "posts"` sends each statement that mentions
+//! `posts` through a gateway in `east`. The crate root defines *part*, *gateway* and `clients`.
 
 use crate::bugs::PartBug;
 use crate::geography::RegionId;
 use crate::{
     Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload,
-    Tables, Verdict,
+    Status, Tables, Verdict,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -45,10 +48,12 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `users` command.
 #[derive(Debug)]
 struct UsersSpec {
     /// The names of the regions that the users visit in turn.
     itinerary: Vec<String>,
+    /// The time that the users spend in each region.
     stay: Duration,
     /// The text that a statement must contain. An empty pattern matches every statement.
     pattern: String,
@@ -82,16 +87,19 @@ impl UsersSpec {
                 .map(|token| token.name().unwrap_or_else(|| token.value(Syntax::Postgres)));
             values.map(|value| format!(" {value}")).collect()
         };
-        sql.contains(&self.pattern) || {
-            // A pattern that is only a comment selects the statements with that comment.
-            let pattern = canonical(&self.pattern);
-            !pattern.is_empty() && canonical(sql).contains(&pattern)
+        if sql.contains(&self.pattern) {
+            return true;
         }
+        // A pattern that is only a comment has an empty canonical form, which would match any
+        // statement.
+        let pattern = canonical(&self.pattern);
+        !pattern.is_empty() && canonical(sql).contains(&pattern)
     }
 
     /// The position in the itinerary, which begins with the run and repeats.
     fn stop_at(&self, now: Time) -> usize {
-        (now.0 / self.stay.0 % self.itinerary.len() as u64) as usize
+        let completed_stays = now.0 / self.stay.0;
+        (completed_stays % self.itinerary.len() as u64) as usize
     }
 }
 
@@ -105,7 +113,7 @@ impl PartSpec for UsersSpec {
             return None;
         }
         let regions =
-            self.itinerary.iter().map(|it| entry_region(it, cx)).collect::<Option<_>>()?;
+            self.itinerary.iter().map(|name| entry_region(name, cx)).collect::<Option<_>>()?;
         Some(Box::new(Users { spec: self, regions }))
     }
 
@@ -117,17 +125,19 @@ impl PartSpec for UsersSpec {
 /// Resolves a region's name, and raises an alert if users cannot enter the database there.
 fn entry_region(name: &str, cx: &mut PartContext<'_>) -> Option<RegionId> {
     let (region, config) = (cx.find_region(name)?, cx.config);
-    if config.gateways.iter().all(|it| config.geography.region_of(*it) != Some(region)) {
+    if config.gateways.iter().all(|gateway| config.geography.region_of(*gateway) != Some(region)) {
         cx.report_error(format!("users in {name} need a gateway there"));
-    } else if config.geography.region_of(config.clients).is_some_and(|it| it != region) {
+    } else if config.geography.region_of(config.clients).is_some_and(|other| other != region) {
         cx.report_error(format!("users in {name} need `clients` to be in no other region"));
     }
     Some(region)
 }
 
+/// The part's state on `clients`.
 #[derive(Clone, Debug)]
 struct Users {
     spec: Rc<UsersSpec>,
+    /// The resolved regions of the itinerary.
     regions: Vec<RegionId>,
 }
 
@@ -157,6 +167,7 @@ impl Payload for UserRequest {
     }
 }
 
+/// Counts the statements that the population has sent. The part has no invariant of its own.
 #[derive(Clone, Debug)]
 struct UsersObserver {
     spec: Rc<UsersSpec>,
@@ -176,7 +187,7 @@ impl Observer for UsersObserver {
         None
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, now: Time) -> Status {
         vec![
             ("Now in", self.spec.itinerary[self.spec.stop_at(now)].clone()),
             ("Requests", Number::count(self.requests).format()),

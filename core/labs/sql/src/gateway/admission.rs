@@ -9,8 +9,8 @@ use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::parts::PartId;
 use crate::parts::bugs::PartBug;
-use crate::parts::limits::pool::Pools;
-use crate::parts::limits::throttle::Buckets;
+use crate::parts::limits::pool::{DeployedPool, Pools};
+use crate::parts::limits::throttle::{Buckets, OverLimit};
 use crate::parts::limits::{Access, LimitEvent};
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -56,8 +56,8 @@ pub(super) fn report_served(origin: &Origin, round: &PendingRound, ctx: &mut Pro
             LimitEvent::Served { accesses, period: round.started_at..ctx.now }.trace(part, ctx);
         }
     };
-    if let Some((part, _)) = limits.pool {
-        report(part, |slot| slot.reply.is_some() || !slot.sent_to.is_empty());
+    if let Some(pool) = limits.pool {
+        report(pool.part, |slot| slot.reply.is_some() || !slot.sent_to.is_empty());
     }
     if let Some(throttle) = &limits.throttle {
         report(throttle.part, |slot| slot.reply.is_some());
@@ -79,7 +79,7 @@ impl Gateway {
         };
         let accesses =
             || round.shards.iter().filter_map(|(shard, it)| Access::of(*shard as u16, it));
-        if let Some((part, spec)) = limits.pool {
+        if let Some(DeployedPool { part, spec }) = limits.pool {
             let pools = self.admission.pools.get_or_insert_with(|| Pools::new(part, spec));
             if !pools.acquire(
                 task,
@@ -94,7 +94,7 @@ impl Gateway {
         let shards = self.engine.settings.shards as u64;
         match self.admission.buckets.take(throttle, &accesses().collect(), shards, ctx.now) {
             Ok(()) => Decision::Send,
-            Err((shard, limit)) => {
+            Err(OverLimit { shard, limit }) => {
                 LimitEvent::Throttled(shard).trace(throttle.part, ctx);
                 Decision::Reject(SqlError::new(
                     SqlState::ConfigurationLimitExceeded,

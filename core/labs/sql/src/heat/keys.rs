@@ -78,7 +78,7 @@ impl KeyLoad {
             Some(Operation::Select(_)) => self.point_reads += 1,
             Some(Operation::Increment(mut amounts)) if amounts.len() == 1 => {
                 self.increments += 1;
-                self.counter = amounts.pop().map(|(column, _)| column);
+                self.counter = amounts.pop().map(|increment| increment.column);
             }
             _ => {}
         }

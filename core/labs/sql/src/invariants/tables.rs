@@ -2,7 +2,7 @@
 
 use super::commits::CommitChecker;
 use super::versions::TableVersions;
-use crate::parts::{ColumnRename, CommittedTables};
+use crate::parts::{ColumnRename, CommittedTables, StoredRow, TableSnapshot};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -26,16 +26,17 @@ impl CommittedTables for CheckedTables<'_> {
         &self.commits.history.current.catalog
     }
 
-    fn rows(&self, table: &str) -> Box<dyn Iterator<Item = (usize, &Row)> + '_> {
+    fn rows(&self, table: &str) -> Box<dyn Iterator<Item = StoredRow<'_>> + '_> {
         Box::new(self.commits.history.current.tables.get(table).into_iter().flat_map(|versions| {
-            let rows = versions.latest().map(|(_, shard, row)| (shard, row));
-            rows.filter(|(shard, _)| versions.is_original(*shard))
+            let rows = versions.latest().map(|(_, shard, row)| StoredRow { shard, row });
+            rows.filter(|stored| versions.is_original(stored.shard))
         }))
     }
 
-    fn at(&self, table: &str, snapshot: Timestamp) -> Option<(&Table, Vec<&Row>)> {
+    fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>> {
         let (epoch, _) = self.commits.history.epochs_at(snapshot, Time::ZERO);
-        epoch.tables.get(table).map(|versions| (&*versions.table, versions.rows_at(snapshot)))
+        let versions = epoch.tables.get(table)?;
+        Some(TableSnapshot { table: &versions.table, rows: versions.rows_at(snapshot) })
     }
 
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_> {

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use shardlab_builder::parts::{Part, PartChange};
-use shardlab_lab_sql::parts::PartKind;
+use shardlab_lab_sql::parts::{OptionHelp, PartKind};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 
@@ -105,7 +105,8 @@ impl Options {
     }
 
     fn field(self, doc @ (word, _): OptionDoc, group: Option<usize>) -> AnyView {
-        let (editor, (description, example)) = (Editor::new(self.player), PartKind::split_doc(doc));
+        let editor = Editor::new(self.player);
+        let OptionHelp { description, example } = PartKind::split_doc(doc);
         let current = Memo::new(move |_| {
             self.part
                 .with(|part| self.position(part, word, group).map(|it| part.options[it].1.clone()))

@@ -14,7 +14,9 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::{SqlError, SqlState};
 
-/// Identifies the only session, statement and timer.
+/// The number of the only session.
+const SESSION: u32 = 0;
+/// Identifies the only statement and timer.
 const TOKEN: u64 = 0;
 
 /// The statement that is running, or that will run when the timer fires.
@@ -64,7 +66,7 @@ impl Dumper {
             }
             Phase::Rollback { .. } | Phase::Finish => "rollback".into(),
         };
-        cx.execute(0, sql, TOKEN);
+        cx.execute(SESSION, sql, TOKEN);
     }
 
     /// Continues with the next table of this shard, or else with the next shard after a pause.

@@ -9,6 +9,8 @@
 //! and a restore creates money.
 //!
 //! `dump` takes the backup on a worker, and `observer` restores and checks it.
+//!
+//! The crate root defines *worker*, *observer* and *row ID*.
 
 mod dump;
 mod observer;
@@ -44,7 +46,8 @@ pub(super) const KIND: PartKind = PartKind {
         ("stagger", "delay between two shards: stagger 100ms"),
         (
             "discrepancy",
-            "a query that should return 0 after a restore: discrepancy \"select count(*) from posts where likes < 0\"",
+            "a query that should return 0 after a restore: \
+             discrepancy \"select count(*) from posts where likes < 0\"",
         ),
     ],
     metrics: &[
@@ -85,6 +88,7 @@ const INVARIANT: &str = "consistent-backups";
 #[derive(Debug, Default)]
 struct Backup {
     tables: Vec<String>,
+    /// Whether each shard is read in a transaction of its own.
     per_shard: bool,
     /// The pause between two shards.
     stagger: Duration,
@@ -99,7 +103,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         match reader.one_of(&["including", "per-shard", "stagger", "discrepancy"])? {
             "including" => {
                 let names = reader.text("table names")?.split([' ', ',']);
-                spec.tables.extend(names.filter(|it| !it.is_empty()).map(String::from));
+                spec.tables.extend(names.filter(|name| !name.is_empty()).map(String::from));
             }
             "per-shard" => spec.per_shard = true,
             "stagger" => spec.stagger = reader.duration("a delay")?,
@@ -125,7 +129,7 @@ impl PartSpec for Backup {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        let is_salted = self.tables.iter().any(|it| other.is("salt", it));
+        let is_salted = self.tables.iter().any(|table| other.is("salt", table));
         let side_table = super::hot::Mode::Salt.side_table(&other.name)?;
         (is_salted && !self.tables.contains(&side_table))
             .then_some("the backup lacks salted increments unless it includes the `_salts` table")
@@ -143,8 +147,8 @@ impl PartSpec for Backup {
 /// The rows of each table in `Backup::tables`, ending in their row IDs.
 type Dump = Vec<Vec<Row>>;
 
-/// The query that reads the rows of `table` with their row IDs. A column of the table that is itself
-/// called `rowid` would make that name ambiguous, so the columns up to that one get aliases.
+/// The query that reads the rows of `table` with their row IDs. A column of the table that is
+/// itself called `rowid` would make that name ambiguous, so the columns up to that one get aliases.
 fn select_all(table: &str, catalog: &Catalog) -> String {
     let query = format!("select *, rowid from {}", super::shape::identifier(table));
     let namesake = catalog.table(table).and_then(|definition| definition.column_position("rowid"));
@@ -163,6 +167,7 @@ enum Event {
         shard: usize,
         keeps_snapshot: bool,
     },
+    /// An error has ended this attempt, whose rows are discarded.
     Abandoned,
     /// The backup is complete. The event carries the rows, because the trace stands in for the
     /// backup storage, and the execution budget that limits the restore test.

@@ -19,10 +19,14 @@
 //!
 //! A backup is not redirected to a promoted standby. One that begins after the promotion copies the
 //! abandoned source, and is untested unless it includes the standby's table too.
+//!
+//! The *oracle* is the service that issues timestamps. The crate root defines *untested*,
+//! *standby*, *row ID* and a shard's *share* of a commit.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::padding::stored_rows;
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -138,8 +142,11 @@ pub(super) struct BackupObserver {
     /// The change of the checksum by each commit since the deployment.
     commits: CowLog<ChecksumChange>,
     last_commit: Timestamp,
-    /// When the current backup began, and the timestamp of the last commit before that.
-    started: (Time, Timestamp),
+    /// When the current backup began.
+    started_at: Time,
+    /// The last commit before the current backup began.
+    last_commit_at_start: Timestamp,
+    /// The trace event at which the current backup began.
     start_seq: u32,
     copied_shards: usize,
     /// The versions overwritten so far, while a snapshot is held between shards.
@@ -163,15 +170,16 @@ impl BackupObserver {
         Self { spec, ..Self::default() }
     }
 
+    /// Records the effect of a committed change on the checksum, and on the pinned versions.
     fn on_change(&mut self, seq: u32, shard: usize, txn: TxnId, change: &Change) {
         let Change { timestamp, table, before, after, .. } = change;
         self.last_commit = self.last_commit.max(*timestamp);
         self.pinned = self.pinned.map(|count| count + u64::from(before.is_some()));
         self.peak_pinned = self.peak_pinned.max(self.pinned.unwrap_or(0));
-        // Every shard reports a change to a reference table, so only the first one counts.
-        let is_copy =
-            shard > 0 && self.catalog.tables.get(&**table).is_some_and(|it| it.is_reference());
-        if !is_copy && self.spec.tables.iter().any(|it| **it == **table) {
+        let definition = self.catalog.tables.get(&**table);
+        let is_repeated =
+            definition.is_some_and(|definition| is_repeated_report(definition, shard));
+        if !is_repeated && self.spec.tables.iter().any(|name| **name == **table) {
             self.commits.push(ChecksumChange {
                 timestamp: *timestamp,
                 catalog_version: self.catalog.version,
@@ -187,12 +195,15 @@ impl BackupObserver {
         let pinned = self.pinned.take().unwrap_or(0);
         match event {
             Event::Started | Event::Abandoned => {
-                (self.started, self.copied_shards) = ((meta.at, self.last_commit), 0);
+                self.started_at = meta.at;
+                self.last_commit_at_start = self.last_commit;
+                self.copied_shards = 0;
                 self.start_seq = meta.seq;
                 self.dump_catalogs = vec![Rc::clone(&self.catalog)];
             }
             Event::Copied { shard, keeps_snapshot } => {
-                (self.copied_shards, self.pinned) = (shard + 1, keeps_snapshot.then_some(pinned));
+                self.copied_shards = shard + 1;
+                self.pinned = keeps_snapshot.then_some(pinned);
             }
             Event::Completed(dump, budget) => self.on_completed(meta, dump, *budget),
         }
@@ -200,8 +211,7 @@ impl BackupObserver {
 
     /// Restores the dump under the latest catalog that fits it.
     fn on_completed(&mut self, meta: EventMeta, dump: &Dump, budget: BudgetRef) {
-        let (started_at, earliest) = self.started;
-        self.longest = self.longest.max(meta.at.since(started_at));
+        self.longest = self.longest.max(meta.at.since(self.started_at));
         let catalogs = core::mem::take(&mut self.dump_catalogs);
         let (mut checksum, mut discrepancy_error) = (Ok(Wrapping(0)), None);
         for catalog in catalogs.iter().rev() {
@@ -217,7 +227,7 @@ impl BackupObserver {
         self.restores.push(Restore {
             checksum,
             discrepancy_error,
-            earliest,
+            earliest: self.last_commit_at_start,
             latest: self.last_commit,
             start_seq: self.start_seq,
             seq: meta.seq,
@@ -245,20 +255,23 @@ impl BackupObserver {
             if !definition.is_reference() {
                 renumber_duplicates(&mut rows);
             }
+            // The row ID must be the only value beyond the declared columns.
             let width = definition.columns.len();
             let writes = rows.iter().map(|row| match row.get(width..) {
                 Some([Value::Integer(row_id)]) => Ok((*row_id, Some(row))),
                 _ => Err(SqlError::new(SqlState::BadCopyFileFormat, "the columns have changed")),
             });
             database.overwrite_rows(table, &writes.collect::<SqlResult<Vec<_>>>()?)?;
-            let restored =
-                stored_rows(&database.run(&select_all(table, catalog))?.pop().unwrap_or_default());
+            let reply = database.run(&select_all(table, catalog))?.pop().unwrap_or_default();
+            let restored = stored_rows(&reply);
             self.restored_rows += restored.len() as u64;
             sum += checksum(table, &restored);
         }
         Ok(sum)
     }
 
+    /// Runs the scenario's `discrepancy` query on the restored database, and keeps its largest
+    /// result.
     fn measure_discrepancy(&mut self, database: &mut Cluster) -> SqlResult<()> {
         let Some(query) = self.spec.discrepancy.clone() else { return Ok(()) };
         let reply = database.run_statement(query)?;
@@ -335,6 +348,7 @@ impl BackupObserver {
         let start = commits.partition_point(|commit| commit.timestamp <= restore.earliest);
         let end = commits.partition_point(|commit| commit.timestamp <= restore.latest);
         let snapshots = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
+        // Each snapshot includes the commits before `cut`.
         for (cut, snapshot) in (start..=end).rev().zip(snapshots) {
             // Looking for a causal reverse takes a pass over the commits, so only a match is
             // examined.
@@ -355,6 +369,7 @@ impl BackupObserver {
         commits.into_values().filter(|commit| commit.difference != Wrapping(0)).collect()
     }
 
+    /// Judges one completed backup.
     fn check(&self, restore: &Restore, tables: Tables<'_>) -> Verdict {
         let violated = |text| Verdict::Violated(text, Some(restore.seq));
         match &restore.checksum {
@@ -431,12 +446,12 @@ impl Observer for BackupObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        let verdicts = self.restores.iter().map(|it| self.check(it, tables));
+        let verdicts = self.restores.iter().map(|restore| self.check(restore, tables));
         (keyword == INVARIANT)
             .then(|| verdicts.max().unwrap_or(Verdict::Untested("no backup completed")))
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         let shards = self.catalog.layout.shard_count();
         let mut status = vec![
             ("Shards copied", format!("{} of {shards}", self.copied_shards)),

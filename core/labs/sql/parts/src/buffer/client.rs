@@ -9,11 +9,13 @@
 //! reports an unknown outcome, because sending the increment again could add it twice.
 //!
 //! Invariant: an increment is offered to only one epoch, and so applies at most once.
+//!
+//! The parent module defines *counter* and *flush*.
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
 use crate::shape::Operation;
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, first_request_id};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -40,14 +42,14 @@ pub(super) struct Client {
     pending: BTreeMap<u64, Pending>,
 }
 
-fn unknown(message: &str) -> PartResult {
+/// The result of an increment that may or may not take effect.
+fn unknown_outcome(message: &str) -> PartResult {
     Err(SqlError::new(SqlState::StatementCompletionUnknown, message))
 }
 
 impl Client {
     pub(super) fn new(spec: Rc<BufferSpec>, worker: NodeId, now: Time) -> Self {
-        // IDs keep increasing across restarts.
-        Self { spec, worker, epoch: None, next_id: now.0 << 16, pending: BTreeMap::new() }
+        Self { spec, worker, epoch: None, next_id: first_request_id(now), pending: BTreeMap::new() }
     }
 
     /// The increment that `call` requests, or `None` if the statement cannot be buffered.
@@ -55,32 +57,35 @@ impl Client {
         if !call.is_workload_autocommit() {
             return None;
         }
-        let shape = call.sql.shape_on(&self.spec.table).filter(|shape| shape.is_point)?.clone();
-        let (Operation::Increment(terms), key) = (shape.operation, shape.equalities) else {
-            return None;
-        };
-        let amounts = terms.iter().map(|it| i32::try_from(it.1).ok()).collect::<Option<_>>()?;
-        let columns = Vec::from_iter(terms.into_iter().map(|it| it.0));
-        // Increments of a column in WHERE do not commute.
-        let commutes = !columns.iter().any(|it| key.contains_key(it));
-        let counter = Rc::new(Counter { key, columns });
         let ClientId::Workload(client) = call.session else { return None };
-        commutes.then(|| Rc::new(Increment { id: self.next_id, client, counter, amounts }))
+        let shape = call.sql.shape_on(&self.spec.table).filter(|shape| shape.is_point)?;
+        let Operation::Increment(terms) = &shape.operation else { return None };
+        // Increments of a column in WHERE do not commute.
+        if terms.iter().any(|term| shape.equalities.contains_key(&term.column)) {
+            return None;
+        }
+        let amounts = terms.iter().map(|term| i32::try_from(term.amount).ok());
+        let amounts = amounts.collect::<Option<Vec<i32>>>()?;
+        let columns = terms.iter().map(|term| term.column.clone()).collect();
+        let counter = Rc::new(Counter { key: shape.equalities.clone(), columns });
+        Some(Rc::new(Increment { id: self.next_id, client, counter, amounts }))
     }
 
     /// Sends or retransmits an increment, or gives up on it once its deadline has passed.
     fn transmit(&mut self, id: u64, cx: &mut PartContext<'_>) {
-        let Some((pending, &floor)) = self.pending.get(&id).zip(self.pending.keys().next()) else {
-            return;
-        };
+        let Some(pending) = self.pending.get(&id) else { return };
         if cx.now() >= pending.deadline {
-            return self.finish(id, unknown("the write buffer did not respond"), cx);
+            return self.finish(id, unknown_outcome("the write buffer did not respond"), cx);
         }
         let increment = Rc::clone(&pending.increment);
+        // The worker may forget the results of all increments before the oldest pending one.
+        let floor = self.pending.keys().next().copied().unwrap_or(id);
         cx.send(self.worker, Message::Add { increment, epoch: self.epoch, floor });
         cx.set_timer(id, cx.config.retransmit_timeout);
     }
 
+    /// Answers the statement that waits for the increment `id`, unless it has been answered
+    /// already.
     fn finish(&mut self, id: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(pending) = self.pending.remove(&id) else { return };
         if result.is_ok() {
@@ -98,7 +103,7 @@ impl Client {
         for id in Vec::from_iter(self.pending.keys().copied()) {
             match previous {
                 None => self.transmit(id, cx),
-                Some(_) => self.finish(id, unknown("the write buffer restarted"), cx),
+                Some(_) => self.finish(id, unknown_outcome("the write buffer restarted"), cx),
             }
         }
     }
@@ -118,7 +123,7 @@ impl Part for Client {
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get::<Message>() {
             Some(Message::Done { id, result }) => self.finish(*id, result.clone(), cx),
-            Some(&Message::Epoch(epoch)) if Some(epoch) > self.epoch => {
+            Some(&Message::Epoch(epoch)) if self.epoch.is_none_or(|known| epoch > known) => {
                 self.on_new_epoch(epoch, cx);
             }
             _ => {}

@@ -7,6 +7,8 @@
 //! For example, suppose that the worker crashes while it flushes three increments of post 1. The
 //! batch is then in doubt. If a shard later commits an increase of that post by their sum, the
 //! batch leaves the ledger. Otherwise, its acknowledged increments count as lost.
+//!
+//! The parent module defines *counter*, *batch* and *flush*.
 
 use super::protocol::{Counter, Increment};
 use super::row_change::RowChange;
@@ -30,33 +32,50 @@ impl Batch {
     }
 }
 
+/// A flush whose reply the worker has yet to receive.
+#[derive(Clone, Debug)]
+pub(super) struct InFlight {
+    pub(super) batch: Batch,
+    /// The change that has been credited to the flush, once a shard has committed one.
+    pub(super) change: Option<RowChange>,
+}
+
+/// A flush that succeeded although no shard has applied its change yet.
+#[derive(Clone, Debug)]
+pub(super) struct Unapplied {
+    pub(super) batch: Batch,
+    /// The trace event that reported the success.
+    pub(super) seq: u32,
+}
+
 /// The flushed batches that still await a reply, a committed change, or both.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ledger {
-    /// Each flush in flight, with its change once that has committed.
-    pub(super) in_flight: Vec<(Batch, Option<RowChange>)>,
-    /// The flushes that succeeded although no shard has applied their change yet, each with the
-    /// trace event that reported the success.
-    pub(super) unapplied: Vec<(Batch, u32)>,
+    pub(super) in_flight: Vec<InFlight>,
+    pub(super) unapplied: Vec<Unapplied>,
     /// The flushes that ended with an unknown outcome or in a crash. These may still commit.
     pub(super) in_doubt: Vec<Batch>,
 }
 
 impl Ledger {
-    /// Whether a change is what a current flush should write, even if that has committed already.
-    pub(super) fn expects(&self, change: &RowChange) -> bool {
-        let in_flight = self.in_flight.iter().map(|(batch, _)| batch);
-        let unapplied = self.unapplied.iter().map(|(batch, _)| batch);
-        in_flight.chain(unapplied).any(|batch| batch.explains(change))
+    /// The batches of the flushes that are in flight or unapplied.
+    fn current_batches(&self) -> impl Iterator<Item = &Batch> {
+        let in_flight = self.in_flight.iter().map(|flush| &flush.batch);
+        in_flight.chain(self.unapplied.iter().map(|flush| &flush.batch))
     }
 
-    /// Whether an outstanding flush can change the shard key of `table`.
+    /// Whether a change is what a current flush should write, even if that has committed already.
+    pub(super) fn expects(&self, change: &RowChange) -> bool {
+        self.current_batches().any(|batch| batch.explains(change))
+    }
+
+    /// Whether an outstanding flush can change the shard key of `table`. A generated column may
+    /// depend on any counter.
     pub(super) fn may_move_row(&self, table: &Table) -> bool {
-        let in_flight = self.in_flight.iter().map(|(batch, _)| batch);
-        let unapplied = self.unapplied.iter().map(|(batch, _)| batch);
-        in_flight.chain(unapplied).chain(&self.in_doubt).any(|batch| {
-            let mut key = table.sharding.columns.iter().filter_map(|at| table.columns.get(*at));
-            key.any(|column| {
+        self.current_batches().chain(&self.in_doubt).any(|batch| {
+            let positions = table.sharding.columns.iter();
+            let mut shard_key = positions.filter_map(|position| table.columns.get(*position));
+            shard_key.any(|column| {
                 column.generated.is_some() || batch.counter.columns.contains(&column.name)
             })
         })
@@ -66,12 +85,12 @@ impl Ledger {
     /// have committed comes first, then one in flight, and then the latest one in doubt.
     pub(super) fn credit(&mut self, change: RowChange) {
         let explains = |batch: &Batch| batch.explains(&change);
-        if let Some(index) = self.unapplied.iter().position(|it| explains(&it.0)) {
+        if let Some(index) = self.unapplied.iter().position(|flush| explains(&flush.batch)) {
             self.unapplied.remove(index);
         } else if let Some(index) =
-            self.in_flight.iter().position(|it| it.1.is_none() && explains(&it.0))
+            self.in_flight.iter().position(|flush| flush.change.is_none() && explains(&flush.batch))
         {
-            self.in_flight[index].1 = Some(change);
+            self.in_flight[index].change = Some(change);
         } else if let Some(index) = self.in_doubt.iter().rposition(explains) {
             self.in_doubt.remove(index);
         }
@@ -79,8 +98,8 @@ impl Ledger {
 
     /// Removes the flush of `counter` that is in flight, and returns it with any change credited to
     /// it.
-    pub(super) fn take_flush(&mut self, counter: &Counter) -> Option<(Batch, Option<RowChange>)> {
-        let index = self.in_flight.iter().position(|it| *it.0.counter == *counter)?;
+    pub(super) fn take_flush(&mut self, counter: &Counter) -> Option<InFlight> {
+        let index = self.in_flight.iter().position(|flush| *flush.batch.counter == *counter)?;
         Some(self.in_flight.remove(index))
     }
 
@@ -88,13 +107,14 @@ impl Ledger {
     /// different keys can add the same sum to the same row, so `credit` may have chosen the wrong
     /// one.
     pub(super) fn reclaim(&mut self, batch: &Batch) -> Option<RowChange> {
-        let mut credited = self.in_flight.iter_mut().map(|(_, change)| change);
+        let mut credited = self.in_flight.iter_mut().map(|flush| &mut flush.change);
         credited.find_map(|change| change.take_if(|change| batch.explains(change)))
     }
 
     /// Handles a crash of the worker: each flush in flight is in doubt, unless its change has
     /// appeared.
     pub(super) fn abandon_flushes(&mut self) {
-        self.in_doubt.extend(self.in_flight.drain(..).filter(|it| it.1.is_none()).map(|it| it.0));
+        let unconfirmed = self.in_flight.drain(..).filter(|flush| flush.change.is_none());
+        self.in_doubt.extend(unconfirmed.map(|flush| flush.batch));
     }
 }

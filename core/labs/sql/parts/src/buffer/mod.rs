@@ -11,6 +11,8 @@
 //!
 //! `client` intercepts the workload's increments and sends them to `worker`, using the messages in
 //! `protocol`. `observer` checks the flushes with the help of `ledger` and `row_change`.
+//!
+//! The crate root defines *worker* and *observer*.
 
 mod client;
 mod ledger;
@@ -27,6 +29,7 @@ use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 
+/// The highest `capacity` that a scenario may set.
 const MAX_CAPACITY: u64 = 100_000;
 const INVARIANT: &str = "exact-flushes";
 

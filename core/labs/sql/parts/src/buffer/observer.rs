@@ -9,18 +9,21 @@
 //! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before
 //! the change of a correct flush appears. Each such commit of the worker excuses one flush, and no
 //! more.
+//!
+//! The parent module defines *counter*, *batch* and *flush*. The crate root defines *untested*,
+//! *standby* and *sub-key*. A *template* is one of the workload's named kinds of request.
 
-use super::ledger::{Batch, Ledger};
+use super::ledger::{Batch, InFlight, Ledger, Unapplied};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::row_change::{Moves, RowChange};
 use super::{BufferSpec, INVARIANT};
-use crate::observer::STALL_TIME;
+use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
 use crate::shape::predicate;
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::layered_map::LayeredMap;
@@ -108,7 +111,7 @@ impl BufferObserver {
             Event::Acknowledged(id) => self.on_acknowledged(*id),
             Event::Flushing(counter) => {
                 let batch = self.waiting.remove(counter).ok_or("a flush was repeated")?;
-                self.ledger.in_flight.push((batch, None));
+                self.ledger.in_flight.push(InFlight { batch, change: None });
                 self.possible_commits += 1;
                 Ok(())
             }
@@ -136,6 +139,7 @@ impl BufferObserver {
         Ok(())
     }
 
+    /// Adds increments to the open batch of their counter, or opens one.
     fn enqueue(&mut self, batch: Batch) {
         if let Some(open) = self.waiting.get_mut(&batch.counter) {
             open.increments.extend(batch.increments);
@@ -155,6 +159,7 @@ impl BufferObserver {
         Ok(())
     }
 
+    /// Files the batch of a finished flush according to its outcome.
     fn on_flushed(
         &mut self,
         meta: EventMeta,
@@ -162,7 +167,8 @@ impl BufferObserver {
         outcome: FlushOutcome,
     ) -> Result<(), &'static str> {
         use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
-        let (batch, change) = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
+        let InFlight { batch, change } =
+            self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
         self.last_flush_ended_at = meta.at;
         self.delay = self.delay.max(meta.at.since(batch.opened_at));
         self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
@@ -176,7 +182,7 @@ impl BufferObserver {
         match outcome {
             Committed if change.is_none() => {
                 if self.ledger.reclaim(&batch).is_none() {
-                    self.ledger.unapplied.push((batch, meta.seq));
+                    self.ledger.unapplied.push(Unapplied { batch, seq: meta.seq });
                 }
             }
             Unknown => self.ledger.in_doubt.push(batch),
@@ -203,9 +209,10 @@ impl BufferObserver {
     /// change's transaction if a part's own statement caused it.
     fn on_change(&mut self, shard: usize, change: &Rc<Change>, part_query: Option<TxnId>) {
         let Some(table) = self.catalog.tables.get(&*change.table) else { return };
-        if !self.is_flush_target(&table.name) || shard > 0 && table.is_reference() {
+        if !self.is_flush_target(&table.name) || is_repeated_report(table, shard) {
             return;
         }
+        // A row that changes shards is reported in two halves, as a departure and an arrival.
         let is_half = change.before.is_none() || matches!(change.after, RowWrite::MoveTo(_));
         let whole = if is_half && self.ledger.may_move_row(table) {
             self.moves.join(change).map(Rc::new)
@@ -226,9 +233,12 @@ impl BufferObserver {
     fn record_success(&mut self, batch: &Batch) {
         self.flushes += 1;
         self.flushed_writes += batch.increments.len() as u64;
-        batch.increments.iter().for_each(|it| self.progress.insert(it.id, Progress::Flushed));
+        for increment in &batch.increments {
+            self.progress.insert(increment.id, Progress::Flushed);
+        }
     }
 
+    /// Charges the row that a flush wrote to the templates of its increments, in equal shares.
     fn record_written_row(&mut self, batch: &Batch) {
         self.committed_flushes += 1;
         let share = fraction_millionths(1, batch.increments.len() as u64);
@@ -241,13 +251,14 @@ impl BufferObserver {
 
     /// The age of the oldest batch that is waiting or in flight.
     fn oldest_batch_age(&self, now: Time) -> Duration {
-        let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
+        let in_flight = self.ledger.in_flight.iter().map(|flush| &flush.batch);
         let batches = self.waiting.values().chain(in_flight);
         batches.map(|batch| now.since(batch.opened_at)).max().unwrap_or(Duration::ZERO)
     }
 
-    /// The longest delay of a batch. An unfinished batch counts with its age, so that a stuck buffer
-    /// does not seem fast. Until the first flush has ended, the zero says that there is no sample.
+    /// The longest delay of a batch. An unfinished batch counts with its age, so that a stuck
+    /// buffer does not seem fast. Until the first flush has ended, the zero says that there is no
+    /// sample.
     fn flush_delay(&self, now: Time) -> Duration {
         if self.flushes == 0 { Duration::ZERO } else { self.delay.max(self.oldest_batch_age(now)) }
     }
@@ -283,14 +294,26 @@ impl BufferObserver {
 
     /// The number of acknowledged increments whose batch was dropped or is still in doubt.
     fn lost(&self) -> usize {
-        let missing =
-            self.dropped.iter_from(0).chain(&self.ledger.in_doubt).flat_map(|it| &it.increments);
-        missing.filter(|it| self.progress.get(&it.id) == Some(&Progress::Acknowledged)).count()
+        let batches = self.dropped.iter_from(0).chain(&self.ledger.in_doubt);
+        let increments = batches.flat_map(|batch| &batch.increments);
+        let progress = increments.filter_map(|increment| self.progress.get(&increment.id));
+        progress.filter(|progress| **progress == Progress::Acknowledged).count()
     }
 
+    /// The number of increments that are waiting, or whose flush has not committed yet.
     fn unflushed(&self) -> usize {
-        let in_flight = self.ledger.in_flight.iter().filter(|it| it.1.is_none()).map(|it| &it.0);
-        self.waiting.values().chain(in_flight).map(|it| it.increments.len()).sum()
+        let uncommitted = self.ledger.in_flight.iter().filter(|flush| flush.change.is_none());
+        let batches = self.waiting.values().chain(uncommitted.map(|flush| &flush.batch));
+        batches.map(|batch| batch.increments.len()).sum()
+    }
+
+    /// Drops the batches that were only in the worker's memory.
+    fn on_worker_lost(&mut self, now: Time) {
+        self.delay = self.delay.max(self.oldest_batch_age(now));
+        for batch in core::mem::take(&mut self.waiting).into_values() {
+            self.dropped.push(batch);
+        }
+        self.ledger.abandon_flushes();
     }
 
     /// Judges the flushes at the end of the run. Each that reported a commit needs a matching
@@ -298,11 +321,12 @@ impl BufferObserver {
     /// committed.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
+        // Each acknowledged commit that some shard has yet to apply excuses one missing change.
         let excused =
             self.acknowledged.iter_from(0).filter(|txn| tables.is_in_flight(**txn)).count();
         let unapplied = &self.ledger.unapplied;
         match unapplied.first().filter(|_| unapplied.len() > excused) {
-            Some((batch, seq)) => {
+            Some(Unapplied { batch, seq }) => {
                 let increments = pluralize(batch.increments.len(), "increment");
                 let key = predicate(&batch.counter.key);
                 Verdict::Violated(
@@ -362,11 +386,7 @@ impl Observer for BufferObserver {
             Observation::Fault(Fault::Crashed | Fault::Halted | Fault::Started)
                 if self.worker == Some(meta.node) =>
             {
-                self.delay = self.delay.max(self.oldest_batch_age(meta.at));
-                core::mem::take(&mut self.waiting)
-                    .into_values()
-                    .for_each(|it| self.dropped.push(it));
-                self.ledger.abandon_flushes();
+                self.on_worker_lost(meta.at);
             }
             _ => {}
         }
@@ -390,11 +410,10 @@ impl Observer for BufferObserver {
     }
 
     fn deferred_rows(&self, template: Option<&str>) -> i64 {
-        let shares = self.written_rows.iter();
-        shares
-            .filter(|(name, _)| template.is_none_or(|wanted| ***name == *wanted))
-            .map(|(_, rows)| rows)
-            .sum()
+        match template {
+            Some(name) => self.written_rows.get(name).copied().unwrap_or(0),
+            None => self.written_rows.values().sum(),
+        }
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
@@ -402,16 +421,14 @@ impl Observer for BufferObserver {
             .then(|| self.violation.clone().unwrap_or_else(|| self.check_commits(tables)))
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
-        let rows = [
-            ("Accepted", "buffered-writes"),
-            ("Unflushed", "unflushed-writes"),
-            ("Writes per flush", "writes-per-flush"),
-            ("Longest delay", "flush-delay"),
-            ("Lost", "lost-increments"),
+    fn status(&self, now: Time) -> Status {
+        let lines = [
+            MetricLine { label: "Accepted", keyword: "buffered-writes" },
+            MetricLine { label: "Unflushed", keyword: "unflushed-writes" },
+            MetricLine { label: "Writes per flush", keyword: "writes-per-flush" },
+            MetricLine { label: "Longest delay", keyword: "flush-delay" },
+            MetricLine { label: "Lost", keyword: "lost-increments" },
         ];
-        rows.into_iter()
-            .filter_map(|(label, it)| Some((label, self.metric(it, now)?.format())))
-            .collect()
+        status_of_metrics(self, &lines, now)
     }
 }

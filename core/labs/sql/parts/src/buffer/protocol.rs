@@ -2,6 +2,8 @@
 //!
 //! The client and the worker exchange each `Message` over the simulated network. Both also record
 //! an `Event` at each step of an increment, from which the observer follows it to the database.
+//!
+//! The parent module defines *batch* and *flush*, and `client` explains the worker's *epoch*.
 
 use crate::shape::{Equalities, predicate};
 use crate::{PartResult, Payload, is_transient};
@@ -13,6 +15,7 @@ use shardlab_base::{MessageClass, Time};
 use shardlab_sql::SqlState;
 use shardlab_sql::shard::ValueVisitor;
 
+/// The errors after which a statement may still have committed.
 const UNKNOWN_STATES: [SqlState; 2] =
     [SqlState::StatementCompletionUnknown, SqlState::TransactionResolutionUnknown];
 
@@ -39,7 +42,7 @@ pub(super) struct Increment {
 
 /// The total that `increments` add to the column at position `column` of `Counter::columns`.
 pub(super) fn sum(increments: &[Rc<Increment>], column: usize) -> i64 {
-    increments.iter().map(|it| i64::from(it.amounts[column])).sum()
+    increments.iter().map(|increment| i64::from(increment.amounts[column])).sum()
 }
 
 /// The classification of a flush's result, which decides whether its batch is written again.
@@ -128,14 +131,14 @@ impl Payload for Event {
 
     fn describe(&self) -> String {
         match self {
-            Self::Accepted(it) => {
-                format!("buffered an increment of {}", predicate(&it.counter.key))
+            Self::Accepted(increment) => {
+                format!("buffered an increment of {}", predicate(&increment.counter.key))
             }
             Self::Acknowledged(_) => "an increment was acknowledged".into(),
-            Self::Flushing(it) => format!("flushes {}", predicate(&it.key)),
-            Self::Flushed(it, Ok(_)) => format!("flushed {}", predicate(&it.key)),
-            Self::Flushed(it, Err(error)) => {
-                format!("the flush of {} failed: {error}", predicate(&it.key))
+            Self::Flushing(counter) => format!("flushes {}", predicate(&counter.key)),
+            Self::Flushed(counter, Ok(_)) => format!("flushed {}", predicate(&counter.key)),
+            Self::Flushed(counter, Err(error)) => {
+                format!("the flush of {} failed: {error}", predicate(&counter.key))
             }
         }
     }

@@ -7,6 +7,9 @@
 //!
 //! A flush that increments the shard key may move its row. One shard then reports the old values
 //! and another the new ones, and `Moves` joins the two halves into one change.
+//!
+//! The parent module defines *counter* and *flush*, and the crate root defines *row ID* and
+//! *sub-key*.
 
 use super::protocol::{Counter, Increment, sum};
 use alloc::collections::BTreeMap;
@@ -61,16 +64,23 @@ impl RowChange {
         let Some(after) = self.change.after.row() else { return false };
         let mut fields = self.table.columns.iter().zip(before.iter().zip(after.iter())).enumerate();
         fields.all(|(position, (column, (old, new)))| {
-            let Some(index) = counter.columns.iter().position(|name| *name == column.name) else {
-                return old == new || column.generated.is_some();
-            };
-            let amount = Value::Integer(sum(increments, index));
-            let expected =
-                binary_op(BinaryOp::Add, old, &amount, Dialect::Postgres).and_then(|total| {
-                    self.table.column_value(position, &PhysicalExpr::Literal(total), after)
-                });
-            expected.is_ok_and(|expected| expected == *new)
+            match counter.columns.iter().position(|name| *name == column.name) {
+                Some(index) => {
+                    let expected = self.incremented(position, old, sum(increments, index), after);
+                    expected.is_some_and(|expected| expected == *new)
+                }
+                // A generated column may follow the counter.
+                None => old == new || column.generated.is_some(),
+            }
         })
+    }
+
+    /// The value that the database would store for `old + amount` in the column at `position` of
+    /// `row`, or `None` if that fails.
+    fn incremented(&self, position: usize, old: &Value, amount: i64, row: &Row) -> Option<Value> {
+        let total =
+            binary_op(BinaryOp::Add, old, &Value::Integer(amount), Dialect::Postgres).ok()?;
+        self.table.column_value(position, &PhysicalExpr::Literal(total), row).ok()
     }
 
     /// Whether `column = literal` selects `row`. The row ID follows the declared columns.

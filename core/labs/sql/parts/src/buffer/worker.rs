@@ -9,6 +9,8 @@
 //! buffer. One with an unknown outcome is abandoned, because repeating it could add the sum twice.
 //!
 //! Invariant: each counter has at most one flush in flight.
+//!
+//! The parent module defines *counter*, *batch* and *flush*, and `client` explains the *epoch*.
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, FlushOutcome, Increment, Message, sum};
@@ -52,10 +54,20 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn new(spec: Rc<BufferSpec>, epoch: Time) -> Self {
-        let (results, waiting, timers, due, flushing) = Default::default();
-        Self { spec, epoch, results, floor: 0, waiting, timers, due, flushing, unflushed: 0 }
+        Self {
+            spec,
+            epoch,
+            results: BTreeMap::new(),
+            floor: 0,
+            waiting: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            due: VecDeque::new(),
+            flushing: BTreeMap::new(),
+            unflushed: 0,
+        }
     }
 
+    /// Buffers a new increment, or rejects it if the buffer is full.
     fn accept(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_>) {
         self.results.insert(increment.id, None);
         if self.unflushed >= self.spec.capacity {
@@ -70,6 +82,7 @@ impl Worker {
         }
     }
 
+    /// Adds an increment to the open batch of its counter. The first one starts the batch's timer.
     fn enqueue(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_>) {
         let batch = self.waiting.entry(Rc::clone(&increment.counter)).or_default();
         if batch.is_empty() {
@@ -82,7 +95,7 @@ impl Worker {
 
     /// Answers the client, unless it has been answered or has given up.
     fn resolve(&mut self, id: u64, result: &PartResult, cx: &mut PartContext<'_>) {
-        if let Some(slot) = self.results.get_mut(&id).filter(|it| it.is_none()) {
+        if let Some(slot) = self.results.get_mut(&id).filter(|slot| slot.is_none()) {
             *slot = Some(result.clone());
             cx.send(cx.config.clients, Message::Done { id, result: result.clone() });
         }
@@ -95,7 +108,7 @@ impl Worker {
     /// Starts as many due flushes as the limit allows, skipping counters with a flush in flight.
     fn flush_due(&mut self, cx: &mut PartContext<'_>) {
         while self.flushing.len() < MAX_CONCURRENT_FLUSHES
-            && let Some(position) = self.due.iter().position(|it| !self.is_flushing(it))
+            && let Some(position) = self.due.iter().position(|counter| !self.is_flushing(counter))
             && let Some(counter) = self.due.remove(position)
         {
             let Some(batch) = self.waiting.remove(&counter) else { continue };
@@ -106,10 +119,13 @@ impl Worker {
     }
 }
 
+/// The flush of a batch, such as `update posts set likes = likes + 50 where id = 1`.
 fn update_statement(table: &str, counter: &Counter, batch: &[Rc<Increment>]) -> String {
-    let columns = counter.columns.iter().map(|it| identifier(it)).enumerate();
-    let terms =
-        Vec::from_iter(columns.map(|(index, it)| format!("{it} = {it} + {}", sum(batch, index))));
+    let mut terms = Vec::new();
+    for (index, name) in counter.columns.iter().enumerate() {
+        let column = identifier(name);
+        terms.push(format!("{column} = {column} + {}", sum(batch, index)));
+    }
     format!(
         "update {} set {} where {}",
         identifier(table),
@@ -126,12 +142,17 @@ impl Part for Worker {
         if *epoch != Some(self.epoch) {
             return cx.send(from, Message::Epoch(self.epoch));
         }
+        // Forget the results for which the client no longer waits.
         self.floor = self.floor.max(*floor);
         self.results = self.results.split_off(&self.floor);
         match self.results.get(&increment.id).cloned() {
+            // A retransmission of an increment that has been answered.
             Some(Some(result)) => cx.send(from, Message::Done { id: increment.id, result }),
-            None if increment.id >= self.floor => self.accept(increment, cx),
-            _ => {}
+            // A retransmission of an increment that still waits for its flush.
+            Some(None) => {}
+            // A late duplicate of an increment whose result has been forgotten.
+            None if increment.id < self.floor => {}
+            None => self.accept(increment, cx),
         }
     }
 
@@ -148,9 +169,9 @@ impl Part for Worker {
             self.waiting.remove(&batch[0].counter);
         }
         if FlushOutcome::of(&result) == FlushOutcome::Retryable {
-            batch.iter().for_each(|it| self.enqueue(it, cx));
+            batch.iter().for_each(|increment| self.enqueue(increment, cx));
         } else {
-            batch.iter().for_each(|it| self.resolve(it.id, &result, cx));
+            batch.iter().for_each(|increment| self.resolve(increment.id, &result, cx));
             if let Err(error) = result {
                 cx.report_error(format!("buffer {} abandoned a flush: {error}", self.spec.table));
             }

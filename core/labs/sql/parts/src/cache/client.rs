@@ -9,13 +9,15 @@
 //!
 //! A cache node that does not answer in time is bypassed until it is heard from again, so its reads
 //! go to the database instead of failing.
+//!
+//! The parent module defines *fetch*, *set*, *fill* and *lease*.
 
 use super::CacheSpec;
 use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
 use super::protocol::{Event, Fill, Message, Query};
 use crate::keyed::Key;
 use crate::shape::{Equalities, Operation, Shape};
-use crate::{Call, Part, PartContext, PartResult, Payload};
+use crate::{Call, Part, PartContext, PartResult, Payload, first_request_id};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::ToString;
@@ -28,6 +30,10 @@ use shardlab_sql::gateway::Traffic;
 
 /// The pause before a reader asks again for an entry whose lease another reader holds.
 const LEASE_RETRY: Duration = Duration::millis(10);
+
+/// The share of the statement timeout for which a read may wait for another reader's lease. The
+/// rest is left for its own fetch.
+const LEASE_WAIT_PERCENT: u32 = 50;
 
 /// A cacheable statement of the workload that has not been answered yet.
 #[derive(Clone, Debug)]
@@ -57,6 +63,7 @@ struct Fetch {
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     spec: Rc<CacheSpec>,
+    /// The ID of the latest call, which is also the token of its timer and its statement.
     last_id: u64,
     /// The reads that wait for a cache node. Each has a timer.
     reads: BTreeMap<u64, Read>,
@@ -68,11 +75,15 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(spec: Rc<CacheSpec>, now: Time) -> Self {
-        let (reads, fetches, unresponsive) = Default::default();
-        // Replies from before a restart must match no read or invalidation.
-        let last_id = now.0 << 16;
-        let invalidator = Invalidator::new(&spec, last_id);
-        Self { spec, last_id, reads, fetches, unresponsive, invalidator }
+        let last_id = first_request_id(now);
+        Self {
+            invalidator: Invalidator::new(&spec, last_id),
+            spec,
+            last_id,
+            reads: BTreeMap::new(),
+            fetches: BTreeMap::new(),
+            unresponsive: BTreeSet::new(),
+        }
     }
 
     fn start_read(&mut self, call: Call, equalities: Equalities, cx: &mut PartContext<'_>) {
@@ -80,7 +91,7 @@ impl Client {
         let nodes = &cx.config.caches;
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
         let query = Query { sql: call.sql.text(), key };
-        let deadline = cx.now() + cx.config.statement_timeout.scaled(50);
+        let deadline = cx.now() + cx.config.statement_timeout.scaled(LEASE_WAIT_PERCENT);
         let read = Read { call, query, equalities, node, deadline, is_backing_off: false };
         self.get(self.last_id, read, cx);
     }
@@ -90,17 +101,19 @@ impl Client {
     fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_>) {
         if self.unresponsive.contains(&read.node) {
             cx.send(read.node, Message::Ping);
-            return self.fetch(id, read, None, cx);
+            return self.fetch(id, read, /* lease */ None, cx);
         }
         cx.send(read.node, Message::Get { read: id, query: read.query.clone() });
         cx.set_timer(id, cx.config.retransmit_timeout);
         self.reads.insert(id, Read { is_backing_off: false, ..read });
     }
 
+    /// The newest running fetch of the same entry, if misses are coalesced.
     fn joinable_fetch(&mut self, query: &Query) -> Option<&mut Fetch> {
-        self.spec
-            .coalesces
-            .then(|| self.fetches.values_mut().rfind(|it| it.read.query == *query))?
+        if !self.spec.coalesces {
+            return None;
+        }
+        self.fetches.values_mut().rfind(|fetch| fetch.read.query == *query)
     }
 
     /// Runs the read on the database, or joins a running fetch of the same entry.
@@ -119,9 +132,11 @@ impl Client {
         self.fetches.insert(id, Fetch { read, lease, coalesced: Vec::new() });
     }
 
+    /// Pauses a read whose entry another reader is filling, unless the read has waited for long
+    /// enough or can join a fetch on this node.
     fn wait_for_lease(&mut self, id: u64, read: Read, cx: &mut PartContext<'_>) {
         if cx.now() >= read.deadline || self.joinable_fetch(&read.query).is_some() {
-            return self.fetch(id, read, None, cx);
+            return self.fetch(id, read, /* lease */ None, cx);
         }
         cx.set_timer(id, LEASE_RETRY);
         self.reads.insert(id, Read { is_backing_off: true, ..read });
@@ -200,6 +215,7 @@ impl Part for Client {
             return self.invalidator.retransmit(cx);
         }
         let Some(read) = self.reads.remove(&id) else { return };
+        // Unless the read was only pausing, its cache node has failed to answer in time.
         if !read.is_backing_off {
             self.unresponsive.insert(read.node);
         }

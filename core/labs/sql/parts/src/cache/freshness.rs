@@ -4,17 +4,20 @@
 //! until one explains the value. The oldest write that it passes is the one since which the value
 //! is stale.
 //!
+//! For example, suppose that a post's likes went from 5 to 6 and then to 7, and that a cache hit
+//! returns 5. The write of 7 does not involve that value, but the write of 6 overwrote it. The hit
+//! has therefore been stale since the write of 6.
+//!
 //! That method can be fooled by a result of several rows, because one row may explain a write to
 //! another. For an entry that has outlived its TTL, the checker therefore also adds up the writes
 //! since the fetch, and asks whether they cancel out.
 //!
-//! As an example of the walk, suppose that a post's likes went from 5 to 6 and then to 7, and that
-//! a hit returns 5. The write of 7 does not involve that value, but the write of 6 overwrote it.
-//! The hit has therefore been stale since the write of 6.
+//! The parent module defines *fetch* and *fill*, and the crate root *salted* counters and their
+//! *sub-keys*.
 
 use super::protocol::Fill;
 use crate::Tables;
-use crate::keyed::{Key, KeyWatcher, KeyedChange};
+use crate::keyed::{Images, Key, KeyWatcher, KeyedChange};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -36,6 +39,19 @@ pub(super) struct Write {
     previous: Option<usize>,
 }
 
+/// The conclusion that the walk draws from comparing one write with a fill.
+#[derive(Clone, Copy, Debug)]
+enum Evidence {
+    /// The write says nothing about the fill, so the walk continues.
+    Inconclusive,
+    /// The fill may include the write, and with it all older ones. The walk ends.
+    MayBeIncluded,
+    /// The fill holds the value that the write replaced, so this is the oldest write that it lacks.
+    OverwroteFill,
+    /// The fill lacks the write because it was fetched earlier. It may lack older writes too.
+    FollowedFetch,
+}
+
 /// The committed writes to the cached table, linked into one list per key that the cache has
 /// fetched.
 #[derive(Clone, Debug)]
@@ -48,6 +64,7 @@ pub(super) struct WriteHistory {
     /// The times of the schema changes that rewrote the table, which logs no writes, or that
     /// renamed a column, after which the same name may denote other values.
     rewrites: Vec<Time>,
+    /// The version of the catalog at the latest `on_schema_change`.
     catalog_version: Timestamp,
 }
 
@@ -62,6 +79,7 @@ impl WriteHistory {
         }
     }
 
+    /// Adds a committed change to the list of each watched key that it concerns.
     pub(super) fn record(&mut self, at: Time, shard: usize, txn: TxnId, change: &Change) {
         for (key, change) in self.watcher.attribute(shard, change) {
             let previous = Rc::make_mut(&mut self.latest).insert(key, self.writes.len());
@@ -107,16 +125,17 @@ impl WriteHistory {
         // The number of times that each row has been added, less the times that it was removed.
         let mut surplus = BTreeMap::<Row, i64>::new();
         let mut since = None;
-        for Write { at, change, .. } in
-            later.into_iter().rev().filter(|write| !write.change.is_salted)
-        {
-            for (image, sign) in change.project(&fill.reply.columns).into_iter().zip([-1, 1]) {
-                if let Some(row) = image {
-                    *surplus.entry(row).or_default() += sign;
-                }
+        let oldest_first = later.into_iter().rev();
+        for write in oldest_first.filter(|write| !write.change.is_salted) {
+            let Images { before, after } = write.change.project(&fill.reply.columns);
+            if let Some(removed) = before {
+                *surplus.entry(removed).or_default() -= 1;
+            }
+            if let Some(added) = after {
+                *surplus.entry(added).or_default() += 1;
             }
             surplus.retain(|_, count| *count != 0);
-            since = if surplus.is_empty() { None } else { since.or(Some(*at)) };
+            since = if surplus.is_empty() { None } else { since.or(Some(write.at)) };
         }
         since
     }
@@ -130,45 +149,79 @@ impl WriteHistory {
         fill: &Fill,
         period: &Range<Time>,
     ) -> Option<&Write> {
-        let fetched_at = period.end;
-        let rows = &fill.reply.rows;
-        // Whether the fill contains a row image. An absent row matches an empty result.
-        let holds =
-            |image: &Option<Row>| image.as_ref().map_or(rows.is_empty(), |it| rows.contains(it));
+        let horizon = self.walk_horizon(period);
         let mut missed = None;
-        // A rewrite may have restored a value that an earlier write had replaced.
-        let rewritten_at = self.rewrites.iter().rfind(|rewrite| **rewrite <= fetched_at);
-        // The sum of a row and its sub-keys may equal an older value of the row by chance.
-        let oldest = rewritten_at.copied().max(self.watcher.is_salted().then_some(period.start));
-        for write in self.writes_to(key).take_while(|write| Some(write.at) >= oldest) {
-            let Write { at, change, previous, .. } = write;
-            let [before, after] = change.project(&fill.reply.columns);
-            // A commit that replaces or moves a row may report the insertion before the removal.
-            // If the old shard is slow, even later commits on the new shard are reported first.
-            let is_replaced = || {
-                self.writes_from(*previous)
-                    .take_while(|other| other.change.timestamp >= change.timestamp)
-                    .any(|other| {
-                        let [_, inserted] = other.change.project(&fill.reply.columns);
-                        inserted == before
-                    })
-            };
-            // The `true` arms concern a write to a sub-key of a salted counter, and the `false`
-            // arms a write to the row itself. The walk stops at a write that the fill may include.
-            match change.is_salted {
-                _ if before == after => {}
-                false if after.is_none() && is_replaced() => {}
-                // New sub-keys start at zero.
-                true if before.is_none() => {}
-                false if holds(&after) => break,
-                // Another row may have the same values as the removed one.
-                false if after.is_none() && *at <= fetched_at && !change.is_only_row(key) => break,
-                false if holds(&before) => return Some(write),
-                _ if *at > fetched_at => missed = Some(write),
-                true => break,
-                false => {}
+        for write in self.writes_to(key).take_while(|write| write.at >= horizon) {
+            match self.evidence(write, key, fill, period.end) {
+                Evidence::Inconclusive => {}
+                Evidence::MayBeIncluded => break,
+                Evidence::OverwroteFill => return Some(write),
+                Evidence::FollowedFetch => missed = Some(write),
             }
         }
         missed
+    }
+
+    /// The time of the oldest write whose values can be compared with those of a fetch in `period`.
+    fn walk_horizon(&self, period: &Range<Time>) -> Time {
+        // A rewrite may have restored a value that an earlier write had replaced.
+        let last_rewrite = self.rewrites.iter().rfind(|rewrite| **rewrite <= period.end);
+        let horizon = last_rewrite.copied().unwrap_or(Time::ZERO);
+        // The sum of a row and its sub-keys may equal an older value of the row by chance.
+        if self.watcher.is_salted() { horizon.max(period.start) } else { horizon }
+    }
+
+    /// Compares a write to `key` with a fill whose fetch ended at `fetched_at`.
+    fn evidence(&self, write: &Write, key: &Key, fill: &Fill, fetched_at: Time) -> Evidence {
+        let Images { before, after } = write.change.project(&fill.reply.columns);
+        if before == after {
+            // The write changed none of the cached columns.
+            return Evidence::Inconclusive;
+        }
+        let follows_fetch = write.at > fetched_at;
+
+        // The fill holds only the sum of a salted counter, so a write to one of its sub-keys can be
+        // judged only by its time.
+        if write.change.is_salted {
+            return if before.is_none() {
+                // A new sub-key starts at zero, and leaves the sum as it was.
+                Evidence::Inconclusive
+            } else if follows_fetch {
+                Evidence::FollowedFetch
+            } else {
+                Evidence::MayBeIncluded
+            };
+        }
+
+        let rows = &fill.reply.rows;
+        let fill_holds = |image: &Option<Row>| match image {
+            Some(row) => rows.contains(row),
+            None => rows.is_empty(),
+        };
+        let is_removal = after.is_none();
+        // The fill may hold another row with the same values as the removed one.
+        let may_hold_twin = || is_removal && !follows_fetch && !write.change.is_only_row(key);
+        if is_removal && self.is_reinserted(write, before.as_ref(), fill) {
+            Evidence::Inconclusive
+        } else if fill_holds(&after) || may_hold_twin() {
+            Evidence::MayBeIncluded
+        } else if fill_holds(&before) {
+            Evidence::OverwroteFill
+        } else if follows_fetch {
+            Evidence::FollowedFetch
+        } else {
+            Evidence::Inconclusive
+        }
+    }
+
+    /// Whether a write that was reported before `removal`, but did not commit before it, has put
+    /// the `removed` values back.
+    ///
+    /// A commit that replaces or moves a row may report the insertion before the removal. If the
+    /// old shard is slow, even later commits on the new shard are reported first.
+    fn is_reinserted(&self, removal: &Write, removed: Option<&Row>, fill: &Fill) -> bool {
+        self.writes_from(removal.previous)
+            .take_while(|other| other.change.timestamp >= removal.change.timestamp)
+            .any(|other| other.change.project(&fill.reply.columns).after.as_ref() == removed)
     }
 }

@@ -11,6 +11,8 @@
 //!
 //! An invalidation is retransmitted until its cache node acknowledges it, or until every entry that
 //! it could concern has expired. Applying one twice costs at most a miss.
+//!
+//! The crate root defines *cache node*, *call* and *token*.
 
 use super::CacheSpec;
 use super::protocol::{Message, Written};
@@ -22,7 +24,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::ast::ExprKind;
+use shardlab_sql::parse::ast::{Expr, ExprKind};
 use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
 
 /// The timer of retransmissions. The client's other timers are the IDs of reads.
@@ -35,23 +37,36 @@ struct Unacknowledged {
     sent_at: Time,
 }
 
+/// A running COMMIT or autocommit write, and the writes to invalidate when it ends.
+#[derive(Clone, Debug)]
+struct Committing {
+    call: Call,
+    writes: Vec<Written>,
+}
+
 /// Follows one node's writes from their statement until the cache nodes have invalidated them.
 #[derive(Clone, Debug)]
 pub(super) struct Invalidator {
     ttl: Duration,
+    /// The sequence number of the latest invalidation.
     last_id: u64,
     /// Keyed by cache node and sequence number.
     unacknowledged: BTreeMap<(NodeId, u64), Unacknowledged>,
     /// The writes of each session's open transaction block.
     uncommitted: BTreeMap<ClientId, Vec<Written>>,
-    /// The running COMMITs and autocommit writes by token, each with the writes to invalidate.
-    committing: BTreeMap<u64, (Call, Vec<Written>)>,
+    /// Keyed by the token of the forwarded statement.
+    committing: BTreeMap<u64, Committing>,
 }
 
 impl Invalidator {
     pub(super) fn new(spec: &CacheSpec, first_id: u64) -> Self {
-        let (unacknowledged, uncommitted, committing) = Default::default();
-        Self { ttl: spec.ttl, last_id: first_id, unacknowledged, uncommitted, committing }
+        Self {
+            ttl: spec.ttl,
+            last_id: first_id,
+            unacknowledged: BTreeMap::new(),
+            uncommitted: BTreeMap::new(),
+            committing: BTreeMap::new(),
+        }
     }
 
     /// Notes the rows that a statement writes. If the statement may commit writes, it is kept and
@@ -64,26 +79,27 @@ impl Invalidator {
         token: u64,
         cx: &mut PartContext<'_>,
     ) -> Option<Call> {
-        let mut writes =
-            self.uncommitted.remove(&call.session).filter(|_| call.in_block).unwrap_or_default();
+        // Outside a block, any collected writes belong to a transaction that was rolled back.
+        let collected = self.uncommitted.remove(&call.session);
+        let mut writes = collected.filter(|_| call.in_block).unwrap_or_default();
         writes.extend(written);
         if writes.is_empty() {
             return Some(call);
         }
-        if call.in_block && !matches!(statement, Statement::Transaction(TransactionControl::Commit))
-        {
+        let is_commit = matches!(statement, Statement::Transaction(TransactionControl::Commit));
+        if call.in_block && !is_commit {
             self.uncommitted.insert(call.session.clone(), writes);
             return Some(call);
         }
         cx.forward(&call, call.sql.clone(), token);
-        self.committing.insert(token, (call, writes));
+        self.committing.insert(token, Committing { call, writes });
         None
     }
 
     /// Sends the invalidations of a finished statement, and answers its caller without waiting for
     /// their acknowledgements.
     pub(super) fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        let Some((call, writes)) = self.committing.remove(&token) else { return };
+        let Some(Committing { call, writes }) = self.committing.remove(&token) else { return };
         if self.unacknowledged.is_empty() {
             cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout);
         }
@@ -137,6 +153,7 @@ pub(super) fn written_rows(
 ) -> Option<Written> {
     let no_schema = Catalog::default();
     let usage = Usage::of(statement, table, &no_schema);
+    // REPLACE looks like an INSERT, but also deletes the rows with which it conflicts.
     let is_replace = usage.inserts && usage.deletes;
     match shape.filter(|shape| shape.is_write() && statement.ctes().is_empty() && !is_replace) {
         Some(shape) => rows_of_shape(statement, shape),
@@ -151,24 +168,31 @@ fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
         Statement::Update(update) => {
-            equalities.retain(|name, _| update.assignments.iter().all(|it| it.0.text != *name));
+            for (assigned, _) in &update.assignments {
+                equalities.remove(&assigned.text);
+            }
         }
-        Statement::Insert(insert) => match insert
-            .on_conflict
-            .as_ref()
-            .filter(|it| it.do_update.is_some())
-            .map(|it| &it.target)
-        {
-            None => return Some(Written::Inserted(Key::new(&equalities))),
-            Some(ConflictTarget::Keys(key)) => {
-                equalities.retain(|name, _| key.iter().any(|it| matches!(&it.kind, ExprKind::Column { name: column, .. } if column.text == *name)));
+        Statement::Insert(insert) => {
+            let upsert = insert.on_conflict.as_ref().filter(|clause| clause.do_update.is_some());
+            let Some(upsert) = upsert else {
+                return Some(Written::Inserted(Key::new(&equalities)));
+            };
+            // The row that an upsert updates shares only the conflicting key with the new values.
+            match &upsert.target {
+                ConflictTarget::Keys(key) => {
+                    equalities.retain(|name, _| key.iter().any(|expr| is_column(expr, name)));
+                }
+                ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_) => {
+                    equalities.clear();
+                }
             }
-            Some(ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_)) => {
-                equalities.clear();
-            }
-        },
+        }
         _ if operation == Operation::Delete => {}
         _ => return None,
     }
     Some(Written::Existing(Key::new(&equalities)))
+}
+
+fn is_column(expr: &Expr, column: &str) -> bool {
+    matches!(&expr.kind, ExprKind::Column { name, .. } if name.text == column)
 }

@@ -12,6 +12,8 @@
 //! `server` runs on the cache nodes. `client` and its `invalidator` run on the other application
 //! nodes, and `protocol` has the messages between them. `observer` checks each hit against the
 //! history of writes in `freshness`.
+//!
+//! The crate root defines *cache node*, *application node* and *observer*.
 
 mod client;
 mod freshness;
@@ -28,6 +30,7 @@ use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 
+/// The highest `capacity` that a scenario may set.
 const MAX_CAPACITY: u64 = 10_000;
 const INVARIANT: &str = "cache-freshness";
 
@@ -116,6 +119,7 @@ struct CacheSpec {
     /// The number of entries per cache node.
     capacity: usize,
     eviction: Eviction,
+    /// Whether a writer deletes the affected entries after its commit.
     invalidates: bool,
     /// Whether a miss may join a running fetch of the same entry.
     coalesces: bool,

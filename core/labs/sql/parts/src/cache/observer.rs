@@ -10,21 +10,23 @@
 //! even the set may come before the row's own shard reports the write. The checker therefore dates
 //! a commit by its primary shard, and examines a set again whenever a hit returns its value.
 //!
-//! An asynchronous index has no bound on its lag, so a fetch that reads one may be outdated from the
-//! start. The cache is then at fault only if it keeps the entry for too long. Any other excess leaves
-//! the invariant untested.
+//! An asynchronous index has no bound on its lag, so a fetch that reads one may be outdated from
+//! the start. The cache is then at fault only if it keeps the entry for too long. Any other excess
+//! leaves the invariant untested.
+//!
+//! The parent module defines *fetch*, *set*, *fill* and *lease*, and the crate root defines
+//! *untested*.
 
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
 use super::{CacheSpec, INVARIANT};
 use crate::keyed::Key;
+use crate::observer::{MetricLine, status_of_metrics};
 use crate::shape::Equalities;
-use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
+use crate::{AppliedRequest, Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::String;
-use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
@@ -41,6 +43,7 @@ const PEAK_WINDOW: Duration = Duration::millis(100);
 #[derive(Clone, Debug)]
 struct Fetch {
     key: Key,
+    /// The staleness that the database itself may have, because of follower reads.
     replica_lag: Duration,
     may_read_async_index: bool,
     started_at: Time,
@@ -57,10 +60,21 @@ impl Fetch {
     }
 }
 
+/// An invalidation that a cache node has applied.
+#[derive(Clone, Debug)]
+struct Invalidation {
+    event: EventMeta,
+    written: Written,
+}
+
+/// The counts behind the metrics and the verdict.
 #[derive(Clone, Copy, Debug, Default)]
 struct Totals {
+    /// The reads that were answered with a hit.
     served: u64,
+    /// The reads that joined another read's fetch.
     coalesced: u64,
+    /// The hits that cache nodes have sent, including those that were lost or came too late.
     hits: u64,
     /// The checked hits on a key that had been written. No other hit can be stale.
     hits_after_write: u64,
@@ -70,7 +84,9 @@ struct Totals {
     stale_hits: u64,
     stale_sets: u64,
     evictions: u64,
+    /// The most fetches that began within one `PEAK_WINDOW`.
     peak_fetches: u64,
+    /// The staleness of the stalest hit.
     staleness: Duration,
 }
 
@@ -85,26 +101,26 @@ pub(super) struct CacheObserver {
     commit_points: LayeredMap<Time>,
     /// The start times of the fetches within the last `PEAK_WINDOW`.
     recent_fetches: VecDeque<Time>,
-    invalidations: CowLog<(EventMeta, Written)>,
+    invalidations: CowLog<Invalidation>,
     totals: Totals,
-    /// Whether a value was staler than the invariant allows, but may have come from a lagging index.
+    /// Whether a value was staler than the invariant allows, but may have come from a lagging
+    /// index.
     has_doubtful_value: bool,
     violation: Option<Verdict>,
 }
 
 impl CacheObserver {
     pub(super) fn new(spec: Rc<CacheSpec>) -> Self {
-        let (fetches, recent_fetches, invalidations, totals, violation) = Default::default();
         Self {
             history: WriteHistory::new(&spec.table),
             spec,
-            fetches,
+            fetches: LayeredMap::default(),
             commit_points: LayeredMap::default(),
-            recent_fetches,
-            invalidations,
-            totals,
+            recent_fetches: VecDeque::new(),
+            invalidations: CowLog::default(),
+            totals: Totals::default(),
             has_doubtful_value: false,
-            violation,
+            violation: None,
         }
     }
 
@@ -122,10 +138,12 @@ impl CacheObserver {
             Event::Fetching { read, equalities, replica_lag } => {
                 self.on_fetching(meta.at, *read, equalities, *replica_lag);
             }
-            Event::Fetched(fill) => self.update_fetch(fill, |it| it.fetched_at = meta.at),
+            Event::Fetched(fill) => self.update_fetch(fill, |fetch| fetch.fetched_at = meta.at),
             Event::Stored(fill) => self.on_stored(meta, fill),
             Event::Hit(fill) => self.on_hit(meta, fill),
-            Event::Invalidated(written) => self.invalidations.push((meta, written.clone())),
+            Event::Invalidated(written) => {
+                self.invalidations.push(Invalidation { event: meta, written: written.clone() });
+            }
             Event::Served(_) => self.totals.served += 1,
             Event::Coalesced(_) => self.totals.coalesced += 1,
             Event::Evicted(_) => self.totals.evictions += 1,
@@ -146,7 +164,9 @@ impl CacheObserver {
             set: None,
         };
         self.fetches.insert(read, fetch);
-        while self.recent_fetches.pop_front_if(|it| at.since(*it) >= PEAK_WINDOW).is_some() {}
+        while self.recent_fetches.front().is_some_and(|start| at.since(*start) >= PEAK_WINDOW) {
+            self.recent_fetches.pop_front();
+        }
         self.recent_fetches.push_back(at);
         self.totals.peak_fetches = self.totals.peak_fetches.max(self.recent_fetches.len() as u64);
     }
@@ -182,11 +202,7 @@ impl CacheObserver {
         let Some(missed) = missed else { return };
         let commit_point = self.commit_points.get(&StableHasher::of(&missed.txn));
         let since = commit_point.copied().unwrap_or(missed.at);
-        let later = self.invalidations.iter_from(0).rev().take_while(|(meta, _)| meta.at > since);
-        let invalidated_at = later
-            .filter(|(meta, _)| meta.node == set.node && meta.seq < set.seq)
-            .find_map(|(meta, rows)| rows.affects(&fill.key).then_some(meta.at));
-        let Some(invalidated_at) = invalidated_at else { return };
+        let Some(invalidated_at) = self.last_invalidation(&fill.key, since, set) else { return };
         self.totals.stale_sets += 1;
         // Leases cannot prevent a lagging follower from supplying the old value.
         let is_forbidden = self.spec.has_leases && invalidated_at.since(since) > fetch.replica_lag;
@@ -200,11 +216,29 @@ impl CacheObserver {
         self.update_fetch(fill, |fetch| fetch.set = None);
     }
 
+    /// When the cache node of `set` last invalidated `key` before that event, if it did so after
+    /// `since`.
+    fn last_invalidation(&self, key: &Key, since: Time, set: EventMeta) -> Option<Time> {
+        let newest_first = self.invalidations.iter_from(0).rev();
+        for Invalidation { event, written } in newest_first {
+            if event.at <= since {
+                break;
+            }
+            if event.node == set.node && event.seq < set.seq && written.affects(key) {
+                return Some(event.at);
+            }
+        }
+        None
+    }
+
     /// Measures the staleness of a hit, and compares it with the bound.
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
+
+        // Find the oldest write that the hit lacks. An entry that is older than the bound gets the
+        // second, stricter test as well.
         let is_rewritten = self.history.is_rewritten_since(fetch.fetched_at);
         let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
         let mut since = missed.map(|write| write.at);
@@ -212,6 +246,8 @@ impl CacheObserver {
             let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
             since = since.into_iter().chain(changed).min();
         }
+
+        // Finding no such write proves nothing if the history cannot show all changes.
         let is_followed = self.history.watcher.can_follow(&fill.reply.columns);
         if since.is_none() && (is_rewritten || !is_followed) {
             self.totals.unchecked_hits += 1;
@@ -219,6 +255,8 @@ impl CacheObserver {
         }
         self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
         let Some(since) = since else { return };
+
+        // The hit is stale. If the entry itself is young enough, an index may be at fault instead.
         let staleness = meta.at.since(since);
         let may_blame_index =
             fetch.may_read_async_index && meta.at.since(fetch.started_at) <= bound;
@@ -303,16 +341,14 @@ impl Observer for CacheObserver {
         })
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
-        let rows = [
-            ("Hit rate", "cache-hit-rate"),
-            ("Database reads", "cache-fetches"),
-            ("Stale hits", "stale-hits"),
-            ("Worst staleness", "cache-staleness"),
-            ("Evictions", "cache-evictions"),
+    fn status(&self, now: Time) -> Status {
+        let lines = [
+            MetricLine { label: "Hit rate", keyword: "cache-hit-rate" },
+            MetricLine { label: "Database reads", keyword: "cache-fetches" },
+            MetricLine { label: "Stale hits", keyword: "stale-hits" },
+            MetricLine { label: "Worst staleness", keyword: "cache-staleness" },
+            MetricLine { label: "Evictions", keyword: "cache-evictions" },
         ];
-        rows.into_iter()
-            .filter_map(|(label, it)| Some((label, self.metric(it, now)?.format())))
-            .collect()
+        status_of_metrics(self, &lines, now)
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Clients and cache nodes exchange each `Message` over the simulated network. Both also record an
 //! `Event` at each step, from which the observer learns where every cached value came from.
+//!
+//! The parent module defines *fetch*, *set*, *fill* and *lease*.
 
 use crate::Payload;
 use crate::keyed::Key;
@@ -163,11 +165,8 @@ impl Payload for Message {
 pub(super) enum Event {
     /// A client begins a database read. `replica_lag` is the staleness that the database itself may
     /// have, because of follower reads.
-    Fetching {
-        read: u64,
-        equalities: Equalities,
-        replica_lag: Duration,
-    },
+    Fetching { read: u64, equalities: Equalities, replica_lag: Duration },
+    /// A client has received the result of its database read.
     Fetched(Rc<Fill>),
     /// A read has joined a running fetch instead of starting its own.
     Coalesced(Key),
@@ -175,11 +174,13 @@ pub(super) enum Event {
     Served(Key),
     /// A cache node has answered a get with this fill.
     Hit(Rc<Fill>),
+    /// A cache node has accepted a set.
     Stored(Rc<Fill>),
     /// A cache node has refused a set without a valid lease.
     Refused(Key),
     /// A cache node has dropped an unexpired entry to make room.
     Evicted(Key),
+    /// A cache node has dropped the entries that this write affects.
     Invalidated(Written),
 }
 

@@ -6,6 +6,8 @@
 //! gone, and the value that the reader fetched is refused as possibly outdated.
 //!
 //! A lease expires after one statement timeout, so a reader that crashes cannot block an entry.
+//!
+//! The parent module defines *set* and *fill*, and the crate root defines *planted bug*.
 
 use super::protocol::{Event, Fill, Message, Query, Written};
 use super::{CacheSpec, Eviction};
@@ -24,13 +26,25 @@ struct Entry {
     hits: u64,
 }
 
+/// The claim of an entry to stay in the cache. Ranks compare field by field, and the lowest is
+/// evicted first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// Expired entries go before all others.
+    is_live: bool,
+    /// Zero unless the policy counts hits.
+    hits: u64,
+    time: Time,
+}
+
 impl Entry {
-    /// The lowest rank is evicted first.
-    fn rank(&self, policy: Eviction) -> (u64, Time) {
+    fn rank(&self, policy: Eviction, now: Time) -> Rank {
+        let is_live = self.expires_at > now;
         match policy {
-            Eviction::Lru => (0, self.used_at),
-            Eviction::Lfu => (self.hits, self.used_at),
-            Eviction::Fifo => (0, self.expires_at),
+            Eviction::Lru => Rank { is_live, hits: 0, time: self.used_at },
+            Eviction::Lfu => Rank { is_live, hits: self.hits, time: self.used_at },
+            // All entries have the same TTL, so they expire in the order in which they were stored.
+            Eviction::Fifo => Rank { is_live, hits: 0, time: self.expires_at },
         }
     }
 }
@@ -55,9 +69,10 @@ impl Server {
         Self { spec, entries: BTreeMap::new(), leases: BTreeMap::new() }
     }
 
+    /// Answers the get with the ID `read`.
     fn get(&mut self, read: u64, query: &Query, cx: &mut PartContext<'_>) -> Message {
         let now = cx.now();
-        if let Some(entry) = self.entries.get_mut(query).filter(|it| it.expires_at > now) {
+        if let Some(entry) = self.entries.get_mut(query).filter(|entry| entry.expires_at > now) {
             (entry.used_at, entry.hits) = (now, entry.hits + 1);
             cx.trace(Event::Hit(Rc::clone(&entry.fill)));
             return Message::Hit { read, fill: Rc::clone(&entry.fill) };
@@ -82,12 +97,13 @@ impl Server {
         fill: Option<&Rc<Fill>>,
         cx: &mut PartContext<'_>,
     ) {
-        if self.spec.has_leases && self.leases.get(query).is_none_or(|it| Some(it.token) != lease) {
+        let holds_lease = self.leases.get(query).is_some_and(|held| Some(held.token) == lease);
+        if self.spec.has_leases && !holds_lease {
             return cx.trace(Event::Refused(query.key.clone()));
         }
         self.leases.remove(query);
         let Some(fill) = fill else { return };
-        let hits = self.entries.remove(query).map_or(0, |it| it.hits);
+        let hits = self.entries.remove(query).map_or(0, |replaced| replaced.hits);
         if self.entries.len() >= self.spec.capacity {
             self.evict(cx);
         }
@@ -104,16 +120,15 @@ impl Server {
     /// Drops one entry: an expired one if there is any, and otherwise the one with the lowest rank.
     fn evict(&mut self, cx: &mut PartContext<'_>) {
         let now = cx.now();
-        let victim = self
-            .entries
-            .iter()
-            .min_by_key(|(_, it)| (it.expires_at > now, it.rank(self.spec.eviction)));
+        let policy = self.spec.eviction;
+        let victim = self.entries.iter().min_by_key(|(_, entry)| entry.rank(policy, now));
         let Some(query) = victim.map(|(query, _)| query.clone()) else { return };
-        if self.entries.remove(&query).is_some_and(|it| it.expires_at > now) {
+        if self.entries.remove(&query).is_some_and(|entry| entry.expires_at > now) {
             cx.trace(Event::Evicted(query.key));
         }
     }
 
+    /// Drops the entries that a write may have outdated, and revokes the leases for such entries.
     fn invalidate(&mut self, written: &Written, cx: &mut PartContext<'_>) {
         self.entries.retain(|query, _| !written.affects(&query.key));
         if !cx.config.has_bug(PartBug::UnrevokedCacheLease) {

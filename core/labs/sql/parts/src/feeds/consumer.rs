@@ -10,16 +10,19 @@
 //! moves, the sum must have grown by the source's changes over that span, and at the end it must
 //! equal the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks
 //! the sum.
+//!
+//! The parent module defines *source*, *batch*, *cursor* and *backfill*, and the crate root defines
+//! *standby*.
 
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
-use super::pipeline::{Pipeline, Sink};
+use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::progress::Progress;
 use super::subscription::{self, Subscription};
 use super::{FeedEvent, Redirected};
 use crate::bugs::PartBug;
 use crate::{
     ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec,
-    Tables, Verdict, parse_quoted_sql,
+    Status, Tables, Verdict, parse_quoted_sql,
 };
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -117,11 +120,13 @@ fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<
     Ok(Rc::new(Consumer { subscription, statements, at_least_once }))
 }
 
+/// Reads the SQL of one `apply` option, and splits it into its statements.
 fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     let (text, mut writes) = (parse_quoted_sql(reader)?, Vec::new());
     for (statement, span) in parse(&text, Dialect::Postgres).unwrap_or_default() {
-        if !matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_))
-        {
+        let is_write =
+            matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
+        if !is_write {
             return reader.fail("`apply` takes only INSERT, UPDATE and DELETE".into());
         }
         writes.extend(text.get(span.start as usize..span.end as usize).map(String::from));
@@ -133,7 +138,8 @@ fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
 /// so an empty table is a query that has the right column types and returns nothing.
 fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> String {
     let query = if rows.is_empty() {
-        let nulls: Vec<String> = columns.iter().map(|it| it.typed_literal(&Value::Null)).collect();
+        let nulls: Vec<String> =
+            columns.iter().map(|column| column.typed_literal(&Value::Null)).collect();
         format!("select {} where false", nulls.join(", "))
     } else {
         // The planner joins constant VALUES to a full scan on every shard. A subquery places the
@@ -153,9 +159,12 @@ fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     if tables.is_empty() {
         return Some(sql.into());
     }
+    if tables.iter().all(|(_, rows)| rows.is_empty()) {
+        return None;
+    }
     let ctes: Vec<String> =
         tables.iter().map(|(name, rows)| transition_table(name, columns, rows)).collect();
-    tables.iter().any(|(_, rows)| !rows.is_empty()).then(|| prepend_ctes(&ctes.join(", "), sql))
+    Some(prepend_ctes(&ctes.join(", "), sql))
 }
 
 impl Sink for Consumer {
@@ -181,8 +190,13 @@ impl PartSpec for Consumer {
         if !cx.is_worker() {
             return None;
         }
-        let is_atomic = !self.at_least_once && !cx.config.has_bug(PartBug::CursorAfterEffects);
-        Some(Box::new(Pipeline::start(&self.subscription, Rc::<Self>::clone(&self), is_atomic, cx)))
+        let saving = if self.at_least_once || cx.config.has_bug(PartBug::CursorAfterEffects) {
+            CursorSaving::AtNextPoll
+        } else {
+            CursorSaving::WithEffects
+        };
+        let sink = Rc::<Self>::clone(&self);
+        Some(Box::new(Pipeline::start(&self.subscription, sink, saving, cx)))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
@@ -209,6 +223,7 @@ impl PartSpec for Consumer {
 struct Commit {
     txn: TxnId,
     timestamp: Timestamp,
+    /// The trace event at which the shard applied its share.
     seq: u32,
     /// The batch whose COMMIT was the last to be sent.
     attempt: Time,
@@ -220,7 +235,8 @@ struct Commit {
 struct ConsumerObserver {
     spec: Rc<Consumer>,
     progress: Progress,
-    /// The batches whose COMMIT was sent. The reply or the cursor's row proves that one committed.
+    /// The checksums of the batches whose COMMIT was sent, by the start time of each attempt. A
+    /// batch leaves once the reply or the cursor's row proves that it committed.
     in_doubt: BTreeMap<Time, Checksum>,
     /// The sum of the checksums of all batches that are known to have committed.
     delivered: Checksum,
@@ -228,8 +244,10 @@ struct ConsumerObserver {
     delivered_at_cursor: Checksum,
     /// The first trace event at which the cursor moved over other changes than were delivered.
     wrong_move_seq: Option<u32>,
+    /// The start time of the latest batch whose COMMIT was sent.
     latest_attempt: Time,
     commits: CowLog<Commit>,
+    /// Whether a schema change has altered the source's rows, after which no checksum matches.
     is_source_rewritten: bool,
     /// The violation that was evident when a schema change rewrote the source.
     earlier_violation: Option<Verdict>,
@@ -238,13 +256,14 @@ struct ConsumerObserver {
     reads_standby: bool,
     /// The promoted standby of the source. The consumer's feed lacks the changes to it.
     standby: Option<Rc<str>>,
+    /// The number of row changes that `standby` has received since its promotion.
     standby_changes: usize,
 }
 
 impl ConsumerObserver {
     /// Adds a batch to `delivered`. Further evidence of the same commit has no effect.
     fn on_committed(&mut self, attempt: Time) {
-        self.delivered.add(self.in_doubt.remove(&attempt).unwrap_or_default(), 1);
+        self.delivered.add(self.in_doubt.remove(&attempt).unwrap_or_default());
     }
 
     /// Checks the moves of the cursor from number `first` on against the batches delivered
@@ -252,7 +271,7 @@ impl ConsumerObserver {
     fn check_moves(&mut self, first: usize, seq: u32) {
         let mut expected = core::mem::replace(&mut self.delivered_at_cursor, self.delivered);
         for cursor_move in self.progress.moves.iter_from(first) {
-            expected.add(cursor_move.changes, 1);
+            expected.add(cursor_move.changes);
         }
         // The backfill is no move. Only the comparison at the end covers it.
         if self.progress.moves.len() > first && expected != self.delivered {
@@ -372,14 +391,17 @@ impl Observer for ConsumerObserver {
             let changes = pluralize(self.standby_changes, "change");
             matched += &format!(", but its feed lacks {changes} to the promoted standby");
         }
-        self.earlier_violation
-            .clone()
-            .or_else(|| self.progress.evidence_gap(tables).map(Verdict::Untested))
-            .or_else(|| self.find_violation(tables, tables.catalog().version))
-            .or_else(|| Some(self.progress.verdict_on_match(matched, tables.now())))
+        if let Some(violation) = &self.earlier_violation {
+            return Some(violation.clone());
+        }
+        if let Some(reason) = self.progress.evidence_gap(tables) {
+            return Some(Verdict::Untested(reason));
+        }
+        let violation = self.find_violation(tables, tables.catalog().version);
+        Some(violation.unwrap_or_else(|| self.progress.verdict_on_match(matched, tables.now())))
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, now: Time) -> Status {
         self.progress.status(now)
     }
 }

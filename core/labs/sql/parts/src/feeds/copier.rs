@@ -17,6 +17,9 @@
 //! from one to the other looks like the deletion of one key and the insertion of another, but the
 //! database sees a single key. The overwrite therefore assigns such a key too, and the DELETE lets
 //! the database compare its keys with those that were just written.
+//!
+//! The parent module defines *source*, *batch* and *cursor*, and `delta` explains how a batch
+//! becomes deleted and inserted rows.
 
 use super::delta::{Column, Delta, column_list, values_clause};
 use super::invalid;
@@ -46,19 +49,24 @@ pub(super) struct Copier {
 /// the values, so the exact ones are listed too.
 fn key_predicate(columns: &[Column], rows: &[Vec<String>]) -> String {
     let key = || columns.iter().enumerate().filter(|(_, column)| column.is_key);
-    let list = |index: usize| Vec::from_iter(rows.iter().map(|row| &*row[index])).join(", ");
-    let mut terms: Vec<String> =
-        key().map(|(index, column)| format!("{} in ({})", column.name, list(index))).collect();
+    let mut terms = Vec::new();
+    for (index, column) in key() {
+        let values: Vec<&str> = rows.iter().map(|row| row[index].as_str()).collect();
+        terms.push(format!("{} in ({})", column.name, values.join(", ")));
+    }
     if terms.len() > 1 {
-        let exact = rows.iter().map(|row| {
-            Vec::from_iter(key().map(|(index, column)| format!("{} = {}", column.name, row[index])))
-                .join(" and ")
-        });
-        terms.push(format!("({})", Vec::from_iter(exact).join(" or ")));
+        let mut exact_keys = Vec::new();
+        for row in rows {
+            let equalities: Vec<String> =
+                key().map(|(index, column)| format!("{} = {}", column.name, row[index])).collect();
+            exact_keys.push(equalities.join(" and "));
+        }
+        terms.push(format!("({})", exact_keys.join(" or ")));
     }
     terms.join(" and ")
 }
 
+/// The literals of a row's primary key.
 fn key_of<'r>(columns: &[Column], row: &'r [String]) -> Vec<&'r String> {
     columns.iter().zip(row).filter(|(column, _)| column.is_key).map(|(_, value)| value).collect()
 }
@@ -99,6 +107,7 @@ fn overwrite_clause(copy: &Table, columns: &[Column], written: &[Column]) -> Str
     format!(" on conflict ({}) do {action}", column_list(&key))
 }
 
+/// Whether `child` has a foreign key to `parent`, which may be the same table.
 fn references(child: &Table, parent: &Table) -> bool {
     child.foreign_keys.iter().any(|key| key.referenced_table == parent.name)
 }
@@ -129,7 +138,8 @@ fn obstacle(copy: &Table, catalog: &Catalog) -> Option<String> {
             linked.name
         ));
     }
-    // A new spelling of a key triggers the action, which could change rows that are not in the batch.
+    // A new spelling of a key triggers the action, which could change rows that are not in the
+    // batch.
     let has_update_action =
         copy.foreign_keys.iter().any(|key| key.on_update != ReferentialAction::NoAction);
     if has_update_action && !respellable_key_columns(copy).is_empty() {
@@ -194,8 +204,13 @@ impl Sink for Copier {
             let message = format!("table \"{}\" does not exist", self.table);
             return Err(SqlError::new(SqlState::UndefinedTable, message));
         };
+
+        // Choose the rows to delete. A copy that references itself overwrites its updated rows
+        // instead.
         let overwrites = references(copy, copy);
-        let mut removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted }.clone();
+        // The planted bug deletes only the keys that are inserted again.
+        let mut removed =
+            if self.skips_deletes { delta.inserted.clone() } else { delta.deleted.clone() };
         if overwrites {
             let kept: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
             removed.retain(|row| !kept.contains(&key_of(columns, row)));
@@ -212,7 +227,9 @@ impl Sink for Copier {
             sql
         });
         let insertion = (!delta.inserted.is_empty()).then(|| {
-            insert(copy, columns, &delta.inserted, overwrites && !delta.deleted.is_empty())
+            // Without an old version in the batch, no inserted key can exist already.
+            let may_overwrite = overwrites && !delta.deleted.is_empty();
+            insert(copy, columns, &delta.inserted, may_overwrite)
         });
         let statements = if overwrites { [insertion, deletion] } else { [deletion, insertion] };
         Ok(statements.into_iter().flatten().collect())

@@ -4,6 +4,9 @@
 //! in the same transaction as a batch's effects. It advances by compare-and-set. If two workers
 //! both try to move it on from the same position, the second matches no row and rolls its batch
 //! back.
+//!
+//! The parent module defines *batch* and *backfill*, and the crate root defines *standby* and its
+//! promotion.
 
 use crate::shape::identifier;
 use alloc::format;
@@ -25,6 +28,7 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
+    /// Decodes a row of the table that `CursorTable::create` defines.
     pub(super) fn from_row(row: &[Value]) -> Option<Self> {
         let [_, Value::Text(position), Value::Integer(attempt), Value::Boolean(promoted), ..] = row
         else {
@@ -59,7 +63,9 @@ impl CursorTable {
     }
 
     pub(super) fn create(&self) -> String {
-        let bounds: Vec<String> = (1..=self.shard.max(1)).map(|it| it.to_string()).collect();
+        // The syntax requires a bound even if the row belongs on the first shard.
+        let last_bound = self.shard.max(1);
+        let bounds: Vec<String> = (1..=last_bound).map(|bound| bound.to_string()).collect();
         format!(
             "create table {} (id int primary key, applied text, attempt bigint, promoted boolean) \
              shard by range (id) at ({})",
@@ -68,6 +74,7 @@ impl CursorTable {
         )
     }
 
+    /// Inserts the row at position zero, unless an earlier attempt has done so.
     pub(super) fn initialize(&self) -> String {
         let Self { name, shard } = self;
         format!("insert into {name} values ({shard}, '0.0', 0, false) on conflict do nothing")

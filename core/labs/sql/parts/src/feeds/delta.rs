@@ -6,6 +6,8 @@
 //!
 //! For example, if a post's likes go from 5 to 6 and then to 7, the version with 6 cancels out. The
 //! batch deletes the version with 5 and inserts the one with 7.
+//!
+//! The parent module defines *source* and *batch*.
 
 use super::invalid;
 use crate::shape::{identifier, literal};
@@ -57,12 +59,15 @@ impl Column {
     }
 }
 
+/// Renders `a, b, c`.
 pub(super) fn column_list(columns: &[Column]) -> String {
-    columns.iter().map(|it| &*it.name).collect::<Vec<_>>().join(", ")
+    columns.iter().map(|column| &*column.name).collect::<Vec<_>>().join(", ")
 }
 
+/// Renders `values (1, 2), (3, 4)`.
 pub(super) fn values_clause(rows: &[Vec<String>]) -> String {
-    format!("values ({})", rows.iter().map(|row| row.join(", ")).collect::<Vec<_>>().join("), ("))
+    let tuples: Vec<String> = rows.iter().map(|row| row.join(", ")).collect();
+    format!("values ({})", tuples.join("), ("))
 }
 
 /// One row change from FETCH CHANGES, with the row's images before and after it. An insert has no
@@ -77,14 +82,15 @@ pub(super) struct FetchedChange {
 impl FetchedChange {
     pub(super) fn from_row(row: &[Value]) -> Option<Self> {
         let [Value::Text(timestamp), _, _, before, after] = row else { return None };
-        let unwrap = |value: &Value| {
+        // The feed shows a row as a CSV record in parentheses.
+        let to_image = |value: &Value| {
             let Value::Text(text) = value else { return None };
             Some(format!("{}\n", text.strip_prefix('(')?.strip_suffix(')')?))
         };
         Some(Self {
             timestamp: Timestamp::parse(timestamp)?,
-            before: unwrap(before),
-            after: unwrap(after),
+            before: to_image(before),
+            after: to_image(after),
         })
     }
 }
@@ -102,17 +108,20 @@ impl Delta {
     pub(super) fn new(changes: &[FetchedChange], columns: &[Column]) -> SqlResult<Self> {
         let mut counts = BTreeMap::<&str, i64>::new();
         for change in changes {
-            change.before.iter().for_each(|it| *counts.entry(it).or_default() -= 1);
-            change.after.iter().for_each(|it| *counts.entry(it).or_default() += 1);
+            if let Some(before) = change.before.as_deref() {
+                *counts.entry(before).or_default() -= 1;
+            }
+            if let Some(after) = change.after.as_deref() {
+                *counts.entry(after).or_default() += 1;
+            }
         }
         let mut delta = Self::default();
         for (image, count) in counts {
             let rows = if count < 0 { &mut delta.deleted } else { &mut delta.inserted };
-            rows.extend(core::iter::repeat_n(
-                decode(image, columns)?,
-                count.unsigned_abs() as usize,
-            ));
-            delta.checksum.add(Checksum::of_image(image), count);
+            // A table without a primary key can hold the same row several times.
+            let copies = count.unsigned_abs() as usize;
+            rows.extend(core::iter::repeat_n(decode(image, columns)?, copies));
+            delta.checksum.add_times(Checksum::of_image(image), count);
         }
         Ok(delta)
     }
@@ -144,20 +153,33 @@ impl Checksum {
         Self { rows: 1, hash: StableHasher::of(image) }
     }
 
+    /// The checksum of a row as a shard stores it. Its last value is the row ID, which is left out
+    /// because the feed's images lack it.
+    pub(super) fn of_stored_row(row: &[Value]) -> Self {
+        Self::of_image(&image(&row[..row.len().saturating_sub(1)]))
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.add_times(other, 1);
+    }
+
+    pub(super) fn subtract(&mut self, other: Self) {
+        self.add_times(other, -1);
+    }
+
     /// Adds `other` the given number of times. A negative number subtracts it.
-    pub(super) fn add(&mut self, other: Self, times: i64) {
+    fn add_times(&mut self, other: Self, times: i64) {
         self.rows += other.rows * times;
         self.hash = self.hash.wrapping_add(other.hash.wrapping_mul(times.cast_unsigned()));
     }
 
-    /// Adds a row as a shard stores it. Its last value is the row ID, which is left out because the
-    /// feed's images lack it.
-    pub(super) fn add_stored_row(&mut self, row: &[Value], times: i64) {
-        self.add(Self::of_image(&image(&row[..row.len().saturating_sub(1)])), times);
-    }
-
+    /// Replaces the row's old version with its new one.
     pub(super) fn add_change(&mut self, change: &Change) {
-        change.before.iter().for_each(|row| self.add_stored_row(row, -1));
-        change.after.row().into_iter().for_each(|row| self.add_stored_row(row, 1));
+        if let Some(row) = &change.before {
+            self.subtract(Self::of_stored_row(row));
+        }
+        if let Some(row) = change.after.row() {
+            self.add(Self::of_stored_row(row));
+        }
     }
 }

@@ -12,6 +12,9 @@
 //!
 //! A promotion is final. It is stored in the cursor's row, so a restarted monitor learns it from
 //! there.
+//!
+//! The parent module defines *source*, *cursor* and *backfill*, and the crate root defines
+//! `clients` and the other application nodes.
 
 use super::cursor::Cursor;
 use super::pipeline::Pipeline;
@@ -33,7 +36,14 @@ use shardlab_sql::{SqlError, SqlState};
 const PROBE: u64 = 0;
 const READ_CURSOR: u64 = 1;
 const PROMOTE: u64 = 2;
+
+/// The token of the monitor's only timer.
+const PROBE_TIMER: u64 = 0;
+const FIRST_PROBE_DELAY: Duration = Duration::millis(1);
+/// The number of probes within `promote-after`, unless that would put them less than
+/// `MIN_PROBE_INTERVAL` or more than a tick apart.
 const PROBES_PER_TIMEOUT: u64 = 10;
+const MIN_PROBE_INTERVAL: Duration = Duration::millis(10);
 /// The replies that the cursor must give before a promotion. One is not enough, because after an
 /// outage of the whole cluster, the cursor may merely be the first to answer.
 const MIN_CURSOR_REPLIES: u32 = 3;
@@ -97,9 +107,14 @@ impl Router {
                 cx.respond(&call, Err(SqlError::new(SqlState::SerializationFailure, message)));
                 return None;
             }
-            Some(Route::Source) => self.pinned.extend(call.in_block.then(|| call.session.clone())),
+            Some(Route::Source) => {
+                if call.in_block {
+                    self.pinned.insert(call.session.clone());
+                }
+            }
             Some(Route::Standby) => {
                 let (mut sql, copy) = (String::from(&*call.sql), identifier(&self.spec.copy));
+                // Replacing from the end keeps the earlier ranges valid.
                 mentions.into_iter().rev().for_each(|range| sql.replace_range(range, &copy));
                 call.sql = sql.into();
             }
@@ -164,6 +179,13 @@ impl Part for Follower {
     }
 }
 
+/// A period in which the cursor has answered, but the source has not.
+#[derive(Clone, Copy, Debug)]
+struct Suspicion {
+    since: Time,
+    cursor_replies: u32,
+}
+
 /// A standby's state on `clients`: the failure detector, which decides on the promotion and
 /// announces the route to the other nodes.
 #[derive(Clone, Debug)]
@@ -173,19 +195,19 @@ pub(super) struct Monitor {
     outstanding: BTreeSet<u64>,
     /// When the source last answered a probe.
     source_seen_at: Time,
-    /// Since when the cursor alone has answered, and how often.
-    suspicion: Option<(Time, u32)>,
+    suspicion: Option<Suspicion>,
     /// Whether the latest read of the cursor showed that the backfill is complete.
     is_copy_ready: bool,
     /// Whether the monitor has decided to promote. The decision is final, because a promotion with
     /// an unknown outcome may have stopped the copier.
     is_promoting: bool,
+    /// Whether `warn_if_unprotected` has raised its alert.
     has_warned: bool,
 }
 
 impl Monitor {
     pub(super) fn start(spec: Rc<Standby>, cx: &mut PartContext<'_>) -> Self {
-        cx.set_timer(0, Duration::millis(1));
+        cx.set_timer(PROBE_TIMER, FIRST_PROBE_DELAY);
         Self {
             router: Router { spec, route: Some(Route::Source), pinned: BTreeSet::new() },
             outstanding: BTreeSet::new(),
@@ -197,6 +219,7 @@ impl Monitor {
         }
     }
 
+    /// Runs the statement with this token, unless it is still running.
     fn request(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if self.outstanding.insert(token) {
             let cursor = self.router.spec.subscription.cursor_table(&cx.config.options);
@@ -241,10 +264,11 @@ impl Monitor {
             self.suspicion = None;
             return;
         }
-        let (since, replies) = self.suspicion.get_or_insert((cx.now(), 0));
-        *replies += 1;
-        if *replies >= MIN_CURSOR_REPLIES
-            && cx.now().since(*since) >= self.router.spec.promote_after
+        let now = cx.now();
+        let suspicion = self.suspicion.get_or_insert(Suspicion { since: now, cursor_replies: 0 });
+        suspicion.cursor_replies += 1;
+        if suspicion.cursor_replies >= MIN_CURSOR_REPLIES
+            && now.since(suspicion.since) >= self.router.spec.promote_after
         {
             self.is_promoting = true;
             self.request(PROMOTE, cx);
@@ -273,6 +297,7 @@ impl Monitor {
         }
     }
 
+    /// Sends all further statements to the standby, whose promotion has committed.
     fn redirect(&mut self, cx: &mut PartContext<'_>) {
         (self.router.route, self.is_promoting) = (Some(Route::Standby), true);
         let Standby { subscription, copy, .. } = &*self.router.spec;
@@ -282,7 +307,7 @@ impl Monitor {
 
     fn announce(&self, cx: &mut PartContext<'_>) {
         let (config, Some(route)) = (cx.config, self.router.route) else { return };
-        config.application_nodes().skip(1).for_each(|node| cx.send(node, route));
+        config.caches_and_workers().for_each(|node| cx.send(node, route));
     }
 }
 
@@ -316,7 +341,7 @@ impl Part for Monitor {
 
     fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         let interval = Duration(self.router.spec.promote_after.0 / PROBES_PER_TIMEOUT);
-        cx.set_timer(0, interval.max(Duration::millis(10)).min(cx.config.tick));
+        cx.set_timer(PROBE_TIMER, interval.max(MIN_PROBE_INTERVAL).min(cx.config.tick));
         self.announce(cx);
         if !self.is_promoting {
             self.request(PROBE, cx);

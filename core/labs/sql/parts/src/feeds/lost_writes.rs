@@ -5,6 +5,8 @@
 //! transaction writes to `log` on s1 and to `orders` on s0, and s0 crashes just after s1 has
 //! committed. No change to `orders` is ever reported, yet the client has lost an order. The write
 //! intents that transactions leave on the source therefore count too.
+//!
+//! The parent module defines *source* and *cursor*.
 
 use super::progress::Progress;
 use crate::AppliedRequest;
@@ -20,12 +22,12 @@ use shardlab_sql::txn::TxnId;
 pub(super) struct LostWrites {
     /// The acknowledged commits beyond the cursor that may have written to the source.
     acknowledged: Rc<BTreeMap<TxnId, CommitInfo>>,
-    /// The sequence numbers of the writes that have left intents on the source, by transaction and
-    /// shard. An entry is removed when the shard ends the transaction.
+    /// The writes that have left intents on the source, by transaction and shard. Each is the
+    /// sequence number that the write has within its transaction.
     intents: BTreeMap<(TxnId, usize), Vec<u32>>,
 }
 
-/// Whether a call has written at least one row of `table`.
+/// Whether a request has written at least one row of `table`.
 fn writes_rows(applied: AppliedRequest<'_>, table: &str) -> bool {
     let ShardResponse::Receipt(receipt) = applied.response else { return false };
     match applied.request {
@@ -40,6 +42,8 @@ fn writes_rows(applied: AppliedRequest<'_>, table: &str) -> bool {
 }
 
 impl LostWrites {
+    /// Updates the intents that a transaction has on one shard. A rollback to a savepoint removes
+    /// some, and the end of the transaction removes all.
     pub(super) fn on_applied(&mut self, applied: AppliedRequest<'_>, source: &str) {
         let context = applied.context;
         let key = (context.txn.id, applied.shard);
@@ -51,6 +55,7 @@ impl LostWrites {
         }
     }
 
+    /// Remembers a commit that its client was told about, if the copy lacks it so far.
     pub(super) fn on_acknowledged(&mut self, trace: &TxnTrace, progress: &Progress) {
         let (Some(txn), Some(commit)) = (trace.txn, &trace.commit) else { return };
         if self.is_missing(txn, commit, progress) {
@@ -61,6 +66,7 @@ impl LostWrites {
     /// Forgets the commits that the cursor has passed.
     pub(super) fn prune(&mut self, progress: &Progress) {
         let is_copied = |commit: &CommitInfo| commit.timestamp <= progress.cursor.position;
+        // Checkpoints share the map, so it is written only once its oldest transaction is copied.
         if self.acknowledged.values().next().is_some_and(is_copied) {
             Rc::make_mut(&mut self.acknowledged).retain(|_, commit| !is_copied(commit));
         }

@@ -14,6 +14,8 @@
 //!   transactions that the copy then lacks.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
 //!   applied.
+//!
+//! The crate root defines *worker*, *observer* and *standby*.
 
 pub(super) mod consumer;
 mod copier;
@@ -72,6 +74,7 @@ impl Payload for FeedEvent {
     }
 }
 
+/// An error that a retry cannot fix, and that the pipeline therefore raises as an alert.
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message.into())
 }

@@ -11,6 +11,8 @@
 //!
 //! The loop is a queue of steps, each of which is one statement or a pause. Any error discards the
 //! volatile state, as a crash does, so there is only one path of recovery.
+//!
+//! The parent module defines *source*, *batch*, *cursor* and *backfill*.
 
 use super::cursor::{Cursor, CursorTable};
 use super::delta::{Checksum, Column, Delta, FetchedChange, image};
@@ -32,7 +34,21 @@ use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
 
 /// A missing table raises no alert for this long, because the scenario may still create it.
 const SETUP_GRACE: Duration = Duration::seconds(2);
+/// The pause after an error is the polling interval, but at most this.
 const MAX_RETRY_DELAY: Duration = Duration::millis(100);
+/// A pipeline does one thing at a time, so it needs only one session, and one token for its
+/// statements and timers.
+const SESSION: u32 = 0;
+const TOKEN: u64 = 0;
+
+/// The moment at which a pipeline saves its cursor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CursorSaving {
+    /// In the batch's own transaction, so that each change takes effect exactly once.
+    WithEffects,
+    /// After the batch has committed, so that a crash in between repeats the batch.
+    AtNextPoll,
+}
 
 /// The destination of a pipeline, which translates changes into the SQL that applies them.
 pub(super) trait Sink: Debug {
@@ -85,8 +101,7 @@ enum Step {
 pub(super) struct Pipeline {
     subscription: Subscription,
     sink: Rc<dyn Sink>,
-    /// Whether the cursor commits with the effects.
-    is_atomic: bool,
+    saving: CursorSaving,
     cursor_table: CursorTable,
     columns: Vec<Column>,
     /// The first step is in progress. None remains after a promotion.
@@ -111,13 +126,13 @@ impl Pipeline {
     pub(super) fn start(
         subscription: &Subscription,
         sink: Rc<dyn Sink>,
-        is_atomic: bool,
+        saving: CursorSaving,
         cx: &mut PartContext<'_>,
     ) -> Self {
         let mut pipeline = Self {
             subscription: subscription.clone(),
             sink,
-            is_atomic,
+            saving,
             cursor_table: subscription.cursor_table(&cx.config.options),
             columns: Vec::new(),
             steps: [Step::Describe, Step::ReadCursor].into(),
@@ -133,6 +148,8 @@ impl Pipeline {
         pipeline
     }
 
+    /// Sends the statement of the first step, or starts its pause. A worker that is not on duty
+    /// only keeps pausing.
     fn start_step(&mut self, cx: &mut PartContext<'_>) {
         let is_between_batches = matches!(self.steps.front(), Some(Step::Describe | Step::Fetch));
         if is_between_batches && !self.subscription.is_on_duty(cx) {
@@ -141,7 +158,7 @@ impl Pipeline {
         let Some(step) = self.steps.front() else { return };
         let source = identifier(&self.subscription.source);
         let sql = match step {
-            Step::Sleep(delay) => return cx.set_timer(0, *delay),
+            Step::Sleep(delay) => return cx.set_timer(TOKEN, *delay),
             Step::Describe => format!("show columns from {source}"),
             // The lock waits for an attempt that is in doubt, and rules out a stale follower read.
             Step::ReadCursor => self.cursor_table.read() + " for update",
@@ -158,7 +175,7 @@ impl Pipeline {
             }
             Step::Rollback => "rollback".into(),
         };
-        cx.execute(/* session */ 0, sql, /* token */ 0);
+        cx.execute(SESSION, sql, TOKEN);
     }
 
     fn feed(&self) -> String {
@@ -187,30 +204,20 @@ impl Pipeline {
         if self.steps.is_empty() { self.plan_next_batch(cx) } else { Ok(()) }
     }
 
+    /// Takes what the pipeline needs from the reply to a step.
     fn on_reply(&mut self, step: &Step, reply: &Reply, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let mut rows = reply.rows.iter();
         match step {
-            Step::Describe => self.columns = rows.filter_map(|it| Column::from_row(it)).collect(),
+            Step::Describe => self.columns = rows.filter_map(|row| Column::from_row(row)).collect(),
             Step::Fetch => {
-                self.fetched = rows.filter_map(|it| FetchedChange::from_row(it)).collect();
+                self.fetched = rows.filter_map(|row| FetchedChange::from_row(row)).collect();
             }
             Step::ReadSnapshot => {
                 let snapshot =
-                    rows.find_map(|it| Timestamp::parse(&it.first()?.to_text(Dialect::Postgres)));
+                    rows.find_map(|row| Timestamp::parse(&row.first()?.to_text(Dialect::Postgres)));
                 self.target = snapshot.ok_or_else(|| invalid("the snapshot is unknown"))?;
             }
-            Step::Scan => {
-                let timestamp = self.target;
-                let scanned = stored_rows(reply);
-                let inserts = scanned.iter().map(|row| FetchedChange {
-                    timestamp,
-                    before: None,
-                    after: Some(image(row)),
-                });
-                let is_chunked = self.sink.accepts_chunks(cx.catalog);
-                let chunk_size = if is_chunked { self.batch_limit } else { usize::MAX };
-                self.plan_commit(inserts.collect::<Vec<_>>().chunks(chunk_size), cx)?;
-            }
+            Step::Scan => self.plan_backfill(reply, cx)?,
             Step::AdvanceCursor if reply.command_tag == "UPDATE 1" => self.position = self.target,
             Step::AdvanceCursor => return Err(cursor_moved()),
             Step::Commit(_) => {
@@ -222,6 +229,19 @@ impl Pipeline {
         Ok(())
     }
 
+    /// Queues the statements that apply the scanned rows of the source as inserts.
+    fn plan_backfill(&mut self, scan: &Reply, cx: &PartContext<'_>) -> SqlResult<()> {
+        let timestamp = self.target;
+        let inserts: Vec<FetchedChange> = stored_rows(scan)
+            .iter()
+            .map(|row| FetchedChange { timestamp, before: None, after: Some(image(row)) })
+            .collect();
+        let is_chunked = self.sink.accepts_chunks(cx.catalog);
+        let chunk_size = if is_chunked { self.batch_limit } else { usize::MAX };
+        self.plan_commit(inserts.chunks(chunk_size), cx)
+    }
+
+    /// Queues the creation of the change feed and the cursor.
     fn plan_setup(&mut self) {
         let source = identifier(&self.subscription.source);
         self.steps.extend([
@@ -253,7 +273,7 @@ impl Pipeline {
     /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
     fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
-        let end_of = |timestamp| fetched.partition_point(|it| it.timestamp <= timestamp);
+        let end_of = |timestamp| fetched.partition_point(|change| change.timestamp <= timestamp);
         let start = end_of(self.position);
         let Some(last) = fetched[start..].iter().take(self.batch_limit).next_back() else {
             self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
@@ -266,7 +286,7 @@ impl Pipeline {
     }
 
     /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
-    /// each chunk of changes, and the COMMIT. Unless the pipeline is atomic, the cursor moves
+    /// each chunk of changes, and the COMMIT. With `CursorSaving::AtNextPoll`, the cursor moves
     /// afterwards.
     fn plan_commit<'a>(
         &mut self,
@@ -275,16 +295,18 @@ impl Pipeline {
     ) -> SqlResult<()> {
         self.sink.check(cx.catalog)?;
         self.attempt = cx.now();
-        self.steps.extend(self.is_atomic.then_some(Step::AdvanceCursor));
+        if self.saving == CursorSaving::WithEffects {
+            self.steps.push_back(Step::AdvanceCursor);
+        }
         let mut checksum = Checksum::default();
         for chunk in chunks {
             let delta = Delta::new(chunk, &self.columns)?;
-            checksum.add(delta.checksum, 1);
+            checksum.add(delta.checksum);
             let statements = self.sink.statements(cx.catalog, &self.columns, &delta)?;
             self.steps.extend(statements.into_iter().map(Step::Execute));
         }
         self.steps.push_back(Step::Commit(checksum));
-        if !self.is_atomic {
+        if self.saving == CursorSaving::AtNextPoll {
             self.steps.extend([
                 Step::Sleep(self.subscription.poll),
                 Step::AdvanceCursor,

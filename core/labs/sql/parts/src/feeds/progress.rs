@@ -9,18 +9,21 @@
 //! A schema change that rewrites the source has no row events, so the sums mean nothing after it.
 //! The observers then compare one last time, with the rows that the tables had just before the
 //! change.
+//!
+//! For example, if the source has 10 rows and two inserts lie beyond the cursor, a standby must
+//! hold exactly the other 8. The parent module defines *source*, *cursor* and *backfill*.
 
 use super::FeedEvent;
 use super::cursor::Cursor;
 use super::delta::Checksum;
 use super::subscription::Subscription;
 use crate::observer::STALL_TIME;
-use crate::{Observation, Tables, Verdict};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Status, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
-use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
@@ -31,7 +34,8 @@ use shardlab_sql::txn::Timestamp;
 /// One shard's share of a commit to the source, which the cursor has not passed yet.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PendingCommit {
-    at: Time,
+    applied_at: Time,
+    /// The number of row changes.
     changes: u64,
     checksum: Checksum,
 }
@@ -76,7 +80,7 @@ pub(super) struct Progress {
 /// The checksum of the last rows that `table` had under the catalog `version`.
 pub(super) fn table_checksum(tables: Tables<'_>, table: &str, version: Timestamp) -> Checksum {
     let mut checksum = Checksum::default();
-    tables.rows_under(table, version).for_each(|row| checksum.add_stored_row(row, 1));
+    tables.rows_under(table, version).for_each(|row| checksum.add(Checksum::of_stored_row(row)));
     checksum
 }
 
@@ -117,9 +121,11 @@ impl Progress {
     /// Whether `change` counts as a row change of `table`. Every shard reports a change to a
     /// reference table, so that counts only on the first shard.
     pub(super) fn is_change_of(&self, table: &str, shard: usize, change: &Change) -> bool {
-        *change.table == *table
-            && change.images().next().is_some()
-            && (shard == 0 || !self.catalog.tables.get(table).is_some_and(|it| it.is_reference()))
+        if *change.table != *table || change.images().next().is_none() {
+            return false;
+        }
+        let definition = self.catalog.tables.get(table);
+        definition.is_none_or(|definition| !is_repeated_report(definition, shard))
     }
 
     fn on_source_change(&mut self, at: Time, shard: usize, change: &Change) {
@@ -127,12 +133,14 @@ impl Progress {
         // recorded as pending, so the checksums will differ.
         if change.timestamp > self.cursor.position {
             let entry = Rc::make_mut(&mut self.pending).entry((change.timestamp, shard));
-            let commit = entry.or_insert(PendingCommit { at, ..PendingCommit::default() });
+            let commit =
+                entry.or_insert(PendingCommit { applied_at: at, ..PendingCommit::default() });
             commit.changes += 1;
             commit.checksum.add_change(change);
         }
     }
 
+    /// Follows a write to the cursor's row, and removes the pending commits that it has passed.
     fn on_cursor_change(&mut self, at: Time, change: &Change) {
         let Some(cursor) = change.after.row().and_then(|row| Cursor::from_row(row)) else { return };
         if self.cursor.is_backfilled() {
@@ -142,12 +150,13 @@ impl Progress {
         self.has_failed_batch &= cursor.position == self.cursor.position;
         (self.cursor, self.advanced_at) = (cursor, at);
         self.promotion = self.promotion.or(cursor.is_promoted.then_some(change.timestamp));
-        let applied = Rc::make_mut(&mut self.pending)
-            .extract_if(..=(cursor.position, usize::MAX), |_, _| true);
+
+        let passed = ..=(cursor.position, usize::MAX);
+        let applied = Rc::make_mut(&mut self.pending).extract_if(passed, |_, _| true);
         let mut changes = Checksum::default();
         for (_, commit) in applied {
             self.applied += commit.changes;
-            changes.add(commit.checksum, 1);
+            changes.add(commit.checksum);
         }
         if is_move {
             self.moves.push(CursorMove { committed_at: change.timestamp, changes });
@@ -157,12 +166,12 @@ impl Progress {
     /// The age of the oldest commit beyond the cursor. It is zero for a promoted standby, which no
     /// longer follows its source.
     fn lag(&self, now: Time) -> Duration {
-        let oldest = self.pending.values().map(|it| it.at).min();
+        let oldest = self.pending.values().map(|commit| commit.applied_at).min();
         now.since(oldest.filter(|_| !self.cursor.is_promoted).unwrap_or(now))
     }
 
     fn backlog(&self) -> Number {
-        Number::count(self.pending.values().map(|it| it.changes).sum())
+        Number::count(self.pending.values().map(|commit| commit.changes).sum())
     }
 
     /// Returns the version of the catalog that the schema change has replaced.
@@ -174,7 +183,7 @@ impl Progress {
     /// `version` was current.
     pub(super) fn source_at_cursor(&self, tables: Tables<'_>, version: Timestamp) -> Checksum {
         let mut checksum = table_checksum(tables, &self.source, version);
-        self.pending.values().for_each(|commit| checksum.add(commit.checksum, -1));
+        self.pending.values().for_each(|commit| checksum.subtract(commit.checksum));
         checksum
     }
 
@@ -183,7 +192,7 @@ impl Progress {
         let is_empty = || self.source_at_cursor(tables, tables.catalog().version).rows == 0;
         if self.is_rewritten(tables, &self.source) {
             Some("the source table was altered or dropped, or lost time partitions")
-        } else if !self.cursor.is_backfilled() || self.applied == 0 && is_empty() {
+        } else if !self.cursor.is_backfilled() || (self.applied == 0 && is_empty()) {
             Some("no change was applied")
         } else {
             None
@@ -217,7 +226,7 @@ impl Progress {
         })
     }
 
-    pub(super) fn status(&self, now: Time) -> Vec<(&'static str, String)> {
+    pub(super) fn status(&self, now: Time) -> Status {
         vec![
             ("Source", self.source.clone()),
             ("Applied", Number::count(self.applied).format()),

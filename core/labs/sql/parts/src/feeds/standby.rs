@@ -9,20 +9,22 @@
 //! source as of the cursor, apart from the writes that it received after its promotion. Before the
 //! promotion, any other change to the filled copy is a violation, because the copy cannot equal the
 //! source both before and after it.
+//!
+//! The parent module defines *source*, *batch* and *cursor*, and the crate root defines *untested*.
 
 use super::FeedEvent;
 use super::copier::Copier;
 use super::delta::Checksum;
 use super::failover::{Follower, Monitor};
 use super::lost_writes::LostWrites;
-use super::pipeline::Pipeline;
+use super::pipeline::{CursorSaving, Pipeline};
 use super::progress::{Progress, table_checksum};
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
 use crate::shape::identifier;
 use crate::{
     ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec,
-    Tables, Verdict, parse_quoted_sql,
+    Status, Tables, Verdict, parse_quoted_sql,
 };
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -108,7 +110,7 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
         }
         Ok(())
     })?;
-    let Some(copy) = copy.filter(|it| *it != subscription.source) else {
+    let Some(copy) = copy.filter(|copy| *copy != subscription.source) else {
         return reader.fail("a standby needs a second table, as in `into posts_copy`".into());
     };
     let probe = probe
@@ -149,9 +151,9 @@ impl PartSpec for Standby {
         }
         let skips_deletes = cx.config.has_bug(PartBug::StandbySkipsDeletes);
         let copier = Rc::new(Copier { table: self.copy.clone(), skips_deletes });
-        let pipeline = cx
-            .is_worker()
-            .then(|| Pipeline::start(&self.subscription, copier, /* is_atomic */ true, cx));
+        let saving = CursorSaving::WithEffects;
+        let pipeline =
+            cx.is_worker().then(|| Pipeline::start(&self.subscription, copier, saving, cx));
         Some(Box::new(Follower::new(self, pipeline)))
     }
 
@@ -165,6 +167,13 @@ impl PartSpec for Standby {
     }
 }
 
+/// One row change that a batch of the worker has made to the copy.
+#[derive(Clone, Copy, Debug)]
+struct BatchChange {
+    committed_at: Timestamp,
+    checksum: Checksum,
+}
+
 /// Derives the metrics of a standby from the trace, and checks `consistent-standby`.
 #[derive(Clone, Debug, Default)]
 struct StandbyObserver {
@@ -173,8 +182,7 @@ struct StandbyObserver {
     lost: LostWrites,
     /// The writes to the copy after its promotion.
     own_writes: Checksum,
-    /// The changes that the worker's batches made to the copy, with their commit timestamps.
-    batch_changes: CowLog<(Timestamp, Checksum)>,
+    batch_changes: CowLog<BatchChange>,
     /// The latest trace event at which a shard applied a batch.
     batch_seq: Option<u32>,
     /// The first trace event at which another writer changed the filled copy before its promotion.
@@ -190,6 +198,7 @@ struct StandbyObserver {
 }
 
 impl StandbyObserver {
+    /// Accounts for the changes to the copy that do not come from the worker.
     fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
         let progress = &self.progress;
         self.lost.prune(progress);
@@ -219,8 +228,8 @@ impl StandbyObserver {
     /// The commit timestamp of the first batch that changed the copy differently than the source.
     fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<Timestamp> {
         let mut by_commit = BTreeMap::<Timestamp, Checksum>::new();
-        for (timestamp, change) in self.batch_changes.iter_from(0) {
-            by_commit.entry(*timestamp).or_default().add(*change, 1);
+        for change in self.batch_changes.iter_from(0) {
+            by_commit.entry(change.committed_at).or_default().add(change.checksum);
         }
         let settled_before = tables.settled_before();
         let mut moves = self.progress.moves.iter_from(0);
@@ -254,7 +263,7 @@ impl StandbyObserver {
     fn compare(&self, tables: Tables<'_>, version: Timestamp) -> Verdict {
         let expected = self.progress.source_at_cursor(tables, version);
         let mut copied = table_checksum(tables, &self.copy, version);
-        copied.add(self.own_writes, -1);
+        copied.subtract(self.own_writes);
         let copy = &self.copy;
         let rows = format!("the {} copied to {copy}", pluralize(copied.rows, "row"));
         if expected != copied && tables.is_settled() {
@@ -279,6 +288,7 @@ impl StandbyObserver {
         Number::count(self.progress.promotion.map_or(0, |_| self.lost.count(&self.progress)))
     }
 
+    /// The length of the outage so far, or `None` without a promotion.
     fn recovery_time(&self, now: Time) -> Option<Number> {
         Some(Number::time(self.recovered_at.unwrap_or(now).since(self.source_seen_at?).0))
     }
@@ -310,13 +320,15 @@ impl Observer for StandbyObserver {
             if *change.table == *self.copy {
                 let mut checksum = Checksum::default();
                 checksum.add_change(change);
-                self.batch_changes.push((change.timestamp, checksum));
+                self.batch_changes.push(BatchChange { committed_at: change.timestamp, checksum });
             }
         }
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
         let old_version = self.progress.on_schema_change(tables);
+        // If this schema change makes the tables incomparable, compare them one last time, as they
+        // were before it.
         let was_comparable = self.is_comparable && self.progress.cursor.is_backfilled();
         self.is_comparable = !self.progress.is_rewritten(tables, &self.progress.source)
             && self.copy_gap(tables).is_none();
@@ -367,7 +379,7 @@ impl Observer for StandbyObserver {
         })
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, now: Time) -> Status {
         let Some(recovery_time) = self.recovery_time(now) else { return self.progress.status(now) };
         vec![
             ("Promoted", self.copy.clone()),

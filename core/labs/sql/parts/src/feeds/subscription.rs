@@ -2,6 +2,8 @@
 //!
 //! A subscription also names the database objects of its part. One called `by_author` has the
 //! change feed `by_author_feed`, and keeps its position in the table `by_author_cursor`.
+//!
+//! The parent module defines *source*, *batch* and *cursor*.
 
 use super::cursor::CursorTable;
 use crate::{ClusterOptions, Deployment, MAX_PART_NODES, PartContext};
@@ -10,8 +12,13 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
+use shardlab_base::number::pluralize;
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_sql::limits::MAX_SHARDS;
+
+const DEFAULT_POLL: Duration = Duration::millis(100);
+const DEFAULT_BATCH: usize = 200;
+const MAX_BATCH: u64 = 10_000;
 
 pub(super) const OPTIONS: &[KeywordDoc] = &[
     ("from", "the table whose changes are consumed: from posts"),
@@ -45,39 +52,39 @@ impl Subscription {
         options: &[KeywordDoc],
         mut parse_other: impl FnMut(&str, &mut Reader<'_, '_>) -> ParseResult<()>,
     ) -> ParseResult<Self> {
-        let keywords: Vec<&str> = options.iter().map(|it| it.0).collect();
-        let (source, worker, cursor_shard) = Default::default();
-        let mut it =
-            Self { name, source, poll: Duration::millis(100), batch: 200, worker, cursor_shard };
+        let keywords: Vec<&str> = options.iter().map(|(keyword, _)| *keyword).collect();
+        let mut source = String::new();
+        let (mut poll, mut batch) = (DEFAULT_POLL, DEFAULT_BATCH);
+        let (mut worker, mut cursor_shard) = (None, None);
         while reader.accept(",") {
             match reader.one_of(&keywords)? {
-                "from" => it.source = reader.word("a table")?.to_lowercase(),
-                "poll" => it.poll = reader.interval("a polling interval")?,
-                "batch" => it.batch = reader.count("a number of changes", 1, 10_000)? as usize,
+                "from" => source = reader.word("a table")?.to_lowercase(),
+                "poll" => poll = reader.interval("a polling interval")?,
+                "batch" => batch = reader.count("a number of changes", 1, MAX_BATCH)? as usize,
                 "worker" => {
-                    it.worker =
-                        Some(reader.count("a worker's number", 1, MAX_PART_NODES.into())? as u32);
+                    let number = reader.count("a worker's number", 1, MAX_PART_NODES.into())?;
+                    worker = Some(number as u32);
                 }
                 "cursor-shard" => {
-                    it.cursor_shard =
-                        Some(reader.count("a shard's number", 0, MAX_SHARDS as u64)? as u32);
+                    let number = reader.count("a shard's number", 0, MAX_SHARDS as u64)?;
+                    cursor_shard = Some(number as u32);
                 }
                 other => parse_other(other, reader)?,
             }
         }
-        if it.source.is_empty() {
+        if source.is_empty() {
             return reader.expected_next("a source table, as in `, from posts`");
         }
-        Ok(it)
+        Ok(Self { name, source, poll, batch, worker, cursor_shard })
     }
 
     pub(super) fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         let (name, worker) = (&self.name, self.worker.unwrap_or(1));
         if worker > cluster.workers {
-            let workers = shardlab_base::number::pluralize(worker, "worker");
+            let workers = pluralize(worker, "worker");
             return Some(format!("`{name}` runs on a worker; give the cluster `{workers}`"));
         }
-        let shard = self.cursor_shard.filter(|it| *it >= cluster.shards)?;
+        let shard = self.cursor_shard.filter(|shard| *shard >= cluster.shards)?;
         Some(format!(
             "`cursor-shard {shard}` does not exist; the last shard is {}",
             cluster.shards - 1
@@ -94,7 +101,10 @@ impl Subscription {
     /// Whether this worker should run the part now, as its home or in place of a silent worker.
     pub(super) fn is_on_duty(&self, cx: &PartContext<'_>) -> bool {
         let home = self.worker.and_then(|number| cx.config.workers.get(number as usize - 1));
-        cx.is_on_duty(home.copied())
+        match home {
+            Some(home) => cx.is_on_duty_for(*home),
+            None => cx.is_on_duty(),
+        }
     }
 
     pub(super) fn feed_name(&self) -> String {

@@ -11,6 +11,9 @@
 //!
 //! With `rehome-after 3`, the third consecutive request from one foreign region starts an UPDATE of
 //! the home column. That column is the shard key, so the database moves the row.
+//!
+//! The crate root defines *part*, *call*, *token* and `clients`. The `users` part tells which
+//! region a statement comes from.
 
 mod observer;
 
@@ -45,7 +48,8 @@ pub(super) const KIND: PartKind = PartKind {
         ("home-column", "shard key column that names the row's region: home-column region"),
         (
             "rehome-after",
-            "consecutive requests from another region that move the row, by default never: rehome-after 3",
+            "consecutive requests from another region that move the row, by default never: \
+             rehome-after 3",
         ),
     ],
     metrics: &[MetricDoc::count(
@@ -91,15 +95,23 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
     Ok(Rc::new(spec))
 }
 
+/// A statement whose only condition is its user.
+struct UserStatement {
+    user: Value,
+    /// The byte offset of the condition, where the home can be inserted.
+    filter_start: usize,
+}
+
 impl FollowSpec {
-    /// The user of a statement whose only condition is the user, and the offset of that condition.
-    fn recognize(&self, sql: &Sql) -> Option<(Value, usize)> {
+    /// `None` unless the statement can be restricted to its user's home.
+    fn recognize(&self, sql: &Sql) -> Option<UserStatement> {
         let shape = sql.shape_on(&self.table)?;
         let user = shape.equalities.get(&self.user_column)?;
         // An aggregate returns a row even from the wrong region.
         let is_routable =
             shape.is_point && shape.equalities.len() == 1 && shape.operation != Operation::Query;
-        is_routable.then_some((user.clone(), shape.filter_start?))
+        is_routable
+            .then_some(UserStatement { user: user.clone(), filter_start: shape.filter_start? })
     }
 
     /// Whether a statement selects one user's row, with or without a condition on its home.
@@ -129,8 +141,12 @@ impl PartSpec for FollowSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
-        let (users, pending, last_token) = Default::default();
-        let directory = Directory { spec: self, users, pending, last_token };
+        let directory = Directory {
+            spec: self,
+            users: BTreeMap::new(),
+            running: BTreeMap::new(),
+            last_token: 0,
+        };
         cx.is_client().then(|| Box::new(directory) as _)
     }
 
@@ -144,8 +160,8 @@ impl PartSpec for FollowSpec {
 struct Directory {
     spec: Rc<FollowSpec>,
     users: BTreeMap<Value, User>,
-    /// The running statements by token, each with its user.
-    pending: BTreeMap<u64, (Value, Pending)>,
+    /// Keyed by token.
+    running: BTreeMap<u64, Running>,
     last_token: u64,
 }
 
@@ -161,14 +177,20 @@ struct User {
     streak: u64,
 }
 
-/// The purpose of a statement that the part is running.
+/// A statement that the part is running for a user.
 #[derive(Clone, Debug)]
-enum Pending {
+struct Running {
+    user: Value,
+    purpose: Purpose,
+}
+
+/// The reason for a statement, which decides what follows its result.
+#[derive(Clone, Debug)]
+enum Purpose {
     /// The first attempt at a request, restricted to the cached home.
     AtHome(Call),
-    /// The second attempt, which searches all regions. It holds the token of the first attempt,
-    /// which identifies the request.
-    Everywhere(Call, u64),
+    /// The second attempt, which searches all regions. `request` is the token of the first attempt.
+    Everywhere { call: Call, request: u64 },
     /// A background statement that looks up or changes the user's home.
     Home,
 }
@@ -178,10 +200,17 @@ fn matched_no_row(reply: &Reply) -> bool {
     reply.rows.is_empty() && (!reply.columns.is_empty() || reply.command_tag.ends_with(" 0"))
 }
 
+/// The token of the statement on a background session. These count down from the maximum, so that
+/// they never meet those of the requests, which count up.
+fn background_token(session: u32) -> u64 {
+    u64::MAX - u64::from(session)
+}
+
 impl Directory {
-    fn track(&mut self, user: Value, pending: Pending) -> u64 {
+    /// Registers an attempt at a request, and returns its token.
+    fn track(&mut self, user: Value, purpose: Purpose) -> u64 {
         self.last_token += 1;
-        self.pending.insert(self.last_token, (user, pending));
+        self.running.insert(self.last_token, Running { user, purpose });
         self.last_token
     }
 
@@ -202,25 +231,29 @@ impl Directory {
         &mut self,
         call: &Call,
         id: &Value,
-        new: Option<&Value>,
+        new_home: Option<&Value>,
         cx: &mut PartContext<'_>,
     ) {
-        if !self.pending.values().any(|(user, it)| user == id && matches!(it, Pending::Home)) {
-            // Tokens of background sessions count down from the maximum, and idle ones are reused.
-            let session =
-                (0..u32::MAX).find(|it| !self.pending.contains_key(&!u64::from(*it))).unwrap_or(0);
-            let token = !u64::from(session);
-            self.pending.insert(token, (id.clone(), Pending::Home));
-            cx.locate(session, call.region);
-            cx.execute(session, self.spec.home_statement(id, new), token);
+        let is_refresh =
+            |running: &Running| running.user == *id && matches!(running.purpose, Purpose::Home);
+        if self.running.values().any(is_refresh) {
+            return;
         }
+        let is_idle = |session: &u32| !self.running.contains_key(&background_token(*session));
+        let session = (0..u32::MAX).find(is_idle).unwrap_or(0);
+        let token = background_token(session);
+        self.running.insert(token, Running { user: id.clone(), purpose: Purpose::Home });
+        cx.locate(session, call.region);
+        cx.execute(session, self.spec.home_statement(id, new_home), token);
     }
 }
 
 impl Part for Directory {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(region) = call.region else { return Some(call) };
-        let Some((id, offset)) = self.spec.recognize(&call.sql) else { return Some(call) };
+        let Some(UserStatement { user: id, filter_start }) = self.spec.recognize(&call.sql) else {
+            return Some(call);
+        };
         let FollowSpec { table, home_column, .. } = &*self.spec;
         let definition = cx.catalog.tables.get(&**table);
         if definition.is_some_and(|definition| definition.column_position(home_column).is_none()) {
@@ -230,12 +263,12 @@ impl Part for Directory {
         }
         let user = self.record_visit(&id, Value::text(&cx.config.geography.names[region]));
         let is_abroad = user.home != user.location;
-        if is_abroad && self.spec.rehome_after.is_some_and(|it| user.streak >= it) {
+        if is_abroad && self.spec.rehome_after.is_some_and(|needed| user.streak >= needed) {
             self.refresh_home(&call, &id, Some(&user.location), cx);
         }
-        let ((head, filter), column) =
-            (call.sql.split_at(offset), identifier(&self.spec.home_column));
-        let token = self.track(id.clone(), Pending::AtHome(call.clone()));
+        let (head, filter) = call.sql.split_at(filter_start);
+        let column = identifier(&self.spec.home_column);
+        let token = self.track(id.clone(), Purpose::AtHome(call.clone()));
         cx.trace(Routed { request: token, user: id, is_abroad, session: call.workload_session() });
         let sql = format!(
             "{} {column} = {} and {filter}",
@@ -247,23 +280,28 @@ impl Part for Directory {
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        let Some((id, pending)) = self.pending.remove(&token) else { return };
+        let Some(Running { user: id, purpose }) = self.running.remove(&token) else { return };
         let is_miss = result.as_ref().is_ok_and(matched_no_row);
-        let is_own_view = matches!(&pending, Pending::Everywhere(call, _) if call.in_block);
-        let request = if let Pending::Everywhere(_, first) = &pending { *first } else { token };
-        match pending {
-            Pending::AtHome(call) if is_miss && !cx.config.has_bug(PartBug::TrustCachedHome) => {
-                self.refresh_home(&call, &id, None, cx);
-                let token = self.track(id, Pending::Everywhere(call.clone(), request));
+        match purpose {
+            Purpose::AtHome(call) if is_miss && !cx.config.has_bug(PartBug::TrustCachedHome) => {
+                self.refresh_home(&call, &id, /* new_home */ None, cx);
+                let second_attempt = Purpose::Everywhere { call: call.clone(), request: token };
+                let token = self.track(id, second_attempt);
                 cx.forward(&call, call.sql.clone(), token);
             }
-            Pending::AtHome(call) | Pending::Everywhere(call, _) => {
+            Purpose::AtHome(call) => {
                 if is_miss {
-                    cx.trace(NotFound { request, user: id, is_own_view });
+                    cx.trace(NotFound { request: token, user: id, is_own_view: false });
                 }
                 cx.respond(&call, result);
             }
-            Pending::Home => {
+            Purpose::Everywhere { call, request } => {
+                if is_miss {
+                    cx.trace(NotFound { request, user: id, is_own_view: call.in_block });
+                }
+                cx.respond(&call, result);
+            }
+            Purpose::Home => {
                 let home = result.ok().and_then(|reply| reply.rows.first()?.first().cloned());
                 if let Some((user, home)) = self.users.get_mut(&id).zip(home) {
                     user.home = home;

@@ -10,11 +10,14 @@
 //!
 //! An asynchronous index on the user column may lack a recent row, however well the part routes. A
 //! miss then leaves the invariant untested.
+//!
+//! The parent module explains a user's *home*. The crate root defines *untested*, *row ID* and
+//! *asynchronous index*.
 
 use super::{FollowSpec, matched_no_row};
 use crate::keyed::{compared_value, has_async_index};
 use crate::shape::literal;
-use crate::{Observation, Observer, Payload, SentMessage, Tables, Verdict};
+use crate::{Observation, Observer, Payload, SentMessage, Status, StoredRow, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -96,7 +99,9 @@ pub(super) struct HomeObserver {
     searching: BTreeSet<String>,
     /// The number of checked statements that found their row.
     found: u64,
+    /// The number of routed statements whose user has several rows, or rows that are unknown.
     unchecked: u64,
+    /// The number of times that a row has changed shards.
     moves: u64,
     /// Whether a statement missed a row that an asynchronous index may have lacked.
     has_doubtful_miss: bool,
@@ -128,6 +133,7 @@ impl HomeObserver {
         row.get(self.user_position?)
     }
 
+    /// Follows a committed change to the table. A row's time starts anew only if its user changes.
     fn on_change(&mut self, change: &Change, at: Time) {
         // The row's new shard reports its new values, either before or after this change.
         if let RowWrite::MoveTo(_) = change.after {
@@ -161,48 +167,62 @@ impl HomeObserver {
         Some(rows.map(|(_, since)| *since).collect())
     }
 
-    fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
-        if let Some(Routed { request, user, is_abroad, session }) = event.get() {
-            self.started_at.insert(*request, meta.at);
-            if self.existing_since(user).is_some_and(|rows| rows.len() <= 1) {
-                self.searching.extend(session.clone());
-            } else {
-                self.searching.retain(|other| Some(other) != session.as_ref());
-                self.unchecked += 1;
+    fn on_routed(&mut self, meta: EventMeta, routed: &Routed) {
+        let Routed { request, user, is_abroad, session } = routed;
+        self.started_at.insert(*request, meta.at);
+        let is_checkable = self.existing_since(user).is_some_and(|rows| rows.len() <= 1);
+        if is_checkable {
+            self.searching.extend(session.clone());
+        } else {
+            if let Some(session) = session {
+                self.searching.remove(session);
             }
-            self.requests += 1;
-            self.requests_abroad += u64::from(*is_abroad);
-        } else if let Some(NotFound { request, user, is_own_view: false }) = event.get()
-            && let Some(start) = self.started_at.get(request)
-            && self.existing_since(user).is_some_and(|rows| rows.iter().any(|since| since < start))
-        {
-            if self.has_async_index {
-                self.has_doubtful_miss = true;
-                return;
-            }
-            let text = format!("a statement missed the row of user {}", literal(user));
-            self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
+            self.unchecked += 1;
         }
+        self.requests += 1;
+        self.requests_abroad += u64::from(*is_abroad);
+    }
+
+    /// Records a violation if the user has had a row since before the request began.
+    fn on_not_found(&mut self, meta: EventMeta, miss: &NotFound) {
+        let Some(start) = self.started_at.get(&miss.request).copied() else { return };
+        let rows = self.existing_since(&miss.user).unwrap_or_default();
+        let had_row = rows.iter().any(|since| *since < start);
+        if miss.is_own_view || !had_row {
+            return;
+        }
+        if self.has_async_index {
+            self.has_doubtful_miss = true;
+            return;
+        }
+        let text = format!("a statement missed the row of user {}", literal(&miss.user));
+        self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
     }
 }
 
 impl Observer for HomeObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Own(event) => self.on_event(meta, event),
+            Observation::Own(event) => {
+                if let Some(routed) = event.get::<Routed>() {
+                    self.on_routed(meta, routed);
+                } else if let Some(miss) = event.get::<NotFound>() {
+                    self.on_not_found(meta, miss);
+                }
+            }
             Observation::Committed { changes, .. } => {
                 let table = Rc::clone(&self.spec.table);
-                changes
-                    .iter()
-                    .filter(|it| it.table == table)
-                    .for_each(|it| self.on_change(it, meta.at));
+                for change in changes.iter().filter(|change| change.table == table) {
+                    self.on_change(change, meta.at);
+                }
             }
             _ => {}
         }
     }
 
     fn on_sent(&mut self, message: &SentMessage<'_>, _: Transmission) {
-        // The session's next statement may be about something else, if this one fails.
+        // A session stays in `searching` after a failed statement, and its next one may be about
+        // something else. The text of the answered statement is therefore checked too.
         if let SentMessage::Result { client, text, reply, .. } = *message
             && self.searching.contains(client)
             && reply.is_some_and(|reply| !matched_no_row(reply))
@@ -216,12 +236,13 @@ impl Observer for HomeObserver {
     fn reload_rows(&mut self, tables: Tables<'_>) {
         let table = tables.catalog().tables.get(&*self.spec.table);
         self.user_position = table.and_then(|table| table.column_position(&self.spec.user_column));
-        self.user_type =
-            table.zip(self.user_position).map(|(table, at)| table.columns[at].data_type);
+        self.user_type = table
+            .zip(self.user_position)
+            .map(|(table, position)| table.columns[position].data_type);
         self.has_async_index =
             table.is_some_and(|table| has_async_index(table, &self.spec.user_column));
         let (mut users, mut exists_since) = (BTreeMap::new(), BTreeMap::new());
-        for (_, row) in tables.rows(&self.spec.table) {
+        for StoredRow { row, .. } in tables.rows(&self.spec.table) {
             if let (Some(user), Some(Value::Integer(row_id))) = (self.user_of(row), row.last()) {
                 let key = (user.clone(), *row_id);
                 let since = self.exists_since.get(&key).copied().unwrap_or(tables.now());
@@ -255,7 +276,7 @@ impl Observer for HomeObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         let count = |count| Number::count(count).format();
         vec![
             ("Requests", count(self.requests)),

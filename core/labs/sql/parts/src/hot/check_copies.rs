@@ -6,12 +6,14 @@
 //!
 //! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
 //! change, and once more at the end.
+//!
+//! The parent module defines *base table* and *side table*, and `copy` explains the copies.
 
 use super::copy::{has_same_type, is_complete};
 use super::observer::CheckedTables;
 use crate::renames::FollowedTable;
 use crate::shape::literal;
-use crate::{Tables, Verdict};
+use crate::{StoredRow, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -29,13 +31,20 @@ struct Original {
     row: Row,
 }
 
+/// The newest committed version of a key's copy.
+#[derive(Clone, Debug)]
+struct CopyVersion {
+    committed_at: Timestamp,
+    /// `None` if the copy has been deleted.
+    row: Option<Row>,
+}
+
 /// Checks `identical-copies`, by following the committed versions of each copy and its original.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CopyChecker {
     /// The number of row writes to the side table, summed over all shards.
     pub copy_writes: u64,
-    /// The newest version of each key's copy, with its commit timestamp. A deleted copy has no row.
-    copies: BTreeMap<Value, (Timestamp, Option<Row>)>,
+    copies: BTreeMap<Value, CopyVersion>,
     /// The originals of the keys in `copies`.
     originals: BTreeMap<Value, Original>,
     /// The number of changes to an original that were compared with its copy.
@@ -89,8 +98,11 @@ impl CopyChecker {
         for change in changes {
             let Some(key) = changed_key(side, key_column, change) else { continue };
             self.copy_writes += 1;
-            if self.copies.get(key).is_none_or(|(at, _)| *at <= change.timestamp) {
-                self.copies.insert(key.clone(), (change.timestamp, change.after.row().cloned()));
+            // A slow shard may report an older version after another has reported a newer one.
+            if self.copies.get(key).is_none_or(|known| known.committed_at <= change.timestamp) {
+                let row = change.after.row().cloned();
+                self.copies
+                    .insert(key.clone(), CopyVersion { committed_at: change.timestamp, row });
             }
         }
         for change in changes {
@@ -111,6 +123,7 @@ impl CopyChecker {
         }
     }
 
+    /// Follows the original row of `key`, and compares it with its copy.
     fn on_original_changed(
         &mut self,
         checked: &CheckedTables,
@@ -119,7 +132,7 @@ impl CopyChecker {
         change: &Change,
         seq: u32,
     ) {
-        let Some((copied_at, copy)) = self.copies.get(key) else { return };
+        let Some(version) = self.copies.get(key) else { return };
         // The row's new shard has a copy too, and compares the two when it applies this commit.
         if matches!(change.after, RowWrite::MoveTo(_)) && !is_sharded_by_key(checked) {
             if self.originals.get(key).is_some_and(|original| original.shard == shard) {
@@ -133,7 +146,9 @@ impl CopyChecker {
             Some(row) => self.originals.insert(key.clone(), Original { shard, row: row.clone() }),
             None => self.originals.remove(key),
         };
-        let Some(copy) = copy.as_ref().filter(|_| *copied_at <= change.timestamp) else { return };
+        // A copy from a later commit says nothing about this one.
+        let is_comparable = version.committed_at <= change.timestamp;
+        let Some(copy) = version.row.as_ref().filter(|_| is_comparable) else { return };
         self.commits += 1;
         if !row.is_some_and(|row| are_equal(checked, row, copy)) {
             let text = format!("a write to key {} left its copies stale", literal(key));
@@ -141,6 +156,7 @@ impl CopyChecker {
         }
     }
 
+    /// Compares all copies with their originals, and reloads the latter.
     pub(super) fn on_schema_change(&mut self, checked: &CheckedTables, tables: Tables<'_>) {
         if let Some(key) = self.stale_key(checked, tables) {
             let text = format!("the copies of key {key} were stale after a schema change");
@@ -148,7 +164,7 @@ impl CopyChecker {
         }
         // The originals may have other columns now, or lie on other shards.
         self.originals.clear();
-        for (shard, row) in tables.rows(checked.base.name()) {
+        for StoredRow { shard, row } in tables.rows(checked.base.name()) {
             let key = checked.base.field(row, &checked.key_column);
             if let Some(key) = key.filter(|key| self.copies.contains_key(*key)) {
                 self.originals.insert(key.clone(), Original { shard, row: row.clone() });
@@ -159,15 +175,16 @@ impl CopyChecker {
     /// The key of a copy that equals no original, as a literal.
     fn stale_key(&self, checked: &CheckedTables, tables: Tables<'_>) -> Option<String> {
         let CheckedTables { base, side, key_column } = checked;
-        let has_original =
-            |copy: &Row| tables.rows(base.name()).any(|(_, row)| are_equal(checked, row, copy));
+        let has_original = |copy: &Row| {
+            tables.rows(base.name()).any(|stored| are_equal(checked, stored.row, copy))
+        };
         // A commit that some shard has yet to apply may have reached only the copy or the original.
         let is_settled = |copy: &Row| {
             let newest = side.field(copy, key_column).and_then(|key| self.copies.get(key));
-            newest.is_none_or(|(written_at, _)| *written_at < tables.settled_before())
+            newest.is_none_or(|version| version.committed_at < tables.settled_before())
         };
-        let (_, stale) =
-            tables.rows(side.name()).find(|(_, copy)| is_settled(copy) && !has_original(copy))?;
+        let mut copies = tables.rows(side.name()).map(|stored| stored.row);
+        let stale = copies.find(|copy| is_settled(copy) && !has_original(copy))?;
         side.field(stale, key_column).map(literal)
     }
 

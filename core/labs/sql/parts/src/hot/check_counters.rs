@@ -13,6 +13,9 @@
 //!
 //! A schema change may destroy the rows, so the requests are also judged before each one. Its
 //! effect on a counter then counts as one more committed change.
+//!
+//! The parent module defines *hot* keys and their *sub-keys*, and the crate root defines
+//! *untested*.
 
 use super::check_repeats::{Increment, RepeatChecker};
 use super::event::{CounterRequest, whole_number};
@@ -50,6 +53,14 @@ impl Totals {
     }
 }
 
+/// A bound on a counter's initial value. Bounds are ordered by that value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Bound {
+    value: i128,
+    /// The trace event of the read that implies the bound.
+    seq: u32,
+}
+
 /// The evidence that the checker has collected about one key's counter.
 #[derive(Clone, Debug, Default)]
 struct Counter {
@@ -59,11 +70,10 @@ struct Counter {
     requested: Totals,
     /// The increments that were reported to the application as successful.
     acknowledged: Totals,
-    /// The greatest lower bound on the initial value, with the trace event of the read that implies
-    /// it.
-    at_least: Option<(i128, u32)>,
-    /// The least upper bound on the initial value, in the same form.
-    at_most: Option<(i128, u32)>,
+    /// The greatest lower bound on the initial value.
+    at_least: Option<Bound>,
+    /// The least upper bound on the initial value.
+    at_most: Option<Bound>,
     /// The count has been NULL, which ignores increments.
     was_null: bool,
     increments: u64,
@@ -88,14 +98,11 @@ impl Counter {
     fn wrong_read(&self, key: &Value, last: i128) -> Option<Verdict> {
         let (Totals { added, subtracted }, key) = (self.committed, literal(key));
         let initial = last - added + subtracted;
-        let (bound, seq) = self
-            .at_most
-            .filter(|it| it.0 < initial)
-            .or(self.at_least.filter(|it| it.0 > initial))?;
-        Some(Verdict::Violated(
-            format!("a read of key {key} was off by {}", bound.abs_diff(initial)),
-            Some(seq),
-        ))
+        let read_too_low = self.at_most.filter(|bound| bound.value < initial);
+        let read_too_high = self.at_least.filter(|bound| bound.value > initial);
+        let bound = read_too_low.or(read_too_high)?;
+        let text = format!("a read of key {key} was off by {}", bound.value.abs_diff(initial));
+        Some(Verdict::Violated(text, Some(bound.seq)))
     }
 }
 
@@ -135,6 +142,7 @@ pub(super) struct CounterChecker {
 }
 
 impl CounterChecker {
+    /// Begins to follow a request, unless it concerns another column or one cold key too many.
     pub(super) fn on_request(
         &mut self,
         meta: EventMeta,
@@ -182,8 +190,8 @@ impl CounterChecker {
             self.unchecked += 1;
             return;
         };
-        let (counter, answer) =
-            (Rc::make_mut(&mut self.counters).entry(request.key).or_default(), i128::from(answer));
+        let counter = Rc::make_mut(&mut self.counters).entry(request.key).or_default();
+        let answer = i128::from(answer);
         counter.salted_requests += u64::from(is_hot && is_salting);
         if let Some(amount) = request.increment {
             counter.increments += 1;
@@ -193,12 +201,15 @@ impl CounterChecker {
         // The read may have seen any subset of the changes that committed while it ran. The initial
         // value is lowest if it saw all increases and no decrease, and highest in the opposite
         // case.
-        let low = (answer - counter.committed.added + start.subtracted, meta.seq);
-        let high = (answer - start.added + counter.committed.subtracted, meta.seq);
-        counter.at_least = counter.at_least.max(Some(low));
-        counter.at_most = Some(counter.at_most.map_or(high, |it| it.min(high)));
+        let seq = meta.seq;
+        let low = Bound { value: answer - counter.committed.added + start.subtracted, seq };
+        let high = Bound { value: answer - start.added + counter.committed.subtracted, seq };
+        counter.at_least = Some(counter.at_least.map_or(low, |known| known.max(low)));
+        counter.at_most = Some(counter.at_most.map_or(high, |known| known.min(high)));
     }
 
+    /// Judges the requests so far by the rows before the schema change, and then records its effect
+    /// on each counter.
     pub(super) fn on_schema_change(
         &mut self,
         before: &CheckedTables,
@@ -226,7 +237,7 @@ impl CounterChecker {
     /// Whether the counter column, once it is known, still exists in both tables.
     pub(super) fn has_column(&self, checked: &CheckedTables) -> bool {
         let has_column = |table: &FollowedTable| table.position(&self.column).is_some();
-        self.column.is_empty() || has_column(&checked.base) && has_column(&checked.side)
+        self.column.is_empty() || (has_column(&checked.base) && has_column(&checked.side))
     }
 
     /// The count in an original row or a sub-key, unless it is NULL or no whole number.
@@ -264,6 +275,7 @@ impl CounterChecker {
         }
     }
 
+    /// Adds up the row and the sub-keys of each followed key.
     fn counts(&self, checked: &CheckedTables, tables: Tables<'_>) -> Counts {
         let mut counts = BTreeMap::new();
         for table in [&checked.base, &checked.side] {
@@ -289,6 +301,8 @@ impl CounterChecker {
         })
     }
 
+    /// Judges the requests by the final rows. `salted_writes` is the number of increments that went
+    /// to a sub-key. The caller must report any `earlier_violation` itself.
     pub(super) fn verdict(
         &self,
         checked: &CheckedTables,

@@ -6,6 +6,8 @@
 //! A window can also differ from the exact counts without being wrong: the error may hide a hot
 //! key, the estimated number of keys may tip the balance, or resharding may divide a key's requests
 //! between two sketches. Such a window is no violation, but it has not matched either.
+//!
+//! The module `detector` explains the sketch and the rule by which a key is hot.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
 use crate::Verdict;
@@ -13,6 +15,9 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
+
+/// The detector's estimate of the number of distinct keys may be off by one in this many.
+const KEY_COUNT_TOLERANCE: u64 = 10;
 
 /// Checks `accurate-detection`, by keeping the exact counts that the detector only approximates.
 #[derive(Clone, Debug, Default)]
@@ -45,21 +50,20 @@ impl DetectionChecker {
     pub(super) fn close_window(&mut self, reported: &[HotKey], threshold: u64, seq: u32) {
         let counts = core::mem::take(&mut self.counts);
         let mut shard_totals = BTreeMap::<usize, u64>::new();
-        counts
-            .iter()
-            .for_each(|((shard, _), count)| *shard_totals.entry(*shard).or_default() += count);
+        let mut key_totals = BTreeMap::<&String, u64>::new();
+        for ((shard, key), count) in &counts {
+            *shard_totals.entry(*shard).or_default() += count;
+            *key_totals.entry(key).or_default() += count;
+        }
         let total: u64 = shard_totals.values().sum();
-        if let Some(hot) =
-            reported.iter().find(|hot| !counts.contains_key(&(hot.shard, hot.key.clone())))
-        {
+        let keys = key_totals.len() as u64;
+
+        let has_requests = |hot: &HotKey| counts.contains_key(&(hot.shard, hot.key.clone()));
+        if let Some(hot) = reported.iter().find(|hot| !has_requests(hot)) {
             let text = format!("key {} was reported without any request", hot.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
-        let mut key_totals = BTreeMap::<&String, u64>::new();
-        for ((_, key), count) in &counts {
-            *key_totals.entry(key).or_default() += count;
-        }
-        let keys = key_totals.len() as u64;
+
         // The detector's rule, `count / mean of the other keys >= threshold`, without a division.
         let is_hot = |count: u64, keys: u64| {
             count >= MIN_REQUESTS && count * (keys.max(2) - 1) >= threshold * (total - count).max(1)
@@ -71,10 +75,14 @@ impl DetectionChecker {
             // Each error is taken in the detector's favour: more keys lower the mean and so justify
             // a report, while fewer keys and the lowest guaranteed count justify an omission.
             let lower_bound = count.saturating_sub(shard_totals[shard] / COUNTERS_PER_SHARD as u64);
-            let finding = match reported.iter().any(|it| (&it.shard, &it.key) == (shard, key)) {
-                true if !is_hot(count, keys + keys.div_ceil(10)) => "was reported",
-                false if is_hot(lower_bound, keys - keys.div_ceil(10)) => "was missed",
-                _ => continue,
+            let key_error = keys.div_ceil(KEY_COUNT_TOLERANCE);
+            let is_reported = reported.iter().any(|hot| hot.shard == *shard && hot.key == *key);
+            let finding = if is_reported && !is_hot(count, keys + key_error) {
+                "was reported"
+            } else if !is_reported && is_hot(lower_bound, keys - key_error) {
+                "was missed"
+            } else {
+                continue;
             };
             let text = format!("key {key} {finding} with {count} of {total} requests");
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));

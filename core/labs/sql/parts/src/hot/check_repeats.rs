@@ -7,6 +7,8 @@
 //!
 //! For example, if `likes = likes + 1` times out and the driver repeats it, two transactions belong
 //! to one request. If both commit, the request has added 2, although it asked for 1.
+//!
+//! `check_counters` drives this checker. The crate root defines *gateway* and *script*.
 
 use crate::shape::literal;
 use crate::{ClientId, PartId, SentMessage, Verdict};

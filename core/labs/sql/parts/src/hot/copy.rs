@@ -8,8 +8,10 @@
 //! the copy. Most other writes delete the copy instead, and the next read restores it.
 //!
 //! **Invariant:** a copy is created or updated only under the lock on its original row.
+//!
+//! The parent module defines *base table* and *side table*.
 
-use super::statement::{Access, Route, TablePair, key_column};
+use super::statement::{Access, Route, SqlNames, TablePair, key_column};
 use crate::shape::{Operation, identifier};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,10 +21,9 @@ use shardlab_sql::catalog::{Column, Table};
 
 /// The DDL of the side table, which has the columns of `base` and its shard key as the primary key.
 pub(super) fn create_table(base: &Table, side: &str) -> String {
-    let columns = base
-        .columns
-        .iter()
-        .map(|it| format!("{} {}", identifier(&it.name), it.declared_type().sql_name()));
+    let columns = base.columns.iter().map(|column| {
+        format!("{} {}", identifier(&column.name), column.declared_type().sql_name())
+    });
     format!(
         "create table if not exists {} ({}, primary key ({})) shard by reference",
         identifier(side),
@@ -34,9 +35,9 @@ pub(super) fn create_table(base: &Table, side: &str) -> String {
 /// The columns that both tables have, as SQL identifiers. An ALTER TABLE can make the tables
 /// differ.
 fn shared_columns(tables: &TablePair) -> Vec<String> {
-    let shared =
-        tables.side.columns.iter().filter(|it| tables.base.column_position(&it.name).is_some());
-    shared.map(|it| identifier(&it.name)).collect()
+    let TablePair { base, side } = tables;
+    let shared = side.columns.iter().filter(|column| base.column_position(&column.name).is_some());
+    shared.map(|column| identifier(&column.name)).collect()
 }
 
 /// Whether `copy` has the type that `create_table` would give it now. A column of another type may
@@ -60,16 +61,17 @@ pub(super) fn is_complete(base: &Table, side: &Table) -> bool {
 /// The lock is taken by an UPDATE that changes no value. A REPEATABLE READ writer whose snapshot
 /// cannot see the copy then fails with a write conflict, instead of leaving the copy stale.
 pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
-    let ([base, side, id], filter, columns) =
-        (tables.names(), tables.filter(Some(key)), shared_columns(tables));
+    let SqlNames { base, side, key_name } = tables.names();
+    let filter = tables.filter(Some(key));
     let is_assignable = |column: &&Column| column.generated.is_none() && column.identity.is_none();
     let assignable = tables.base.columns.iter().rfind(is_assignable);
-    let any = assignable.map_or(id, |column| identifier(&column.name));
-    let all = columns.join(", ");
+    let any_column = assignable.map_or(key_name, |column| identifier(&column.name));
+    let columns = shared_columns(tables).join(", ");
     vec![
-        format!("update {base} set {any} = {any} where {filter}"),
+        format!("update {base} set {any_column} = {any_column} where {filter}"),
         format!(
-            "insert into {side} ({all}) select {all} from {base} where {filter} on conflict do nothing"
+            "insert into {side} ({columns}) select {columns} from {base} where {filter} \
+             on conflict do nothing"
         ),
     ]
 }
@@ -78,8 +80,9 @@ pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
 /// says that there is one. A write other than a plain insert gets a second statement, which updates
 /// or deletes the copy.
 pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) -> Route {
-    let ([base, side, id], filter, columns) =
-        (tables.names(), tables.filter(access.key.as_ref()), shared_columns(tables));
+    let SqlNames { base, side, key_name } = tables.names();
+    let filter = tables.filter(access.key.as_ref());
+    let columns = shared_columns(tables);
     let is_complete = is_complete(&tables.base, &tables.side);
     // A copy has neither the row ID nor the whole-row value of its original.
     let is_declared = |name: &String| tables.base.column_position(name).is_some();
@@ -87,7 +90,7 @@ pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) ->
         Some(Operation::Select(selected))
             if is_copied && is_complete && selected.iter().all(is_declared) =>
         {
-            let selected = Vec::from_iter(selected.iter().map(|it| identifier(it)));
+            let selected = Vec::from_iter(selected.iter().map(|name| identifier(name)));
             let list = if selected.is_empty() { columns } else { selected };
             Route::Redirect(format!("select {} from {side} where {filter}", list.join(", ")))
         }
@@ -95,11 +98,14 @@ pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) ->
         Some(Operation::Update(_) | Operation::Increment(_))
             if is_complete && columns.len() > 1 && !access.assigns_key(&tables.base) =>
         {
-            let assignments =
-                columns.iter().filter(|it| **it != id).map(|it| format!("{it} = {base}.{it}"));
+            let assignments = columns
+                .iter()
+                .filter(|name| **name != key_name)
+                .map(|name| format!("{name} = {base}.{name}"));
             let assignments = Vec::from_iter(assignments).join(", ");
             Route::DualWrite(format!(
-                "update {side} set {assignments} from {base} where {side}.{filter} and {base}.{filter}"
+                "update {side} set {assignments} from {base} \
+                 where {side}.{filter} and {base}.{filter}"
             ))
         }
         // Other writes may not have locked the row. The next read copies it again.

@@ -17,10 +17,12 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::sketch::{HyperLogLog, SpaceSaving};
 use shardlab_sql::{Dialect, Value};
 
+/// The size of each sketch. Its error is at most the shard's requests divided by this number.
 pub(super) const COUNTERS_PER_SHARD: usize = 16;
 /// The fewest requests in a window that make a key hot. Fewer may be chance, however low the mean
 /// is.
 pub(super) const MIN_REQUESTS: u64 = 10;
+/// HyperLogLog uses 2^12 registers, which gives a standard error of 1.6 %.
 const DISTINCT_PRECISION: u32 = 12;
 
 /// The text by which a key is reported, which is the same for `1` and `1.00`.
@@ -59,6 +61,7 @@ impl Default for Detector {
 }
 
 impl Detector {
+    /// Counts one request for `key`, which is stored on `shard`.
     pub(super) fn add(&mut self, shard: usize, key: &Value) {
         let hash = StableHasher::of(key);
         let sketch =
@@ -77,13 +80,14 @@ impl Detector {
         for (&shard, sketch) in &self.shards {
             for hitter in sketch.top(COUNTERS_PER_SHARD) {
                 let count = hitter.count - if ignores_error { 0 } else { hitter.max_error };
+                // The mean of the other keys is `(total - count) / other_keys`.
                 let times_mean = count * other_keys / (total - count).max(1);
                 if count >= MIN_REQUESTS && times_mean >= threshold {
                     hot.push(HotKey { key: hitter.key.clone(), shard, times_mean });
                 }
             }
         }
-        hot.sort_by_key(|it| core::cmp::Reverse(it.times_mean));
+        hot.sort_by_key(|key| core::cmp::Reverse(key.times_mean));
         hot
     }
 }

@@ -3,6 +3,8 @@
 //! The parts record a `HotEvent` for each request that they count and each step of a switch, from
 //! which the observer derives its metrics and verdicts. Their only messages between nodes are the
 //! `Handshake` that precedes the first switch.
+//!
+//! The parent module defines *hot* keys, *sub-keys*, the *side table* and a *switch*.
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
@@ -29,9 +31,9 @@ pub(super) struct CounterRequest {
 impl CounterRequest {
     /// `None` unless the statement is a point read or a point increment of `counter`.
     pub(super) fn of(access: &Access<'_>, counter: &str, call: &Call) -> Option<Self> {
-        let increment = access.increment().filter(|(column, _)| column == counter);
+        let increment = access.increment().filter(|increment| increment.column == counter);
         let key = access.key.clone().filter(|_| increment.is_some() || access.is_point_read())?;
-        let increment = increment.map(|(_, amount)| *amount);
+        let increment = increment.map(|increment| increment.amount);
         Some(Self { key, column: counter.into(), increment, session: call.workload_session() })
     }
 
@@ -114,9 +116,9 @@ impl Payload for HotEvent {
             Self::Detected(hot) => format!("detects hot {}", hot.describe()),
             Self::Switching(key) => format!("prepares to spread key {}", literal(key)),
             Self::Switched(key) => format!("now spreads key {} over the shards", literal(key)),
-            Self::Requested(_, it) => {
-                let verb = if it.increment.is_some() { "increments" } else { "reads" };
-                format!("{verb} {} of key {}", it.column, literal(&it.key))
+            Self::Requested(_, request) => {
+                let verb = if request.increment.is_some() { "increments" } else { "reads" };
+                format!("{verb} {} of key {}", request.column, literal(&request.key))
             }
             Self::Answered(_, Some(value)) => format!("ends a counter request with result {value}"),
             Self::Answered(_, None) => "ends a counter request without a result".into(),

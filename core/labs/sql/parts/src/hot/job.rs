@@ -30,26 +30,33 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) fn new(owner: Owner, steps: Vec<Sql>, is_transaction: bool) -> Self {
-        let mut steps = VecDeque::from(steps);
-        if is_transaction {
-            steps.push_front("begin".into());
-            steps.push_back("commit".into());
-        }
+    /// A job that runs the statements as they are, in the session's open transaction block if it
+    /// has one.
+    pub(super) fn new(owner: Owner, steps: Vec<Sql>) -> Self {
         Self {
             owner,
-            steps,
+            steps: steps.into(),
             result: None,
             stops_without_rows: true,
-            is_transaction,
-            is_beginning: is_transaction,
+            is_transaction: false,
+            is_beginning: false,
         }
+    }
+
+    /// A job that puts its own BEGIN and COMMIT around the statements.
+    pub(super) fn transaction(owner: Owner, steps: Vec<Sql>) -> Self {
+        let mut job = Self { is_transaction: true, is_beginning: true, ..Self::new(owner, steps) };
+        job.steps.push_front("begin".into());
+        job.steps.push_back("commit".into());
+        job
     }
 
     /// Replaces the last of two statements. Has no effect unless the first has just succeeded.
     pub(super) fn replace_second_statement(&mut self, sql: Sql) {
         let has_succeeded = self.result.as_ref().is_some_and(Result::is_ok);
-        if has_succeeded && self.steps.len() == 1 + usize::from(self.is_transaction) {
+        // The second statement is next if nothing but the job's own COMMIT follows it.
+        let is_second_next = self.steps.len() == 1 + usize::from(self.is_transaction);
+        if has_succeeded && is_second_next {
             self.steps[0] = sql;
         }
     }
@@ -65,7 +72,12 @@ impl Job {
             // The first statement has succeeded, and the job goes on.
             (None, Ok(reply)) if row_count(reply) > 0 || !self.stops_without_rows => {}
             // A step has failed, or the first statement found no row.
-            _ => self.steps = self.is_transaction.then(|| "rollback".into()).into_iter().collect(),
+            _ => {
+                self.steps.clear();
+                if self.is_transaction {
+                    self.steps.push_back("rollback".into());
+                }
+            }
         }
         self.result = Some(result);
     }

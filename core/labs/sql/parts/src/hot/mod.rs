@@ -6,8 +6,8 @@
 //! spreads its reads by keeping a copy of the row on every shard.
 //!
 //! Both cures keep their data in a *side table*, such as `posts_salts` or `posts_copies`, next to
-//! the *base table* `posts`. To *switch* a key is to start using the side table for it under
-//! traffic.
+//! the *base table* `posts`. A key's rows there are its *side rows*. To *switch* a key is to start
+//! using the side table for it under traffic.
 //!
 //! - `router` intercepts the statements on a node, and `statement` classifies them. `unrecognized`
 //!   handles those that the node's catalog does not connect with the table.
@@ -48,7 +48,11 @@ use shardlab_sql::catalog::Table;
 
 /// The largest number of sub-keys per salted key.
 const MAX_WAYS: u64 = 256;
+/// The most keys that one part salts or copies.
 const MAX_HOT_KEYS: usize = 32;
+const DEFAULT_WAYS: u64 = 8;
+const DEFAULT_THRESHOLD: u64 = 5;
+const DEFAULT_WINDOW: Duration = Duration::millis(250);
 
 /// The three hot key parts, which share one implementation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,10 +83,12 @@ impl Mode {
         }
     }
 
-    /// The reason why the part cannot work on this table.
+    /// The reason why the part cannot work on this table. `counter` is the column to salt, if
+    /// known.
     pub fn obstacle(self, table: &Table, counter: Option<&str>) -> Option<String> {
-        let (&[key], false) = (&table.sharding.columns[..], table.is_reference()) else {
-            return Some("the table must be sharded by one column".into());
+        let key = match table.sharding.columns[..] {
+            [key] if !table.is_reference() => key,
+            _ => return Some("the table must be sharded by one column".into()),
         };
         match self {
             Self::Detect => None,
@@ -119,10 +125,16 @@ impl HotSpec {
         table: Rc<str>,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<Rc<dyn PartSpec>> {
-        let window = Duration::millis(250);
-        let mut spec =
-            Self { mode, table, keys: Vec::new(), threshold: 5, window, ways: 8, counter: None };
-        let options = Vec::from_iter(mode.kind().options.iter().map(|it| it.0));
+        let mut spec = Self {
+            mode,
+            table,
+            keys: Vec::new(),
+            threshold: DEFAULT_THRESHOLD,
+            window: DEFAULT_WINDOW,
+            ways: DEFAULT_WAYS,
+            counter: None,
+        };
+        let options = Vec::from_iter(mode.kind().options.iter().map(|(keyword, _)| *keyword));
         while reader.accept(",") {
             match reader.one_of(&options)? {
                 "ways" => spec.ways = reader.count("a number of sub-keys", 2, MAX_WAYS)?,
@@ -150,6 +162,7 @@ fn parse_threshold(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
     Ok(multiple)
 }
 
+/// Reads a value of the shard key as text, which may be an integer, a word or a quoted string.
 fn parse_key(reader: &mut Reader<'_, '_>) -> ParseResult<String> {
     let text = reader.peek_text();
     if text.parse::<i64>().is_err() {

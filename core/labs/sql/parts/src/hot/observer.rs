@@ -4,6 +4,8 @@
 //! detector, `check_counters` for salting, and `check_copies` for copies. It also follows the base
 //! table and the side table through schema changes, so that the checkers find their columns after a
 //! rename.
+//!
+//! The parent module defines *base table*, *side table*, *sub-key* and *switch*.
 
 use super::check_copies::CopyChecker;
 use super::check_counters::CounterChecker;
@@ -14,7 +16,8 @@ use super::statement::key_column;
 use super::{HotSpec, Mode};
 use crate::renames::FollowedTable;
 use crate::shape::literal;
-use crate::{Observation, Observer, SentMessage, Tables, Verdict};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Observer, SentMessage, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -29,6 +32,7 @@ use shardlab_sql::Value;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 
+/// The verdict once the checkers can no longer find the rows that they compare.
 const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dropped");
 
 /// The two tables that a checker compares.
@@ -69,12 +73,12 @@ struct Stats {
     longest_switch: Option<Duration>,
     /// The increments that went to a sub-key, or the reads that a copy served.
     redirected: u64,
+    /// The reads that added up sub-keys.
     merged: u64,
 }
 
 impl HotObserver {
     pub(super) fn new(spec: Rc<HotSpec>) -> Self {
-        let (stats, detection, counters, copies) = Default::default();
         let checked = CheckedTables {
             base: FollowedTable::new(&spec.table),
             side: FollowedTable::new(&spec.mode.side_table(&spec.table).unwrap_or_default()),
@@ -85,10 +89,10 @@ impl HotObserver {
             checked,
             detector: None,
             has_lost_tables: false,
-            stats,
-            detection,
-            counters,
-            copies,
+            stats: Stats::default(),
+            detection: DetectionChecker::default(),
+            counters: CounterChecker::default(),
+            copies: CopyChecker::default(),
         }
     }
 
@@ -109,14 +113,16 @@ impl HotObserver {
             HotEvent::Switching(key) => _ = stats.keys.insert(key.clone(), Some(meta.at)),
             HotEvent::Switched(key) => {
                 let start = stats.keys.insert(key.clone(), None).flatten();
-                stats.longest_switch = stats.longest_switch.max(start.map(|it| meta.at.since(it)));
+                stats.longest_switch =
+                    stats.longest_switch.max(start.map(|start| meta.at.since(start)));
             }
             HotEvent::Requested(id, request) => {
                 let is_hot = stats.keys.contains_key(&request.key);
                 self.counters.on_request(meta, *id, request, &self.checked.base, is_hot);
             }
             HotEvent::Answered(id, answer) => {
-                self.counters.on_answer(meta, *id, *answer, stats.redirected > 0);
+                let is_salting = stats.redirected > 0;
+                self.counters.on_answer(meta, *id, *answer, is_salting);
             }
             HotEvent::Redirected => stats.redirected += 1,
             HotEvent::Merged => stats.merged += 1,
@@ -132,21 +138,25 @@ impl HotObserver {
         let had_side_table = side.table.is_some();
         let has_same_base = base.follow_columns(tables);
         let has_same_side = side.follow_columns(tables);
-        if !had_side_table && self.spec.mode == Mode::Copy {
-            base.forget_renames();
-        }
-        if !had_side_table
-            && let Some(table) =
-                base.table.as_ref().filter(|table| !table.sharding.columns.is_empty())
-        {
-            key.clone_from(&key_column(table).name);
+        // The side table is created from the names that the base table has at that time, so those
+        // are the ones to follow from then on.
+        if !had_side_table {
+            if self.spec.mode == Mode::Copy {
+                base.forget_renames();
+            }
+            if let Some(table) = &base.table
+                && !table.sharding.columns.is_empty()
+            {
+                key.clone_from(&key_column(table).name);
+            }
         }
         let has_key = base.position(key).is_some() && side.position(key).is_some();
         let has_columns = has_key && self.counters.has_column(&self.checked);
         if !self.has_lost_tables {
             self.counters.on_schema_change(&before, &self.checked, tables);
         }
-        self.has_lost_tables |= had_both_tables && !(has_same_base && has_same_side && has_columns);
+        let is_intact = has_same_base && has_same_side && has_columns;
+        self.has_lost_tables |= had_both_tables && !is_intact;
     }
 
     fn can_compare_copies(&self) -> bool {
@@ -160,11 +170,10 @@ impl HotObserver {
         } else if self.spec.mode == Mode::Salt {
             let CheckedTables { base, side, key_column } = &self.checked;
             for followed in [base, side] {
-                let is_replica =
-                    followed.table.as_ref().is_some_and(|table| shard > 0 && table.is_reference());
-                for change in
-                    changes.iter().filter(|change| !is_replica && followed.is_target_of(change))
-                {
+                if followed.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) {
+                    continue;
+                }
+                for change in changes.iter().filter(|change| followed.is_target_of(change)) {
                     self.counters.on_change(followed, key_column, change, txn, seq);
                 }
             }
@@ -221,7 +230,7 @@ impl Observer for HotObserver {
             ("merged-reads", Mode::Salt) => Number::count(stats.merged),
             ("copy-writes", Mode::Copy) => Number::count(self.copies.copy_writes),
             ("switch-time", _) => {
-                let unfinished = stats.keys.values().flatten().map(|it| now.since(*it));
+                let unfinished = stats.keys.values().flatten().map(|start| now.since(*start));
                 Number::time(unfinished.chain(stats.longest_switch).max()?.0)
             }
             _ => return None,
@@ -242,7 +251,7 @@ impl Observer for HotObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         let Stats { hottest, detected, redirected, merged, .. } = &self.stats;
         let mut status = match self.spec.mode {
             Mode::Detect => vec![("Hot keys so far", detected.len().to_string())],

@@ -11,6 +11,9 @@
 //!
 //! Only `clients` knows which keys are hot, so caches and workers treat every key as in transition.
 //! `switch` and `unrecognized` hold the router's other methods.
+//!
+//! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*, and `switch`
+//! explains a key's *transition*. The crate root defines *call* and `clients`.
 
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
@@ -20,7 +23,7 @@ use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::bugs::PartBug;
 use crate::renames::FollowedTable;
-use crate::{Call, Part, PartContext, PartResult, Payload, Sql};
+use crate::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -31,8 +34,15 @@ use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState, Value};
 
+/// Retries whichever step of a switch is due.
 pub(super) const TICK_TIMER: u64 = 0;
+/// Ends a detection window.
 pub(super) const WINDOW_TIMER: u64 = 1;
+/// The session of the router's own jobs, of which only one runs at a time.
+const OWN_SESSION: u32 = 0;
+/// A write with an unknown outcome is assumed to have ended after this share of the statement
+/// timeout.
+const IN_DOUBT_PERCENT: u32 = 200;
 
 /// The volatile state of one hot-key part on one application node.
 #[derive(Clone, Debug)]
@@ -62,7 +72,7 @@ pub(super) struct Router {
     pub has_reported: bool,
     /// The calls that wait for the first catalog.
     held: Vec<Call>,
-    pub last_job: u64,
+    last_job: u64,
 }
 
 /// The purpose of a job, which decides what happens to its result.
@@ -87,6 +97,7 @@ pub(super) struct Request {
     /// The only key that the statement touches, or `None` if it may touch any.
     key: Option<Value>,
     path: Path,
+    /// Whether the statement reads the salted counter or changes existing values of it.
     uses_counter: bool,
     /// Set if the checker follows the request.
     traced: Option<CounterRequest>,
@@ -113,7 +124,8 @@ impl Request {
 
     /// Whether this is a direct write that may touch `key`. `None` stands for any key.
     pub(super) fn bypasses_side_rows(&self, key: Option<&Value>) -> bool {
-        self.path == Path::DirectWrite && self.key.as_ref().zip(key).is_none_or(|(a, b)| a == b)
+        let may_touch_key = self.key.as_ref().zip(key).is_none_or(|(own, other)| own == other);
+        self.path == Path::DirectWrite && may_touch_key
     }
 }
 
@@ -122,28 +134,29 @@ impl Router {
         if cx.is_client() && spec.keys.is_empty() {
             cx.set_timer(WINDOW_TIMER, spec.window);
         }
-        let (catalog, tables, detector, hot, keys, jobs, held) = Default::default();
         let mut router = Self {
             base: FollowedTable::new(&spec.table),
             side: FollowedTable::new(&spec.mode.side_table(&spec.table).unwrap_or_default()),
             counter: spec.counter.clone(),
-            unready: cx.config.application_nodes().skip(1).collect(),
+            unready: cx.config.caches_and_workers().collect(),
             in_doubt_until: cx.now(),
             has_reported: false,
             last_job: 0,
             spec,
-            catalog,
-            tables,
-            detector,
-            hot,
-            keys,
-            jobs,
-            held,
+            catalog: None,
+            tables: None,
+            detector: Detector::default(),
+            hot: Vec::new(),
+            keys: BTreeMap::new(),
+            jobs: BTreeMap::new(),
+            held: Vec::new(),
         };
         router.on_tick(cx);
         router
     }
 
+    /// The base table. Once it has a side table, its shard key is taken to be the key of the side
+    /// rows.
     pub(super) fn table(&self) -> Option<Rc<Table>> {
         self.tables.as_ref().map(|pair| Rc::clone(&pair.base)).or_else(|| self.base.table.clone())
     }
@@ -152,13 +165,16 @@ impl Router {
     pub(super) fn count(&mut self, access: &Access<'_>, table: &Table, cx: &mut PartContext<'_>) {
         let is_relevant = match self.spec.mode {
             Mode::Detect => true,
-            Mode::Salt => access.increment().is_some_and(|(column, _)| {
-                self.counter.get_or_insert_with(|| column.clone()) == column
+            // Unless the scenario has named the counter, the first increment chooses it.
+            Mode::Salt => access.increment().is_some_and(|increment| {
+                let counter = self.counter.get_or_insert_with(|| increment.column.clone());
+                *counter == increment.column
             }),
             Mode::Copy => access.is_point_read(),
         };
         let is_detecting = cx.is_client() && self.spec.keys.is_empty();
-        let key = access.key.as_ref().filter(|_| self.spec.mode.obstacle(table, None).is_none());
+        let is_supported = || self.spec.mode.obstacle(table, /* counter */ None).is_none();
+        let key = access.key.as_ref().filter(|_| is_supported());
         match key.zip(self.catalog.as_ref()) {
             Some((key, catalog)) if is_detecting && is_relevant => {
                 let shards = catalog.layout.shard_count();
@@ -184,14 +200,14 @@ impl Router {
         let phase = access.key.as_ref().and_then(|key| self.keys.get(key));
         // A statement without a single key may touch any of the hot ones.
         let may_be_hot =
-            !cx.is_client() || phase.is_some() || access.key.is_none() && !self.keys.is_empty();
+            !cx.is_client() || phase.is_some() || (access.key.is_none() && !self.keys.is_empty());
         let Some(tables) = self.tables.as_ref().filter(|_| may_be_hot) else {
             return Route::Direct;
         };
         let (is_active, ways) = (phase == Some(&Phase::Active), self.spec.ways);
         match self.spec.mode {
             Mode::Salt if !access.is_write() && cx.config.has_bug(PartBug::MergeSkipsSubKey) => {
-                salt::route(tables, access, ways - 1, None)
+                salt::route(tables, access, ways - 1, /* salt */ None)
             }
             Mode::Salt => {
                 let is_salted = is_active || cx.config.has_bug(PartBug::SaltBeforeSubKeys);
@@ -227,43 +243,42 @@ impl Router {
                     .respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, reason)));
             }
         };
+
         let counter = self.counter_used_by(access);
         // The checker cannot judge statements that may roll back or read an old snapshot.
         let reads_are_current = cx.config.options.max_staleness.is_none();
         let traced = counter
             .and_then(|counter| CounterRequest::of(access, counter, &call))
             .filter(|request| !call.in_block && (request.increment.is_some() || reads_are_current));
-        let is_transaction = steps.len() > 1 && !call.in_block;
+
+        // A dual write must be atomic, which inside a transaction block it already is.
+        let needs_transaction = steps.len() > 1 && !call.in_block;
         let (key, uses_counter) = (access.key.clone(), counter.is_some());
-        let request = Request { call, key, path, uses_counter, traced: traced.clone() };
-        let mut job = Job::new(Owner::Request(request), steps, is_transaction);
+        let owner =
+            Owner::Request(Request { call, key, path, uses_counter, traced: traced.clone() });
+        let mut job =
+            if needs_transaction { Job::transaction(owner, steps) } else { Job::new(owner, steps) };
         job.stops_without_rows = access.reports_all_effects();
-        self.last_job += 1;
-        self.run(self.last_job, job, cx);
+        self.start_job(job, cx);
         if let Some(request) = traced {
             cx.trace(HotEvent::Requested(self.last_job, request));
         }
     }
 
-    pub(super) fn start_job(
-        &mut self,
-        owner: Owner,
-        steps: Vec<Sql>,
-        is_transaction: bool,
-        cx: &mut PartContext<'_>,
-    ) {
+    /// Gives the job the next ID, and sends its first statement.
+    pub(super) fn start_job(&mut self, job: Job, cx: &mut PartContext<'_>) {
         self.last_job += 1;
-        self.run(self.last_job, Job::new(owner, steps, is_transaction), cx);
+        self.run(self.last_job, job, cx);
     }
 
     /// Sends the job's next statement, or finishes the job if none is left.
-    pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
+    fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         match (job.steps.front(), &job.owner) {
             (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
             (Some(sql), Owner::Probe(call) | Owner::Unrecognized(call)) => {
                 cx.forward(call, sql.clone(), id);
             }
-            (Some(sql), _) => cx.execute(0, sql.clone(), id),
+            (Some(sql), _) => cx.execute(OWN_SESSION, sql.clone(), id),
             (None, _) => return self.finish(id, job, cx),
         }
         self.jobs.insert(id, job);
@@ -282,6 +297,8 @@ impl Router {
         }
     }
 
+    /// Passes the result of an ended job to its owner. After one of the router's own jobs, the
+    /// switch goes on.
     fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         let Some(result) = job.result else { return };
         match (job.owner, &result) {
@@ -315,11 +332,13 @@ impl Router {
             } else if let Some(call) = self.on_call(call, cx) {
                 let steps = vec![call.sql.clone()];
                 let request = Request::unchanged(call);
-                self.start_job(Owner::Request(request), steps, false, cx);
+                self.start_job(Job::new(Owner::Request(request), steps), cx);
             }
         }
     }
 
+    /// Answers an intercepted statement, unless it found no side row and must run again on the
+    /// original.
     fn finish_request(
         &mut self,
         id: u64,
@@ -337,10 +356,8 @@ impl Router {
             (Path::DirectWrite, Err(error))
                 if error.state == SqlState::StatementCompletionUnknown =>
             {
-                self.postpone_switches(
-                    &request,
-                    cx.now() + cx.config.statement_timeout.scaled(200),
-                );
+                let until = cx.now() + cx.config.statement_timeout.scaled(IN_DOUBT_PERCENT);
+                self.postpone_switches(&request, until);
             }
             _ => {}
         }
@@ -358,17 +375,14 @@ impl Router {
 
     /// Uses the original row, because the key's side rows have been deleted.
     fn fall_back(&mut self, id: u64, request: Request, cx: &mut PartContext<'_>) {
-        if let Some(key) =
-            request.key.clone().filter(|it| self.keys.get(it) == Some(&Phase::Active))
+        if let Some(key) = &request.key
+            && self.keys.get(key) == Some(&Phase::Active)
         {
-            self.begin_transition(key, cx);
+            self.begin_transition(key.clone(), cx);
         }
         let steps = vec![request.call.sql.clone()];
-        self.run(
-            id,
-            Job::new(Owner::Request(Request { path: Path::Original, ..request }), steps, false),
-            cx,
-        );
+        let owner = Owner::Request(Request { path: Path::Original, ..request });
+        self.run(id, Job::new(owner, steps), cx);
     }
 
     /// Puts the keys that a write with an unknown outcome may touch back into transition. The write
@@ -435,7 +449,7 @@ impl Part for Router {
         match message.get() {
             Some(Handshake::Ask) if self.tables.is_none() => self.refresh_catalog(cx),
             Some(Handshake::Ask)
-                if !self.has_direct_write(None) && self.in_doubt_until <= cx.now() =>
+                if !self.has_direct_write(/* key */ None) && self.in_doubt_until <= cx.now() =>
             {
                 cx.send(from, Handshake::Ready);
             }

@@ -3,10 +3,13 @@
 //! An `Access` combines the statement's shape and usage, and finds the single key that it touches,
 //! if there is one. `salt` and `copy` turn an `Access` into a `Route`, which the router carries
 //! out.
+//!
+//! The crate's modules `shape` and `usage` explain those two summaries. The parent module defines
+//! *base table*, *side table* and *sub-key*.
 
 use crate::Sql;
 use crate::keyed::{compared_value, normalize};
-use crate::shape::{Operation, Shape, identifier, literal};
+use crate::shape::{ColumnIncrement, Operation, Shape, identifier, literal};
 use crate::usage::Usage;
 use alloc::format;
 use alloc::rc::Rc;
@@ -37,10 +40,21 @@ pub(super) struct TablePair {
     pub side: Rc<Table>,
 }
 
+/// The names of a `TablePair`, quoted for SQL.
+pub(super) struct SqlNames {
+    pub base: String,
+    pub side: String,
+    /// The key column, which has the same name in both tables.
+    pub key_name: String,
+}
+
 impl TablePair {
-    /// The base table, side table and key column, quoted for SQL.
-    pub(super) fn names(&self) -> [String; 3] {
-        [&self.base.name, &self.side.name, &key_column(&self.base).name].map(|it| identifier(it))
+    pub(super) fn names(&self) -> SqlNames {
+        SqlNames {
+            base: identifier(&self.base.name),
+            side: identifier(&self.side.name),
+            key_name: identifier(&key_column(&self.base).name),
+        }
     }
 
     /// The SQL condition that selects `key` in either table, or all rows for `None`.
@@ -99,7 +113,7 @@ impl<'a> Access<'a> {
     }
 
     /// The column and amount of a point increment of one column.
-    pub(super) fn increment(&self) -> Option<&(String, i64)> {
+    pub(super) fn increment(&self) -> Option<&ColumnIncrement> {
         let Operation::Increment(amounts) = self.point_operation()? else { return None };
         amounts.first().filter(|_| amounts.len() == 1)
     }
@@ -119,6 +133,7 @@ impl<'a> Access<'a> {
     }
 }
 
+/// The first column of the table's shard key. Panics if the table has no shard key.
 pub(super) fn key_column(table: &Table) -> &Column {
     &table.columns[table.sharding.columns[0]]
 }
@@ -149,11 +164,12 @@ pub fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
 pub(super) fn cascades(key: &ForeignKeyConstraint) -> bool {
     [key.on_delete, key.on_update]
         .iter()
-        .any(|it| !matches!(it, ReferentialAction::NoAction | ReferentialAction::Restrict))
+        .any(|action| !matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict))
 }
 
 /// The number of rows that a statement returned or wrote.
 pub(super) fn row_count(reply: &Reply) -> i64 {
-    let tagged = reply.command_tag.rsplit(' ').next().and_then(|it| it.parse().ok());
+    // A command tag such as `UPDATE 3` ends in the count.
+    let tagged = reply.command_tag.rsplit(' ').next().and_then(|count| count.parse().ok());
     tagged.unwrap_or(reply.rows.len() as i64)
 }

@@ -8,8 +8,11 @@
 //! 2. The router waits until the earlier writes that bypass the side table have ended. The other
 //!    application nodes confirm this for their own writes in a handshake.
 //! 3. One transaction creates the side rows, and the key becomes `Phase::Active`.
+//!
+//! The parent module defines *base table*, *side table* and *side rows*.
 
 use super::event::{Handshake, HotEvent};
+use super::job::Job;
 use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
 use super::statement::{TablePair, key_column, to_key};
 use super::{MAX_HOT_KEYS, Mode, copy, salt};
@@ -37,7 +40,8 @@ impl Router {
     /// The column of the side table that holds the hot keys.
     fn side_key(&self) -> Option<&Column> {
         let side = self.side.table.as_ref()?;
-        side.columns.get(*side.indexes.iter().find(|index| index.primary)?.columns.first()?)
+        let primary_key = side.indexes.iter().find(|index| index.primary)?;
+        side.columns.get(*primary_key.columns.first()?)
     }
 
     /// The reason why the side rows can no longer be matched with their originals.
@@ -73,7 +77,7 @@ impl Router {
     /// Fetches the catalog with a trivial query, since every successful result carries it.
     pub(super) fn refresh_catalog(&mut self, cx: &mut PartContext<'_>) {
         if !self.is_busy() {
-            self.start_job(Owner::Setup, vec!["select 1".into()], false, cx);
+            self.start_job(Job::new(Owner::Setup, vec!["select 1".into()]), cx);
         }
     }
 
@@ -85,9 +89,10 @@ impl Router {
     /// Ends a detection window: takes its hot keys, and starts the next with an empty detector.
     pub(super) fn close_window(&mut self, cx: &mut PartContext<'_>) {
         cx.set_timer(WINDOW_TIMER, self.spec.window);
-        let hot = core::mem::take(&mut self.detector)
-            .hot_keys(self.spec.threshold, cx.config.has_bug(PartBug::IgnoreSketchError));
-        for new in hot.iter().filter(|it| self.hot.iter().all(|old| old.key != it.key)) {
+        let detector = core::mem::take(&mut self.detector);
+        let ignores_error = cx.config.has_bug(PartBug::IgnoreSketchError);
+        let hot = detector.hot_keys(self.spec.threshold, ignores_error);
+        for new in hot.iter().filter(|new| self.hot.iter().all(|old| old.key != new.key)) {
             cx.trace(HotEvent::Detected(new.clone()));
         }
         cx.trace(HotEvent::WindowClosed(hot.clone()));
@@ -122,7 +127,7 @@ impl Router {
 
     /// Begins the transition of each new key that the scenario named or the detector found.
     fn choose_keys(&mut self, base: &Table, cx: &mut PartContext<'_>) {
-        let chosen = self.spec.keys.iter().chain(self.hot.iter().map(|it| &it.key));
+        let chosen = self.spec.keys.iter().chain(self.hot.iter().map(|hot| &hot.key));
         for text in chosen.cloned().collect::<Vec<String>>() {
             match to_key(&Value::text(&text), base) {
                 Some(key) if self.keys.len() == MAX_HOT_KEYS || self.keys.contains_key(&key) => {}
@@ -133,28 +138,33 @@ impl Router {
         }
     }
 
+    /// Takes the first step of a switch, from which on new statements allow for the key's side
+    /// rows.
     pub(super) fn begin_transition(&mut self, key: Value, cx: &mut PartContext<'_>) {
         cx.trace(HotEvent::Switching(key.clone()));
         self.keys.insert(key, Phase::Transition { not_before: self.in_doubt_until });
     }
 
     fn create_side_table(&mut self, base: &Table, side: &str, cx: &mut PartContext<'_>) {
-        if self.catalog.as_ref().is_some_and(|it| it.relation_names().any(|name| name == side)) {
+        let catalog = self.catalog.as_ref();
+        if catalog.is_some_and(|catalog| catalog.relation_names().any(|name| name == side)) {
             return self.report(&format!("the name `{side}` is taken"), cx);
         }
         let sql = match (self.spec.mode, &self.counter) {
+            // The table needs the counter's name, which the first increment will supply.
             (Mode::Salt, None) => return,
             (Mode::Salt, Some(counter)) => salt::create_table(base, side, counter),
             _ => copy::create_table(base, side),
         };
-        self.start_job(Owner::Setup, vec![sql.into()], false, cx);
+        self.start_job(Job::new(Owner::Setup, vec![sql.into()]), cx);
     }
 
     /// Whether a write that ignores the side rows of `key`, or of any key, is in flight.
     pub(super) fn has_direct_write(&self, key: Option<&Value>) -> bool {
-        self.jobs
-            .values()
-            .any(|job| matches!(&job.owner, Owner::Request(it) if it.bypasses_side_rows(key)))
+        self.jobs.values().any(|job| match &job.owner {
+            Owner::Request(request) => request.bypasses_side_rows(key),
+            _ => false,
+        })
     }
 
     /// Creates the side rows of one key in transition that no earlier write can still touch.
@@ -167,6 +177,7 @@ impl Router {
             Phase::Transition { not_before } if *not_before <= cx.now() => Some((*not_before, key)),
             _ => None,
         });
+        // The key that has been due for longest goes first.
         let next = waiting.filter(|(_, key)| !self.has_direct_write(Some(key))).min();
         let Some(key) = next.map(|(_, key)| key.clone()) else { return };
         let steps = if is_salt {
@@ -176,11 +187,7 @@ impl Router {
         };
         // If the job fails, the key is tried again a tick later, after the others that are due.
         self.keys.insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick });
-        self.start_job(
-            Owner::Prepare(key),
-            steps.into_iter().map(Into::into).collect(),
-            /* is_transaction */ true,
-            cx,
-        );
+        let steps = steps.into_iter().map(Into::into).collect();
+        self.start_job(Job::transaction(Owner::Prepare(key), steps), cx);
     }
 }

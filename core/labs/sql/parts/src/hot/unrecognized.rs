@@ -10,6 +10,8 @@
 //! A known name can change its meaning too, as with CREATE OR REPLACE VIEW. That shows only in the
 //! statement's own result. A query is then repeated, but for a write the part can only raise an
 //! alert.
+//!
+//! The parent module defines *sub-key* and *side table*, and `job` explains jobs.
 
 use super::Mode;
 use super::event::HotEvent;
@@ -51,12 +53,12 @@ impl Router {
         }
         let probes = probes(&relations, catalog);
         if probes.is_empty() {
-            self.start_job(Owner::Unrecognized(call), vec![sql.clone()], false, cx);
+            self.start_job(Job::new(Owner::Unrecognized(call), vec![sql.clone()]), cx);
         } else {
-            let mut job = Job::new(Owner::Probe(call), probes, false);
+            let mut job = Job::new(Owner::Probe(call), probes);
+            // A probe returns no rows by design.
             job.stops_without_rows = false;
-            self.last_job += 1;
-            self.run(self.last_job, job, cx);
+            self.start_job(job, cx);
         }
         None
     }
@@ -77,7 +79,7 @@ impl Router {
             self.count(&access, &table, cx);
             self.intercept(call, &access, cx);
         } else {
-            self.start_job(Owner::Unrecognized(call), vec![sql.clone()], false, cx);
+            self.start_job(Job::new(Owner::Unrecognized(call), vec![sql.clone()]), cx);
         }
     }
 
@@ -100,7 +102,8 @@ impl Router {
             if uses_counter && can_repeat {
                 return self.intercept(call, &access, cx);
             }
-            if result.is_ok() && (uses_counter || access.is_write() && !access.only_inserts()) {
+            let changes_existing_rows = access.is_write() && !access.only_inserts();
+            if result.is_ok() && (uses_counter || changes_existing_rows) {
                 if self.spec.mode == Mode::Salt {
                     cx.trace(HotEvent::Unchecked);
                 }

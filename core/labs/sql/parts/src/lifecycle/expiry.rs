@@ -6,9 +6,11 @@
 //! The two statements are separate transactions, so the application can refresh a row in between.
 //! For example, a session may be selected as expired just before its user returns and renews it.
 //! The DELETE therefore also requires the time to be one of those that were selected.
+//!
+//! The crate root defines *worker*, *row ID* and *planted bug*.
 
 use super::expiry_observer::ExpiryObserver;
-use super::{Cutoff, parse_age};
+use super::{Cutoff, SESSION, parse_age};
 use crate::bugs::PartBug;
 use crate::shape::{identifier, literal};
 use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
@@ -58,6 +60,7 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
+// The tokens of the statements, which tell `on_result` how to continue. The timer uses `SELECT`.
 const SELECT: u64 = 0;
 const DELETE_FULL_BATCH: u64 = 1;
 const DELETE_LAST_BATCH: u64 = 2;
@@ -69,13 +72,16 @@ pub(super) struct ExpirySpec {
     /// The time column from which a row's age counts.
     pub(super) column: String,
     pub(super) ttl: Duration,
+    /// The most rows that one DELETE removes.
     batch: usize,
     poll: Duration,
 }
 
 fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
-    let (mut ttl, mut column, mut batch, mut poll) =
-        (None, "created_at", 100, Duration::millis(200));
+    let mut ttl = None;
+    let mut column = "created_at";
+    let mut batch = 100;
+    let mut poll = Duration::millis(200);
     while reader.accept(",") {
         match reader.one_of(&["ttl", "column", "batch", "poll"])? {
             "ttl" => ttl = Some(parse_age(reader)?),
@@ -114,15 +120,16 @@ struct Expiry {
 }
 
 impl Expiry {
+    /// Looks for a batch of expired rows, or waits for the next poll if another worker is on duty.
     fn select(&self, cx: &mut PartContext<'_>) {
-        if !cx.is_on_duty(None) {
+        if !cx.is_on_duty() {
             return cx.set_timer(SELECT, self.spec.poll);
         }
         let (table, column) = (identifier(&self.spec.table), identifier(&self.spec.column));
         let (cutoff, batch) = (self.cutoff.literal(self.spec.ttl, cx.now()), self.spec.batch);
         let sql =
             format!("select rowid, {column} from {table} where {column} < {cutoff} limit {batch}");
-        cx.execute(0, sql, SELECT);
+        cx.execute(SESSION, sql, SELECT);
     }
 
     /// Deletes the selected rows, each of which is a row ID and a time. Matching the time as well
@@ -131,13 +138,14 @@ impl Expiry {
         let list = |index: usize| {
             Vec::from_iter(rows.iter().filter_map(|row| row.get(index)).map(literal)).join(", ")
         };
-        let mut sql =
-            format!("delete from {} where rowid in ({})", identifier(&self.spec.table), list(0));
+        let (row_ids, times) = (list(0), list(1));
+        let (table, column) = (identifier(&self.spec.table), identifier(&self.spec.column));
+        let mut sql = format!("delete from {table} where rowid in ({row_ids})");
         if !cx.config.has_bug(PartBug::ExpireWithoutRecheck) {
-            sql = format!("{sql} and {} in ({})", identifier(&self.spec.column), list(1));
+            sql += &format!(" and {column} in ({times})");
         }
         let is_full = rows.len() == self.spec.batch;
-        cx.execute(0, sql, if is_full { DELETE_FULL_BATCH } else { DELETE_LAST_BATCH });
+        cx.execute(SESSION, sql, if is_full { DELETE_FULL_BATCH } else { DELETE_LAST_BATCH });
     }
 }
 

@@ -3,20 +3,21 @@
 //! The age is that of the deleted version at the time of the commit. A row that was refreshed after
 //! the worker had selected it therefore counts as young.
 //!
-//! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its younger
-//! replies with it. The shards do not say why they deleted a row, so a young row with such a
-//! reference is left unchecked.
+//! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its
+//! younger replies with it. The shards do not say why they deleted a row, so a young row with such
+//! a reference is left unchecked.
 //!
-//! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise stay
-//! low for as long as the worker is down.
+//! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
+//! stay low for as long as the worker is down.
+//!
+//! The crate root defines *observer* and *untested*.
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
-use crate::{Observation, Observer, Tables, Verdict};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::string::String;
-use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
@@ -53,6 +54,7 @@ pub(super) struct ExpiryObserver {
     deleted: u64,
     /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
+    /// The age of the oldest row among the checked deletions.
     max_age: Duration,
     violation: Option<Verdict>,
 }
@@ -72,8 +74,8 @@ impl ExpiryObserver {
         }
     }
 
-    /// The table whose stored rows are counted. There is none if the part names a partition, because
-    /// the rows of the other partitions never expire.
+    /// The table whose stored rows are counted. There is none if the part names a partition,
+    /// because the rows of the other partitions never expire.
     fn counted_table(&self) -> Option<Rc<Table>> {
         self.table.clone().filter(|table| table.target_partition.is_none())
     }
@@ -93,8 +95,7 @@ impl ExpiryObserver {
     }
 
     fn on_committed(&mut self, shard: usize, changes: &[Rc<Change>]) {
-        // Every shard reports a change to a reference table, but only the first one counts.
-        let table = self.counted_table().filter(|table| shard == 0 || !table.is_reference());
+        let table = self.counted_table().filter(|table| !is_repeated_report(table, shard));
         let Some(table) = table else { return };
         for change in changes.iter().filter(|change| *change.table == *table.name) {
             self.count_row(change.before.as_ref(), -1);
@@ -126,7 +127,7 @@ impl Observer for ExpiryObserver {
         self.has_lost_track |= self.column.is_none() && !self.rows_by_time.is_empty();
         self.rows_by_time = Rc::default();
         if let Some(table) = self.counted_table() {
-            tables.rows(&table.name).for_each(|(_, row)| self.count_row(Some(row), 1));
+            tables.rows(&table.name).for_each(|stored| self.count_row(Some(stored.row), 1));
         }
     }
 
@@ -139,12 +140,13 @@ impl Observer for ExpiryObserver {
             let Some(time) = row.get(column) else { continue };
             self.deleted += 1;
             let age = age_of(time, meta.at);
-            if is_unreadable_time(time) || age < self.spec.ttl && has_cascading_parent(table, row) {
+            let is_young = age < self.spec.ttl;
+            if is_unreadable_time(time) || (is_young && has_cascading_parent(table, row)) {
                 self.unchecked += 1;
                 continue;
             }
             self.max_age = self.max_age.max(age);
-            if age < self.spec.ttl && self.violation.is_none() {
+            if is_young && self.violation.is_none() {
                 let text = format!(
                     "a row of {} was only {} old",
                     self.spec.table,
@@ -182,9 +184,9 @@ impl Observer for ExpiryObserver {
         })
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, now: Time) -> Status {
         let mut status = vec![("Rows deleted", Number::count(self.deleted).format())];
-        status.extend(self.lag(now).map(|it| ("Longest delay", it.format())));
+        status.extend(self.lag(now).map(|lag| ("Longest delay", lag.format())));
         status
     }
 }

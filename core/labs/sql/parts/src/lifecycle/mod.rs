@@ -27,11 +27,14 @@ use shardlab_sql::value::{Type, cast};
 use shardlab_sql::{Dialect, SqlError, SqlState, Value};
 
 const DAY: Duration = Duration::seconds(86_400);
+/// The longest age that a scenario may give, which is about 100 years.
 const MAX_DAYS: u64 = 36_500;
+/// The number of the only session that either part uses.
+const SESSION: u32 = 0;
 
 /// Parses a duration, or a number of days.
 fn parse_age(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
-    if !reader.peek_second().is_some_and(|it| matches!(it.raw, "day" | "days")) {
+    if !reader.peek_second().is_some_and(|token| matches!(token.raw, "day" | "days")) {
         return match reader.duration("an age, such as `2s` or `90 days`,")? {
             age if age.0 > MAX_DAYS * DAY.0 => reader.expected("an age of at most 100 years"),
             age => Ok(age),
@@ -42,6 +45,7 @@ fn parse_age(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
     Ok(Duration(days * DAY.0))
 }
 
+/// The database's timestamp at a simulated time, in microseconds.
 fn timestamp_micros(time: Time) -> i64 {
     position(&timestamp_at(time)).unwrap_or_default()
 }
@@ -68,7 +72,7 @@ fn age_of(value: &Value, now: Time) -> Duration {
             let time = cast(value, Type::Timestamp, Dialect::Postgres);
             return time.map_or(Duration::ZERO, |time| age_of(&time, now));
         }
-        _ => position(value).map_or(0, |it| timestamp_micros(now).saturating_sub(it)),
+        _ => position(value).map_or(0, |then| timestamp_micros(now).saturating_sub(then)),
     };
     Duration(micros.try_into().unwrap_or(0))
 }
@@ -76,6 +80,7 @@ fn age_of(value: &Value, now: Time) -> Duration {
 /// Renders bounds for a time column, whose type a worker learns from the database's errors.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cutoff {
+    /// Whether the column counts milliseconds. It is taken for a timestamp until it rejects one.
     is_integer: bool,
     /// A missing table is expected at first, but later means that it was renamed or dropped.
     has_found_table: bool,

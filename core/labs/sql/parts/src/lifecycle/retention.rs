@@ -6,7 +6,7 @@
 //! a year ago, and then moves those before the date 90 days ago to the cheaper, slower cold tier.
 
 use super::retention_observer::RetentionObserver;
-use super::{Cutoff, parse_age};
+use super::{Cutoff, SESSION, parse_age};
 use crate::shape::identifier;
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
@@ -68,6 +68,12 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// 25 %, in millionths.
+const DEFAULT_COLD_PRICE: u32 = 250_000;
+/// The token of the timer. A statement's token is the index of its rule.
+const POLL_TIMER: u64 = 0;
+const FIRST_RULE: u64 = 0;
+
 /// The settings of a `retention` command. At least one of the two ages is set.
 #[derive(Debug)]
 pub(super) struct RetentionSpec {
@@ -84,7 +90,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         table,
         drop_after: None,
         cold_after: None,
-        cold_price: 250_000,
+        cold_price: DEFAULT_COLD_PRICE,
         poll: Duration::millis(500),
     };
     while reader.accept(",") {
@@ -110,6 +116,7 @@ impl PartSpec for RetentionSpec {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        // Archiving alone keeps every row, and so conflicts with nothing.
         self.drop_after?;
         if other.spec.copied_table() == Some(&*self.table) {
             return Some(
@@ -126,7 +133,7 @@ impl PartSpec for RetentionSpec {
             return None;
         }
         let retention = Retention { spec: self, cutoff: Cutoff::default() };
-        retention.apply_rule(0, cx);
+        retention.apply_rule(FIRST_RULE, cx);
         Some(Box::new(retention))
     }
 
@@ -135,6 +142,7 @@ impl PartSpec for RetentionSpec {
     }
 }
 
+/// The retention job on one worker. It stores no progress, so any worker can take over.
 #[derive(Clone, Debug)]
 struct Retention {
     spec: Rc<RetentionSpec>,
@@ -146,19 +154,19 @@ impl Retention {
     /// statements are idempotent, so the worker needs no state.
     fn apply_rule(&self, index: u64, cx: &mut PartContext<'_>) {
         let rules = [("drop", self.spec.drop_after), ("archive", self.spec.cold_after)];
-        let rule =
-            rules.into_iter().filter_map(|(verb, age)| Some((verb, age?))).nth(index as usize);
-        let Some((verb, age)) = rule.filter(|_| cx.is_on_duty(None)) else {
-            return cx.set_timer(0, self.spec.poll);
+        let mut configured = rules.into_iter().filter_map(|(verb, age)| Some((verb, age?)));
+        let Some((verb, age)) = configured.nth(index as usize).filter(|_| cx.is_on_duty()) else {
+            return cx.set_timer(POLL_TIMER, self.spec.poll);
         };
         let (table, cutoff) = (identifier(&self.spec.table), self.cutoff.literal(age, cx.now()));
-        cx.execute(0, format!("alter table {table} {verb} partitions before {cutoff}"), index);
+        let sql = format!("alter table {table} {verb} partitions before {cutoff}");
+        cx.execute(SESSION, sql, index);
     }
 }
 
 impl Part for Retention {
     fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
-        self.apply_rule(0, cx);
+        self.apply_rule(FIRST_RULE, cx);
     }
 
     fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_>) {

@@ -2,21 +2,30 @@
 //!
 //! Dropping partitions is a schema change that advances the start of the table's time range. When a
 //! part commits one, the newest row of each partition that it passes must be `drop-after` old.
+//!
+//! A partition is either in the *hot* tier, on the shards' local disks, or in the cheaper *cold*
+//! tier. The crate root defines *part* and *observer*.
 
 use super::age_of;
 use super::retention::RetentionSpec;
 use super::sizes::PartitionSizes;
-use crate::{Observation, Observer, PartId, Tables, Verdict};
+use crate::observer::{MetricLine, status_of_metrics};
+use crate::{Observation, Observer, PartId, Status, Tables, Verdict};
 use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::String;
-use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::Timestamp;
+
+/// The size of a table's rows in each tier, in bytes.
+#[derive(Clone, Copy, Debug)]
+struct Tiers {
+    hot: u64,
+    cold: u64,
+}
 
 /// Checks `safe-retention`, and measures the size and cost of the local and cold tiers.
 #[derive(Clone, Debug)]
@@ -49,21 +58,26 @@ impl RetentionObserver {
         for size in self.sizes.range(old.start, new.start) {
             self.dropped_rows += size.rows.unsigned_abs();
             let age = size.newest().map(|time| age_of(time, meta.at));
-            if let Some(age) = age.filter(|age| Some(*age) < self.spec.drop_after) {
+            if let Some(age) = age
+                && self.spec.drop_after.is_some_and(|drop_after| age < drop_after)
+            {
                 let text = format!("a row of {name} was only {} old", Number::time(age.0).format());
                 self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
             }
         }
     }
 
-    /// The hot and the cold bytes.
-    fn tiers(&self) -> Option<(u64, u64)> {
+    /// `None` if the table does not exist or has no time partitions.
+    fn tiers(&self) -> Option<Tiers> {
         let partitions = self.sizes.table.as_ref()?.time_partitions?;
         let bytes = |from, to| {
             self.sizes.range(from, to).map(|size| size.bytes.max(0).unsigned_abs()).sum::<u64>()
         };
         let cold_before = partitions.cold_before;
-        Some((bytes(cold_before, partitions.end), bytes(partitions.start, cold_before)))
+        Some(Tiers {
+            hot: bytes(cold_before, partitions.end),
+            cold: bytes(partitions.start, cold_before),
+        })
     }
 }
 
@@ -94,10 +108,11 @@ impl Observer for RetentionObserver {
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         match keyword {
             "dropped-rows" => Some(Number::count(self.dropped_rows)),
-            "hot-bytes" => self.tiers().map(|(hot, _)| Number::bytes(hot)),
-            "cold-bytes" => self.tiers().map(|(_, cold)| Number::bytes(cold)),
+            "hot-bytes" => self.tiers().map(|tiers| Number::bytes(tiers.hot)),
+            "cold-bytes" => self.tiers().map(|tiers| Number::bytes(tiers.cold)),
             "tiered-cost" => {
-                let (hot, cold) = self.tiers()?;
+                let Tiers { hot, cold } = self.tiers()?;
+                // Prices are in millionths of that of a hot byte.
                 let price = hot * 1_000_000 + cold * u64::from(self.spec.cold_price);
                 Some(Number::fraction(price.checked_div(hot + cold)? as i64))
             }
@@ -109,7 +124,7 @@ impl Observer for RetentionObserver {
         if keyword != "tiered-cost" {
             return 0;
         }
-        self.tiers().map_or(0, |(hot, cold)| hot + cold)
+        self.tiers().map_or(0, |tiers| tiers.hot + tiers.cold)
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
@@ -124,15 +139,13 @@ impl Observer for RetentionObserver {
         })
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
-        let rows = [
-            ("Local", "hot-bytes"),
-            ("Cold", "cold-bytes"),
-            ("Relative cost", "tiered-cost"),
-            ("Rows dropped", "dropped-rows"),
+    fn status(&self, now: Time) -> Status {
+        let lines = [
+            MetricLine { label: "Local", keyword: "hot-bytes" },
+            MetricLine { label: "Cold", keyword: "cold-bytes" },
+            MetricLine { label: "Relative cost", keyword: "tiered-cost" },
+            MetricLine { label: "Rows dropped", keyword: "dropped-rows" },
         ];
-        rows.into_iter()
-            .filter_map(|(label, it)| Some((label, self.metric(it, now)?.format())))
-            .collect()
+        status_of_metrics(self, &lines, now)
     }
 }

@@ -2,8 +2,12 @@
 //!
 //! A schema change can rewrite or remove rows without a row event, so the rows are counted anew
 //! after each. In between, the counts follow the commits.
+//!
+//! The observer of a retention policy uses these counts. The crate root defines *row event* and
+//! *row ID*.
 
 use crate::Tables;
+use crate::tables::is_repeated_report;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::Value;
@@ -37,17 +41,18 @@ pub(super) struct PartitionSizes {
 }
 
 impl PartitionSizes {
+    /// Counts the committed rows of the table `name`.
     pub(super) fn load(name: &str, tables: Tables<'_>) -> Self {
         let table = tables.catalog().tables.get(name).cloned();
         let mut sizes = Self { table, sizes: BTreeMap::new() };
-        tables.rows(name).for_each(|(_, row)| sizes.add(Some(row), 1));
+        tables.rows(name).for_each(|stored| sizes.add(Some(stored.row), 1));
         sizes
     }
 
-    /// Every shard reports a change to a reference table, but only the first one counts.
+    /// Follows a change that `shard` has committed to any table.
     pub(super) fn on_change(&mut self, shard: usize, change: &Change) {
         let Some(table) = &self.table else { return };
-        if *change.table == *table.name && (shard == 0 || !table.is_reference()) {
+        if *change.table == *table.name && !is_repeated_report(table, shard) {
             self.add(change.before.as_ref(), -1);
             self.add(change.after.row(), 1);
         }
@@ -55,7 +60,7 @@ impl PartitionSizes {
 
     /// Adds a row to its partition's counts if `sign` is 1, or removes it if `sign` is -1.
     fn add(&mut self, row: Option<&Row>, sign: i64) {
-        if let Some((_, values)) = row.and_then(|row| row.split_last())
+        if let Some((_row_id, values)) = row.and_then(|row| row.split_last())
             && let Some(partitions) = self.table.as_ref().and_then(|table| table.time_partitions)
             && let Some(start) = partitions.partition_of(values)
         {

@@ -5,7 +5,8 @@
 //! statement carries its `Limits`. `retry` runs on the application nodes, and bounds the extra load
 //! from repeating failed statements.
 //!
-//! A round is a set of shard requests that a gateway sends together on behalf of a statement.
+//! A *round* is a set of shard requests that a gateway sends together on behalf of a statement.
+//! The crate root defines *gateway* and *application node*.
 
 pub mod pool;
 pub(crate) mod retry;
@@ -14,19 +15,21 @@ pub mod throttle;
 use super::{PartId, Payload};
 use crate::{Node, PartEffect};
 use alloc::collections::BTreeSet;
-use alloc::{format, rc::Rc, string::String};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
 use core::ops::Range;
 use shardlab_base::number::pluralize;
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::shard::ShardRequest;
 
+/// Rates and shares are kept in millionths, and times in microseconds, so that all arithmetic is in
+/// integers.
 const MILLION: u64 = 1_000_000;
 
 /// The pool and the throttle that a gateway must apply to a statement.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Limits {
-    pub pool: Option<(PartId, pool::PoolSpec)>,
+    pub pool: Option<pool::DeployedPool>,
     pub throttle: Option<throttle::Throttle>,
 }
 
@@ -61,6 +64,7 @@ pub enum LimitEvent {
 }
 
 impl LimitEvent {
+    /// Records the event for the observer of `part`.
     pub fn trace(self, part: PartId, ctx: &mut dyn Node) {
         ctx.perform(PartEffect::Trace { part, event: Rc::new(self) });
     }
@@ -93,6 +97,6 @@ fn next_option<'t>(
     reader: &mut Reader<'_, 't>,
     options: &[KeywordDoc],
 ) -> ParseResult<Option<&'t str>> {
-    let keywords: alloc::vec::Vec<&str> = options.iter().map(|it| it.0).collect();
+    let keywords: Vec<&str> = options.iter().map(|(keyword, _)| *keyword).collect();
     reader.accept(",").then(|| reader.one_of(&keywords)).transpose()
 }

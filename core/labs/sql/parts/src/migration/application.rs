@@ -5,14 +5,19 @@
 //! only the old column could otherwise commit after the backfill has passed its row. The
 //! application therefore acknowledges a release only when no transaction of an earlier one can
 //! still commit.
+//!
+//! The parent module defines *release* and *backfill*, and the crate root defines *call* and
+//! *tick*.
 
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Event, Migration, Release, Released};
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_base::{NodeId, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::{SqlError, SqlState};
 
@@ -39,9 +44,26 @@ impl Application {
         Self { spec, ..Self::default() }
     }
 
+    /// The statement as `release` sends it, or `None` if it needs no change. The error is the
+    /// reason why the release cannot run it.
+    fn rewritten(
+        &self,
+        sql: &Sql,
+        catalog: &Catalog,
+        release: Release,
+    ) -> Result<Option<String>, &'static str> {
+        let table = catalog.tables.get(&self.spec.table).map(Rc::as_ref);
+        let rewritten =
+            rewrite(sql, &self.spec, table, release).map_err(UnsupportedWrite::message)?;
+        match refusal(sql, &self.spec, catalog, release) {
+            Some(reason) => Err(reason),
+            None => Ok(rewritten),
+        }
+    }
+
     /// Whether a transaction of a release before `release` may still be running.
     fn runs_before(&self, release: Release, now: Time) -> bool {
-        self.transactions.values().any(|it| *it < release)
+        self.transactions.values().any(|running| *running < release)
             || self.in_doubt_until.range(..release).any(|(_, until)| now < *until)
     }
 }
@@ -54,14 +76,9 @@ impl Part for Application {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
-        let table = cx.catalog.tables.get(&self.spec.table).map(Rc::as_ref);
-        let rewritten = rewrite(&call.sql, &self.spec, table, release)
-            .map_err(UnsupportedWrite::message)
-            .and_then(|sql| {
-                refusal(&call.sql, &self.spec, cx.catalog, release).map_or(Ok(sql), Err)
-            });
-        let sql = match rewritten {
-            Ok(sql) => sql,
+        let sql = match self.rewritten(&call.sql, cx.catalog, release) {
+            Ok(Some(text)) => Sql::from(text),
+            Ok(None) => call.sql.clone(),
             // Running the statement unchanged would write a value that the migration then drops.
             Err(message) => {
                 cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
@@ -70,7 +87,7 @@ impl Part for Application {
         };
         self.transactions.insert(call.session.clone(), release);
         self.last_token += 1;
-        cx.forward(&call, sql.map_or_else(|| call.sql.clone(), Into::into), self.last_token);
+        cx.forward(&call, sql, self.last_token);
         self.calls.insert(self.last_token, call);
         None
     }
@@ -101,6 +118,7 @@ impl Part for Application {
             self.release = release;
             cx.trace(Released { spec: Rc::clone(&self.spec), release });
         }
+        // The worker repeats its request until this echo arrives.
         if !self.runs_before(release, cx.now()) {
             cx.send(from, release);
         }

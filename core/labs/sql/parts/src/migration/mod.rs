@@ -6,10 +6,12 @@
 //! columns, and copies the existing values (the backfill). It then switches reads to `like_count`,
 //! stops writing `likes`, and finally drops `likes` from every shard.
 //!
-//! A release is a version of the application's statements, and a wave is a group of shards that
+//! A *release* is a version of the application's statements, and a *wave* is a group of shards that
 //! take a step at the same time. A worker runs the steps (`runner`) and tells `clients` when to
 //! change its release (`application`). `rewrite` derives the statements of each release, and
 //! `observer` checks that the two columns agree.
+//!
+//! The crate root defines *worker* and `clients`.
 
 mod application;
 mod observer;
@@ -46,7 +48,8 @@ pub(super) const KIND: PartKind = PartKind {
         ("new", "name and type of its replacement: new \"like_count bigint\""),
         (
             "steps",
-            "the steps to run, in order: steps \"expand dual-write backfill read-new stop-old contract\"",
+            "the steps to run, in order: \
+             steps \"expand dual-write backfill read-new stop-old contract\"",
         ),
         ("wave", "shards that change at the same time: wave 10"),
         ("batch", "rows per backfill transaction: batch 100"),
@@ -101,7 +104,7 @@ pub(super) const KIND: PartKind = PartKind {
 
 const INVARIANT: &str = "columns-agree";
 
-/// A version of the application's statements.
+/// The releases in the order of their deployment. `behavior` describes each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Release {
     #[default]
@@ -122,6 +125,7 @@ impl Release {
     }
 }
 
+/// One step of a migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     /// Adds the new column to the catalog, but to no shard.
@@ -173,7 +177,9 @@ impl Step {
 #[derive(Debug, Default)]
 struct Migration {
     table: String,
+    /// The column to replace.
     old: String,
+    /// The column that replaces it.
     new: String,
     new_type: String,
     steps: Vec<Step>,
@@ -184,6 +190,7 @@ struct Migration {
 }
 
 impl Migration {
+    /// The statement of `Step::Reserve`.
     fn reserve_statement(&self) -> String {
         format!("alter table {} reserve column {} {}", self.table, self.new, self.new_type)
     }
@@ -223,6 +230,7 @@ impl Migration {
         Some(format!("`{old}` {property}, which would not carry over to `{new}`"))
     }
 
+    /// Checks the names and the type, which the migration puts into its statements as they are.
     fn validate(&self) -> Result<(), String> {
         if self.old.is_empty() || self.new_type.is_empty() || self.old == self.new {
             return Err(format!("expected two different columns, as in `{}`", KIND.example));
@@ -265,7 +273,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
     let mut steps = Vec::new();
     for word in reader.text("a list of steps")?.split_whitespace() {
-        let Some(step) = SAFE_ORDER.into_iter().find(|it| it.name() == word) else {
+        let Some(step) = SAFE_ORDER.into_iter().find(|step| step.name() == word) else {
             return reader.fail_not_one_of(word, &SAFE_ORDER.map(Step::name));
         };
         if steps.contains(&step) {
@@ -298,6 +306,7 @@ impl PartSpec for Migration {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        // Any value will do for the parameters, since only the names in a statement matter here.
         let needs_rewrite = |template: &String| {
             let sql = substitute(template, |_| "1".into());
             rewrite::rewrite(&sql, self, /* table */ None, Release::ReadNew) != Ok(None)
@@ -305,7 +314,8 @@ impl PartSpec for Migration {
         if other.spec.user_statements().into_iter().any(needs_rewrite) {
             return Some("a migration does not rewrite a worker's statements on its old column");
         }
-        let holds_values = ["buffer", "salt", "copy"].iter().any(|it| other.is(it, &self.table));
+        let holds_values =
+            ["buffer", "salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
         holds_values.then_some("a migration misses the values that are kept outside its table")
     }
 
@@ -374,7 +384,9 @@ enum Event {
         shard: u64,
         rows: u64,
     },
+    /// A statement of the migration has failed, and will be sent again.
     Retried,
+    /// A shard has rejected a statement of the application, because it lacked a column.
     MissingColumn,
 }
 

@@ -13,19 +13,22 @@
 //!
 //! A shard that assigns its own timestamps can commit a later write below such a snapshot. The
 //! observer then keeps the row that this write replaced, and compares that instead.
+//!
+//! The parent module defines *release* and explains dual writes. The *oracle* is the service that
+//! issues timestamps.
 
 use super::{Event, INVARIANT, Migration, Release, Released, Step};
 use crate::shape::literal;
-use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
+use crate::{AppliedRequest, Observation, Observer, Status, TableSnapshot, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Dialect;
+use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::{Change, ShardRequest};
 use shardlab_sql::txn::Timestamp;
@@ -36,10 +39,19 @@ use shardlab_sql::value::{Row, Value, cast};
 struct Switch {
     /// The latest commit before the release.
     snapshot: Timestamp,
+    /// The trace event at which the release began.
     seq: u32,
     /// By ID, the rows as they were before a later write committed below `snapshot`. `None` if that
     /// write inserted the row.
     overwritten: BTreeMap<i64, Option<Row>>,
+}
+
+/// Whether the column at position `to` holds what assigning the one at `from` to it would store.
+fn is_converted(table: &Table, row: &Row, from: usize, to: usize) -> bool {
+    // Storing a value may round it further, as in a TIMESTAMP(0) column.
+    let expected = cast(&row[from], table.columns[to].data_type, Dialect::Postgres)
+        .and_then(|value| table.column_value(to, &PhysicalExpr::Literal(value), row));
+    expected.as_ref() == Ok(&row[to])
 }
 
 /// Checks `columns-agree`, and measures the progress of one migration.
@@ -58,6 +70,7 @@ pub(super) struct MigrationObserver {
     backfilled_rows: u64,
     missing_column_errors: u64,
     retries: u64,
+    /// The highest timestamp of any commit or schema change so far.
     last_commit: Timestamp,
     switches: Vec<Switch>,
 }
@@ -88,13 +101,15 @@ impl MigrationObserver {
         }
     }
 
+    /// Keeps the row that a change has replaced, if the change would otherwise show in the snapshot
+    /// of an earlier switch.
     fn on_change(&mut self, change: &Change) {
         self.last_commit = self.last_commit.max(change.timestamp);
         if *change.table != *self.spec.table {
             return;
         }
-        // A two-phase commit below a snapshot took its timestamp from the oracle before the
-        // release.
+        // Only a timestamp that a shard has assigned itself has a logical part. Any other that lies
+        // below a snapshot was issued by the oracle before the release.
         let is_later_write = change.timestamp.logical > 0;
         for switch in &mut self.switches {
             if is_later_write && change.timestamp <= switch.snapshot {
@@ -103,6 +118,7 @@ impl MigrationObserver {
         }
     }
 
+    /// Counts a shard that has added the new column or dropped the old one.
     fn on_applied(&mut self, applied: AppliedRequest<'_>) {
         let ShardRequest::AlterColumn { name, exists } = applied.request else { return };
         let (column, shards) = if *exists {
@@ -123,9 +139,10 @@ impl MigrationObserver {
     fn compare(&self, tables: Tables<'_>, switch: &Switch) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
         let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");
-        let Some((table, mut rows)) = tables.at(table, switch.snapshot) else {
+        let Some(TableSnapshot { table, mut rows }) = tables.at(table, switch.snapshot) else {
             return Some(missing);
         };
+        // Undo the later writes that the snapshot includes.
         rows.retain(|row| {
             !matches!(row.last(), Some(Value::Integer(id)) if switch.overwritten.contains_key(id))
         });
@@ -134,36 +151,33 @@ impl MigrationObserver {
         else {
             return Some(missing);
         };
-        let converts = |row: &Row, from: usize, to: usize| {
-            // Storing a value may round it further, as in a TIMESTAMP(0) column.
-            let expected = cast(&row[from], table.columns[to].data_type, Dialect::Postgres)
-                .and_then(|value| table.column_value(to, &PhysicalExpr::Literal(value), row));
-            expected.as_ref() == Ok(&row[to])
+
+        let agrees = |row: &Row| {
+            is_converted(table, row, source, target) || is_converted(table, row, target, source)
         };
-        let mut different = rows
-            .iter()
-            .filter(|row| !converts(row, source, target) && !converts(row, target, source));
-        let Some(first) = different.next() else {
-            let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
-            let is_altered = |row: &Row| {
-                let original =
-                    cast(&row[target], table.columns[source].data_type, Dialect::Postgres);
-                original.is_ok_and(|original| original != row[source])
-            };
-            let altered = rows.iter().filter(|row| is_altered(row)).count();
-            if altered > 0 {
-                text += &format!(", but the new type changed {}", pluralize(altered, "value"));
-            }
-            if self.release < Release::StopOld {
-                text += "; dual writes had not ended";
-            }
-            let has_value = rows.iter().any(|row| !row[source].is_null());
-            return has_value.then_some(Verdict::Holds(text));
+        let mut different = rows.iter().filter(|row| !agrees(row));
+        if let Some(first) = different.next() {
+            let count = pluralize(1 + different.count(), "row");
+            let (expected, actual) = (literal(&first[source]), literal(&first[target]));
+            let text = format!("{count} differed; first: {old} = {expected}, {new} = {actual}");
+            return Some(Verdict::Violated(text, Some(switch.seq)));
+        }
+
+        // The columns agree. The verdict admits to any loss of precision.
+        let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
+        let is_altered = |row: &Row| {
+            let original = cast(&row[target], table.columns[source].data_type, Dialect::Postgres);
+            original.is_ok_and(|original| original != row[source])
         };
-        let count = pluralize(1 + different.count(), "row");
-        let (expected, actual) = (literal(&first[source]), literal(&first[target]));
-        let text = format!("{count} differed; first: {old} = {expected}, {new} = {actual}");
-        Some(Verdict::Violated(text, Some(switch.seq)))
+        let altered = rows.iter().filter(|row| is_altered(row)).count();
+        if altered > 0 {
+            text += &format!(", but the new type changed {}", pluralize(altered, "value"));
+        }
+        if self.release < Release::StopOld {
+            text += "; dual writes had not ended";
+        }
+        let has_value = rows.iter().any(|row| !row[source].is_null());
+        has_value.then_some(Verdict::Holds(text))
     }
 }
 
@@ -213,7 +227,7 @@ impl Observer for MigrationObserver {
         (keyword == INVARIANT).then(|| verdicts.max().unwrap_or(untested))
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         let (both, dropped) =
             (self.expanded.difference(&self.contracted).count(), self.contracted.len());
         vec![

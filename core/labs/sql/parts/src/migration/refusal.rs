@@ -4,6 +4,8 @@
 //! column without those names, and it mistakes another table's column of the same name for the
 //! migrated one. For example, `insert into posts values (1, 5)` would go on filling the old column,
 //! and the 5 would be dropped with it. Such a statement fails instead.
+//!
+//! The parent module defines *release*.
 
 use super::{Migration, Release};
 use crate::Sql;
@@ -63,6 +65,7 @@ fn is_migrated(name: &str, spec: &Migration, catalog: &Catalog) -> bool {
     name == spec.table || catalog.table(name).is_some_and(|root| root.name == spec.table)
 }
 
+/// Whether the statement has an INSERT into the migrated table without a column list.
 fn inserts_by_position(statement: &Statement, spec: &Migration, catalog: &Catalog) -> bool {
     let mut is_found = false;
     walk(Node::Statement(statement), &mut |node| {

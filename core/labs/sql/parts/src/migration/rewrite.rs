@@ -10,6 +10,8 @@
 //! first converts its copy to the type of the column that the application reads. If the other
 //! column does not accept that type in an assignment, as an integer column does not accept text,
 //! the copy needs a second cast.
+//!
+//! The parent module defines *release* and *backfill*.
 
 use super::{Migration, Release};
 use alloc::string::String;
@@ -44,7 +46,8 @@ impl UnsupportedWrite {
                 "during dual writes, the migrated column needs an assignment of its own"
             }
             Self::VolatileValue => {
-                "during dual writes, a volatile function would give the two columns different values"
+                "during dual writes, a volatile function would give the two columns different \
+                 values"
             }
         }
     }
@@ -114,8 +117,8 @@ pub(super) fn rewrite(
             *token = name;
         }
     }
-    if release == Release::Original || !tokens.iter().any(|it| it.eq_ignore_ascii_case(&spec.table))
-    {
+    let names_table = tokens.iter().any(|token| token.eq_ignore_ascii_case(&spec.table));
+    if release == Release::Original || !names_table {
         return Ok(None);
     }
     let rename = |token: &&str| {
@@ -126,7 +129,8 @@ pub(super) fn rewrite(
     let mut editor =
         Editor { output: tokens.iter().map(rename).collect(), tokens, spec, copy_types };
     if release < Release::StopOld {
-        editor.write_both(if release == Release::DualWrite { &spec.new } else { &spec.old })?;
+        let other = if release == Release::DualWrite { &spec.new } else { &spec.old };
+        editor.write_both(other)?;
     }
     Ok((editor.output != editor.tokens).then(|| editor.output.join(" ")))
 }
@@ -142,8 +146,9 @@ struct Editor<'a> {
 }
 
 impl Editor<'_> {
+    /// Whether the original token at `position` is `word`, in any case.
     fn is(&self, position: usize, word: &str) -> bool {
-        self.tokens.get(position).is_some_and(|it| it.eq_ignore_ascii_case(word))
+        self.tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word))
     }
 
     /// Whether the token at `position` is the migrated table, as the target that follows `keyword`.
@@ -174,11 +179,15 @@ impl Editor<'_> {
         const TERMINATORS: [&str; 6] = [")", ";", "from", "where", "on", "returning"];
         let (mut items, mut depth, mut end) = (Vec::new(), 0, start);
         while let Some(token) = self.tokens.get(end) {
+            // The FROM in IS DISTINCT FROM does not end the list.
             let is_terminator =
-                TERMINATORS.iter().any(|it| self.is(end, it)) && !self.is(end - 1, "distinct");
+                TERMINATORS.iter().any(|word| self.is(end, word)) && !self.is(end - 1, "distinct");
             match *token {
                 _ if depth == 0 && is_terminator => break,
-                "," if depth == 0 => items.push(core::mem::replace(&mut start, end + 1)..end),
+                "," if depth == 0 => {
+                    items.push(start..end);
+                    start = end + 1;
+                }
                 "(" | "[" => depth += 1,
                 ")" | "]" => depth -= 1,
                 _ => {}
@@ -214,7 +223,10 @@ impl Editor<'_> {
     fn write_both(&mut self, other: &str) -> Result<(), UnsupportedWrite> {
         for target in 0..self.tokens.len() {
             if self.is_target(target, "into") {
-                self.insert_both(target + if self.is(target + 1, "as") { 3 } else { 1 }, other)?;
+                // The column list follows the table, or its `as alias`.
+                let open = if self.is(target + 1, "as") { target + 3 } else { target + 1 };
+                self.insert_both(open, other)?;
+                // An INSERT has assignments in ON CONFLICT DO UPDATE.
                 self.assign_both(target, other)?;
             } else if self.is_target(target, "update") {
                 self.assign_both(target, other)?;
@@ -243,18 +255,23 @@ impl Editor<'_> {
     /// Adds `other` to the column list that opens at `open`, and its value to each row of VALUES.
     fn insert_both(&mut self, open: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let columns = self.list(open + 1);
-        let close =
-            columns.last().filter(|_| self.is(open, "(")).ok_or(UnsupportedWrite::Insert)?.end;
-        let Some(index) = columns.iter().position(|it| self.is(it.start, &self.spec.old)) else {
+        let close = match columns.last() {
+            Some(last) if self.is(open, "(") => last.end,
+            _ => return Err(UnsupportedWrite::Insert),
+        };
+        let Some(index) = columns.iter().position(|column| self.is(column.start, &self.spec.old))
+        else {
             return Ok(());
         };
         if !self.is(close + 1, "values") {
             return Err(UnsupportedWrite::Insert);
         }
-        self.repeat(columns[index].end..columns[index].end, other)?;
+        // Repeating an empty item adds only the prefix, which here is the other column's name.
+        let column_end = columns[index].end;
+        self.repeat(column_end..column_end, other)?;
         for row in self.list(close + 2) {
             let value = self.list(row.start + 1).into_iter().nth(index);
-            self.repeat(value.ok_or(UnsupportedWrite::Insert)?, "")?;
+            self.repeat(value.ok_or(UnsupportedWrite::Insert)?, /* prefix */ "")?;
         }
         Ok(())
     }

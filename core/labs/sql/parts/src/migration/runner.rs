@@ -6,6 +6,9 @@
 //!
 //! Every statement is idempotent, so errors are retried, and a restarted worker repeats the wave at
 //! its last checkpoint.
+//!
+//! The parent module explains the steps, and defines *release* and *wave*. The crate root defines
+//! *token* and *tick*.
 
 use super::rewrite::needs_cast;
 use super::{Event, Migration, Release, Step};
@@ -25,9 +28,13 @@ use shardlab_sql::{Reply, SqlError, SqlState, Value};
 const CLUSTER_TOKEN: u64 = u64::MAX;
 /// Repeats the request for a release until `clients` acknowledges it.
 const DEPLOY_TIMER: u64 = u64::MAX - 1;
+/// The interval of `DEPLOY_TIMER`, as a share of a tick.
+const DEPLOY_INTERVAL_PERCENT: u32 = 25;
+/// The pause before a retry grows by one tick with each failure, up to this limit.
 const MAX_BACKOFF_TICKS: u64 = 5;
 
-const CREATE_CHECKPOINTS: &str = "create table if not exists schema_migrations (name text primary key, step int, next_shard int)";
+const CREATE_CHECKPOINTS: &str = "create table if not exists schema_migrations \
+                                  (name text primary key, step int, next_shard int)";
 
 /// The reason for a statement, which decides what follows its reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +71,7 @@ pub(super) struct Runner {
     is_last_wave: bool,
     /// The unfinished statements by token.
     tasks: BTreeMap<u64, Task>,
+    /// Whether a permanent error has raised an alert. Later ones are retried silently.
     has_reported: bool,
 }
 
@@ -78,6 +86,7 @@ impl Runner {
         self.spec.steps.get(self.step_index).copied().unwrap_or(Step::Done)
     }
 
+    /// Sends a statement to the shard whose number is `token`, or to the whole cluster.
     fn run(&mut self, token: u64, purpose: Purpose, sql: String, cx: &mut PartContext<'_>) {
         let sql: Rc<str> =
             if token == CLUSTER_TOKEN { sql } else { format!("on shard s{token} {sql}") }.into();
@@ -93,11 +102,11 @@ impl Runner {
     /// end.
     fn needs_copy(&self, cx: &PartContext<'_>) -> String {
         let Migration { old, new, new_type, steps, .. } = &*self.spec;
-        let release = steps.iter().take(self.step_index).filter_map(|step| match step {
+        let deployed = steps.iter().take(self.step_index).filter_map(|step| match step {
             Step::Deploy(release) => Some(*release),
             _ => None,
         });
-        if release.max() == Some(Release::DualWrite)
+        if deployed.max() == Some(Release::DualWrite)
             && !cx.config.has_bug(PartBug::BackfillStaleValues)
         {
             // Every type can be compared as text, even one without an equality, such as JSON.
@@ -107,6 +116,7 @@ impl Runner {
         }
     }
 
+    /// The DDL of the current step, or else the query for rows that have yet to be copied.
     fn step_statement(&self, cx: &PartContext<'_>) -> String {
         let Migration { table, old, new, new_type, batch, .. } = &*self.spec;
         match self.step() {
@@ -120,6 +130,8 @@ impl Runner {
         }
     }
 
+    /// Runs the current step on the shards of the current wave, or once if it is not a per-shard
+    /// step.
     fn start_wave(&mut self, cx: &mut PartContext<'_>) {
         match self.step() {
             Step::Expand | Step::Backfill | Step::Contract => {
@@ -132,7 +144,7 @@ impl Runner {
             }
             Step::Deploy(release) => {
                 cx.send(cx.config.clients, release);
-                cx.set_timer(DEPLOY_TIMER, cx.config.tick.scaled(25));
+                cx.set_timer(DEPLOY_TIMER, cx.config.tick.scaled(DEPLOY_INTERVAL_PERCENT));
             }
             Step::Done => {}
         }
@@ -146,9 +158,12 @@ impl Runner {
 
     /// Moves on to the next wave or step, once every shard of the current wave has finished.
     fn finish_shard(&mut self, cx: &mut PartContext<'_>) {
-        if self.tasks.is_empty() && self.is_last_wave {
+        if !self.tasks.is_empty() {
+            return;
+        }
+        if self.is_last_wave {
             self.enter_step(self.step_index + 1, cx);
-        } else if self.tasks.is_empty() {
+        } else {
             self.next_shard += self.spec.wave;
             self.save_checkpoint(cx);
         }
@@ -255,6 +270,7 @@ impl Runner {
         }
     }
 
+    /// Schedules a retry, unless the error shows that the statement's work is done.
     fn on_error(&mut self, token: u64, mut task: Task, error: &SqlError, cx: &mut PartContext<'_>) {
         match (task.purpose, self.step(), error.state) {
             // An earlier attempt succeeded.

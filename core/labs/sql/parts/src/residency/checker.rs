@@ -11,6 +11,9 @@
 //! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
 //! count or a key. A rule that names a column of another type is therefore untested, and never
 //! holds. The same goes for a run in which a statement computes new text from a personal column.
+//!
+//! The parent module gives an example, and the crate root defines *untested*, *standby* and *row
+//! event*.
 
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
@@ -20,8 +23,8 @@ use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::renames::FollowedTable;
 use crate::{
-    AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Tables,
-    Verdict,
+    AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
+    Tables, Verdict,
 };
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -105,13 +108,15 @@ pub(super) struct Checker {
     has_derived_values: bool,
     /// The names of all tables and views. `None` until the checker has seen a catalog.
     relations: Option<Rc<BTreeSet<String>>>,
-    /// The statements that could not be scanned completely, or that may have computed new text from a
-    /// personal value under another name.
+    /// The statements that could not be scanned completely, or that may have computed new text from
+    /// a personal value under another name.
     unchecked_statements: u64,
     sightings: Sightings,
+    /// How far the nodes' Raft logs have been searched.
     scanned: LogPositions,
     /// The version of the last catalog that each node has sent or received.
     catalog_versions: BTreeMap<NodeId, Timestamp>,
+    /// The latest trace event, to which new sightings are attributed.
     last_seq: u32,
 }
 
@@ -128,12 +133,15 @@ impl Checker {
         }
         let relations = catalog.tables.keys().chain(catalog.views.keys());
         self.relations = Some(Rc::new(relations.cloned().collect()));
+
         let old = self.followed.table.clone();
         let is_same_table = self.followed.follow_columns(tables);
-        if old.zip(self.followed.table.clone()).is_some_and(|(old, new)| old.columns != new.columns)
+        if let (Some(old), Some(new)) = (&old, &self.followed.table)
+            && old.columns != new.columns
         {
             self.columns_version = tables.catalog().version;
         }
+
         let source = Source::find(&self.followed, &self.rule);
         let lacks_column = self.followed.table.is_some() && source.is_none();
         let was_watching = is_same_table && self.source.is_some();
@@ -156,9 +164,11 @@ impl Checker {
             let is_watched = |other: &String| followed.original_position(other) == position;
             position.is_some() && !rule.personal_columns.iter().any(is_watched)
         };
-        *followed.name() != *rule.table && tables.catalog().tables.contains_key(&*rule.table)
-            || followed.position(&rule.home_column) != followed.original_position(&rule.home_column)
-            || rule.personal_columns.iter().any(is_reused)
+        let is_table_name_reused =
+            *followed.name() != *rule.table && tables.catalog().tables.contains_key(&*rule.table);
+        let is_home_name_reused =
+            followed.position(&rule.home_column) != followed.original_position(&rule.home_column);
+        is_table_name_reused || is_home_name_reused || rule.personal_columns.iter().any(is_reused)
     }
 
     /// Records the personal values of a row, if it belongs to the rule's table.
@@ -167,6 +177,7 @@ impl Checker {
         let Some(source) = self.source.as_ref().filter(is_source) else { return };
         let home_name = row.get(source.home).map(|home| home.to_text(Dialect::Postgres));
         let home = home_name.and_then(|name| self.geography.find(name.trim_end_matches(' ')));
+        // The row ID follows the declared columns, if the row has one.
         let row_id = row.get(source.table.columns.len());
         for value in source.personal.iter().filter_map(|position| row.get(*position)) {
             let Some(text) = unpadded_text(value).filter(|text| !text.is_empty()) else { continue };
@@ -391,7 +402,7 @@ impl Observer for Checker {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         if let Some(reason) = self.untested_reason().filter(|_| self.sightings.leaked_count() == 0)
         {
             return vec![("Waiting", reason.into())];
@@ -401,14 +412,11 @@ impl Observer for Checker {
             ("Seen abroad", self.sightings.leaked_count()),
             ("Stored abroad", self.sightings.stored_abroad_count()),
         ];
-        let counts = counts.map(|(label, count)| (label, Number::count(count as u64).format()));
-        let first_leak = self.sightings.first_leak();
-        counts
-            .into_iter()
-            .chain(
-                first_leak
-                    .map(|leak| ("First leak", self.describe_leak(leak.value, leak.sighting))),
-            )
-            .collect()
+        let mut status =
+            Vec::from(counts.map(|(label, count)| (label, Number::count(count as u64).format())));
+        if let Some(leak) = self.sightings.first_leak() {
+            status.push(("First leak", self.describe_leak(leak.value, leak.sighting)));
+        }
+        status
     }
 }

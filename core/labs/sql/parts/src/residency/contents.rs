@@ -2,6 +2,8 @@
 //!
 //! The checker passes a visitor to these functions, and receives the values together with the name
 //! of their table where that is known. `texts` then takes each value apart.
+//!
+//! The parent module explains what the checker searches for.
 
 use super::texts::{visit_delimited, visit_statement};
 use crate::SentMessage;

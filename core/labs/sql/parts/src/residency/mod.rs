@@ -5,9 +5,11 @@
 //! node in `us`, whether in a row, an index entry or the text of a statement.
 //!
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
-//! and searches for them. `contents` lists the values in messages, `texts` extracts
-//! their pieces of text, and `sightings` remembers where each piece has been. `operands` notices the
-//! statements that turn a value into text which the search would not recognize.
+//! and searches for them. `contents` lists the values in messages, `texts` extracts their pieces of
+//! text, and `sightings` remembers where each piece has been. `operands` notices the statements
+//! that turn a value into text which the search would not recognize.
+//!
+//! The crate root defines *part* and *observer*.
 
 mod checker;
 mod contents;
@@ -66,7 +68,9 @@ pub(super) const KIND: PartKind = PartKind {
 struct Rule {
     table: Rc<str>,
     personal_columns: Vec<String>,
+    /// The column whose value is the name of the row's region.
     home_column: String,
+    /// Whether leaks appear only in the metrics, without a verdict.
     is_report_only: bool,
 }
 

@@ -4,8 +4,8 @@
 //! `upper(email)` or `'Dear ' || name`. It must at least notice such an expression, or it would
 //! report that data stayed at home which has left in another form.
 //!
-//! For example, the only operand in `select region, upper(email) from people` is `email`. The search
-//! reads tokens, because a walk of the syntax tree omits definitions, such as the key of an
+//! For example, the only operand in `select region, upper(email) from people` is `email`. The
+//! search reads tokens, because a walk of the syntax tree omits definitions, such as the key of an
 //! expression index, the query of a view and the text of PREPARE.
 
 use alloc::collections::BTreeSet;
@@ -49,6 +49,7 @@ struct Expression {
     first_name: usize,
     /// The brackets hold the arguments of a function that computes text.
     is_argument: bool,
+    /// Whether the expression has `||` or `::` at this level.
     has_text_operator: bool,
 }
 
@@ -60,6 +61,7 @@ struct Search {
     current: Expression,
     /// The expressions whose brackets enclose `current`, outermost first.
     enclosing: Vec<Expression>,
+    /// The result so far.
     operands: BTreeSet<String>,
 }
 
@@ -75,6 +77,8 @@ impl Search {
         self.current = self.enclosing.pop().unwrap_or(self.current);
     }
 
+    /// Keeps the names of the current expression if it computes text, and begins the next one at
+    /// the same level.
     fn end_expression(&mut self) {
         if self.current.is_argument || self.current.has_text_operator {
             self.operands.extend(self.names[self.current.first_name..].iter().cloned());

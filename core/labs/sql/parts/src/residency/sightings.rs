@@ -7,6 +7,8 @@
 //! called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists. A
 //! new row therefore excuses the literals that were seen in its region. It excuses no query result
 //! and no stored row, and a row that merely moves excuses nothing.
+//!
+//! The parent module defines a value's *home* and *abroad*.
 
 use crate::geography::RegionId;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -109,8 +111,11 @@ impl Sightings {
         let owners = Rc::make_mut(&mut self.owners).entry(Rc::clone(value)).or_default();
         owners.homes.insert(home);
         owners.row_ids.extend(row_id.cloned());
+
+        // A new row excuses the literals in its region, which may have been on their way to it.
         let mut leaks = Rc::make_mut(&mut self.leaks).remove(value).unwrap_or_default();
         leaks.retain(|leak| !(is_new_row && leak.is_literal() && leak.region == Some(home)));
+        // The sightings from before the value was known to be personal can now be judged.
         let earlier = Rc::make_mut(&mut self.unjudged).remove(value).unwrap_or_default();
         leaks.extend(earlier.into_iter().filter(|sighting| owners.is_abroad(sighting)));
         if !leaks.is_empty() {
@@ -135,6 +140,7 @@ impl Sightings {
         self.leaks.values().filter(|leaks| leaks.iter().any(is_stored)).count()
     }
 
+    /// The leak with the earliest trace event.
     pub(super) fn first_leak(&self) -> Option<Leak<'_>> {
         let firsts = self.leaks.iter().map(|(value, leaks)| Leak { value, sighting: &leaks[0] });
         firsts.min_by_key(|leak| leak.sighting.seq)

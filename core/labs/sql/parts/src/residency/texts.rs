@@ -5,6 +5,8 @@
 //! anywhere. So each container is taken apart by its own rules. For example,
 //! `E'bob\x40example.eu'`, `'bob' || '@example.eu'` and `'{"to": "bob@example.eu"}'` all yield the
 //! same address.
+//!
+//! The parent module explains what the checker searches for.
 
 use alloc::string::String;
 use shardlab_sql::Value;
@@ -46,6 +48,7 @@ fn visit_text(text: &str, visit: TextVisitor<'_>) {
     }
 }
 
+/// Visits the strings of a document, including the keys of its objects.
 fn visit_json(json: &Json, visit: TextVisitor<'_>) {
     match json {
         Json::String(text) => visit(text),

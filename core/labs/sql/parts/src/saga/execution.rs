@@ -17,7 +17,7 @@
 //!
 //! **Invariant:** a step commits only together with a successful compare-and-set of the progress.
 
-use super::{Progress, SagaSpec, State};
+use super::{NextStep, Progress, SagaSpec, State};
 use crate::bugs::PartBug;
 use crate::shape::{Equalities, identifier, literal, predicate};
 use crate::{PartContext, PartResult, Payload, is_transient};
@@ -47,6 +47,7 @@ enum Phase {
     Ended,
 }
 
+/// The trace event of a step or compensation that has committed, or of a step that was rejected.
 #[derive(Debug)]
 struct SagaEvent {
     kind: &'static str,
@@ -81,6 +82,7 @@ impl Payload for StepFailed {
 #[derive(Clone, Debug)]
 pub(super) struct Execution {
     spec: Rc<SagaSpec>,
+    /// The number of the session, which is also the token of its statements and of its timer.
     session: u32,
     /// The condition that selects the saga's row.
     pub(super) key: String,
@@ -93,8 +95,15 @@ pub(super) struct Execution {
     statements: VecDeque<String>,
 }
 
+/// The values of a row by their column names.
 fn by_name(columns: &[String], row: &[Value]) -> Equalities {
     columns.iter().cloned().zip(row.iter().cloned()).collect()
+}
+
+/// Whether the database has rejected the data of a step, as opposed to failing to run it. SQLSTATE
+/// class 22 holds the data exceptions, and class 23 the constraint violations.
+fn is_rejection(error: &SqlError) -> bool {
+    matches!(&error.state.code()[..2], "22" | "23")
 }
 
 impl Execution {
@@ -106,12 +115,12 @@ impl Execution {
         row: &[Value],
     ) -> Result<Self, String> {
         let mut row = by_name(columns, row);
-        let templates = spec.steps.iter().flat_map(|it| it.action.iter().chain(&it.undo));
+        let templates = spec.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo));
         let mut required = templates
-            .flat_map(|it| parameter_names(it))
+            .flat_map(|template| parameter_names(template))
             .chain(["step", "state"])
             .chain(spec.shard_key.as_deref());
-        if let Some(missing) = required.find(|it| !row.contains_key(*it)) {
+        if let Some(missing) = required.find(|name| !row.contains_key(*name)) {
             return Err(format!("the table has no column `{missing}`"));
         }
         let progress = Progress::from_values(&row["step"], &row["state"])
@@ -139,14 +148,15 @@ impl Execution {
             self.target = Progress::undoing(0);
             return self.begin(cx);
         }
-        let Some((step, target)) = self.spec.next(self.progress) else {
+        let Some(NextStep { step, target }) = self.spec.next(self.progress) else {
             self.phase = Phase::Ended;
             return;
         };
         let is_forward = self.progress.state == State::Running;
         let templates = if is_forward { &step.action } else { &step.undo };
-        (self.target, self.phase, self.statements) =
-            (target, Phase::Waiting, templates.clone().into());
+        self.target = target;
+        self.phase = Phase::Waiting;
+        self.statements = templates.clone().into();
         if is_forward && step.wait > Duration::ZERO {
             cx.set_timer(self.session.into(), step.wait);
         } else {
@@ -163,9 +173,11 @@ impl Execution {
         cx.execute(self.session, sql, self.session.into());
     }
 
+    /// The UPDATE that records `new`, and returns the saga's row, if the progress is still as
+    /// expected.
     fn compare_and_set(&self, new: Progress) -> String {
-        let (table, old, new) =
-            (identifier(&self.spec.table), self.progress.to_sql(" and "), new.to_sql(", "));
+        let table = identifier(&self.spec.table);
+        let (old, new) = (self.progress.to_sql(" and "), new.to_sql(", "));
         format!("update {table} set {new} where {} and {old} returning *", self.key)
     }
 
@@ -184,8 +196,9 @@ impl Execution {
                 self.execute_next(cx);
             }
             (Phase::Rejecting, Ok(_)) => {
-                (self.target, self.statements) =
-                    (Progress::undoing(self.progress.step), VecDeque::new());
+                // A transaction without statements of its own records the rejection.
+                self.target = Progress::undoing(self.progress.step);
+                self.statements.clear();
                 self.begin(cx);
             }
             (Phase::Beginning | Phase::Claiming | Phase::Executing, Err(error)) => {
@@ -233,9 +246,11 @@ impl Execution {
         self.schedule(cx);
     }
 
+    /// Rolls back. A rejected step then starts the compensations, whereas any other error leaves
+    /// the saga to a later poll.
     fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         let is_forward = self.phase == Phase::Executing && self.target.step > self.progress.step;
-        if is_forward && matches!(&error.state.code()[..2], "22" | "23") {
+        if is_forward && is_rejection(error) {
             cx.trace(SagaEvent {
                 kind: "saga-rejected",
                 text: format!("{} rejected: {error}", self.describe("step")),
@@ -250,8 +265,9 @@ impl Execution {
         self.send(Phase::RollingBack, "rollback", cx);
     }
 
+    /// Names the current step for a message, as in "saga trips (id = 7), step book".
     fn describe(&self, noun: &str) -> String {
-        let name = self.spec.next(self.progress).map_or("", |(step, _)| &step.name);
+        let name = self.spec.next(self.progress).map_or("", |next| &next.step.name);
         format!("saga {} ({}), {noun} {name}", self.spec.table, self.key)
     }
 }

@@ -4,9 +4,12 @@
 //! commits just before the source is lost, the copy still says that the step is due, and the worker
 //! runs it again. Every transition on the copy looks legal, so only a comparison of the two tables
 //! reveals the problem.
+//!
+//! The parent module explains a saga's progress, and the crate root defines *standby*, *source* and
+//! *row ID*.
 
 use super::{Progress, ProgressColumns, SagaSpec, State};
-use crate::Tables;
+use crate::{TableSnapshot, Tables};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -44,10 +47,10 @@ impl Failover {
         let source = sagas_at(spec, tables, &spec.table, Timestamp::MAX);
         let copy = sagas_at(spec, tables, &self.copy, self.snapshot);
         let initial = Progress { step: 0, state: State::Running };
-        source.zip(copy).is_some_and(|(source, copy)| {
-            source.iter().all(|(key, saga)| {
-                saga.progress == copy.get(key).map_or(initial, |copied| copied.progress)
-            })
+        let (Some(source), Some(copy)) = (source, copy) else { return false };
+        // A saga that the copy lacks has lost nothing if it had not begun.
+        source.iter().all(|(key, saga)| {
+            saga.progress == copy.get(key).map_or(initial, |copied| copied.progress)
         })
     }
 
@@ -71,7 +74,7 @@ fn sagas_at(
     name: &str,
     snapshot: Timestamp,
 ) -> Option<BTreeMap<Vec<Value>, SagaRow>> {
-    let (table, rows) = tables.at(name, snapshot)?;
+    let TableSnapshot { table, rows } = tables.at(name, snapshot)?;
     let columns = ProgressColumns::of(table)?;
     let key_names = ["id"].into_iter().chain(spec.shard_key.as_deref());
     let key_positions: Vec<usize> =

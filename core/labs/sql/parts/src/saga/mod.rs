@@ -9,6 +9,8 @@
 //! Each row of a table is one saga, and its columns `step` and `state` hold the saga's progress.
 //! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
 //! committed progress, with the help of `failover` if a standby has been promoted.
+//!
+//! The crate root defines *worker*, *observer* and *standby*.
 
 mod execution;
 mod failover;
@@ -42,11 +44,13 @@ pub(super) const KIND: PartKind = PartKind {
     options: &[
         (
             "step",
-            "a named transaction, whose parameters are the saga's columns: step count \"update posts set likes = likes + 1 where id = :id\"",
+            "a named transaction, whose parameters are the saga's columns: \
+             step count \"update posts set likes = likes + 1 where id = :id\"",
         ),
         (
             "undo",
-            "compensation of the preceding step: undo \"update posts set likes = likes - 1 where id = :id\"",
+            "compensation of the preceding step: \
+             undo \"update posts set likes = likes - 1 where id = :id\"",
         ),
         ("wait", "delay before the preceding step: wait 200ms"),
         ("saga-key", "shard key of the saga's table, unless that is `id`: saga-key city"),
@@ -95,6 +99,7 @@ struct Step {
     name: String,
     action: Vec<String>,
     undo: Vec<String>,
+    /// The delay before `action`. A compensation has none.
     wait: Duration,
 }
 
@@ -103,10 +108,12 @@ struct Step {
 struct SagaSpec {
     table: Rc<str>,
     steps: Vec<Step>,
+    /// The column by which the table is sharded, unless that is `id`.
     shard_key: Option<String>,
     /// Empty, or further terms of the WHERE clause of a poll.
     filter: String,
     poll: Duration,
+    /// The most sagas that a worker advances at a time.
     concurrency: u32,
 }
 
@@ -138,6 +145,15 @@ struct Progress {
     state: State,
 }
 
+/// The work that a saga has to do next.
+#[derive(Clone, Copy, Debug)]
+struct NextStep<'s> {
+    /// The step to run, or to undo if the saga is being undone.
+    step: &'s Step,
+    /// The saga's progress afterwards.
+    target: Progress,
+}
+
 impl Progress {
     /// A saga that was cancelled before its first step, and so has nothing to undo.
     const CANCELLED_EARLY: Self = Self { step: 0, state: State::Undoing };
@@ -147,7 +163,7 @@ impl Progress {
         let state = cast(state, Type::Text, Dialect::Postgres).ok()?;
         let (Value::Integer(step), Value::Text(name)) = (step, &state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];
-        let state = states.into_iter().find(|it| *it.name() == **name)?;
+        let state = states.into_iter().find(|state| *state.name() == **name)?;
         Some(Self { step: u16::try_from(*step).ok()?.into(), state })
     }
 
@@ -164,8 +180,8 @@ impl Progress {
     /// Whether a change to `to` skips or repeats no step, because the worker then undoes exactly
     /// the steps that are in effect.
     fn is_cancelled_by(self, to: Self) -> bool {
-        to.step == self.step
-            && (to.state == State::Undoing || to.state == State::Undone && to.step == 0)
+        let has_nothing_to_undo = to.state == State::Undone && to.step == 0;
+        to.step == self.step && (to.state == State::Undoing || has_nothing_to_undo)
     }
 
     /// The progress of a saga that has `step` steps left to undo.
@@ -173,6 +189,7 @@ impl Progress {
         Self { step, state: if step == 0 { State::Undone } else { State::Undoing } }
     }
 
+    /// Renders the two columns as assignments or as a condition, depending on `separator`.
     fn to_sql(self, separator: &str) -> String {
         format!("step = {}{separator}state = '{}'", self.step, self.state.name())
     }
@@ -196,21 +213,25 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
     Ok(Rc::new(spec))
 }
 
+/// Reads the SQL of a step or a compensation, and splits it into its statements.
 fn parse_statements(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     let sql = read_sql(reader)?;
     let statements = split_template(&sql).or_else(|message| reader.fail(message))?;
+    // Any value will do for the parameters, since only the kinds of statement matter here.
     let parsed = shardlab_sql::parse::parse(&substitute(&sql, |_| "1".into()), Dialect::Postgres);
-    let is_dml = |it: &Statement| {
+    let is_dml = |statement: &Statement| {
         matches!(
-            it,
+            statement,
             Statement::Query(..)
                 | Statement::Insert(..)
                 | Statement::Update(..)
                 | Statement::Delete(..)
         )
     };
-    if !parsed.iter().flatten().all(|(it, _)| is_dml(it)) {
-        return reader.fail("a step is one transaction of SELECT, INSERT, UPDATE and DELETE, without BEGIN or COMMIT".into());
+    if !parsed.iter().flatten().all(|(statement, _)| is_dml(statement)) {
+        let message = "a step is one transaction of SELECT, INSERT, UPDATE and DELETE, \
+                       without BEGIN or COMMIT";
+        return reader.fail(message.into());
     }
     Ok(statements)
 }
@@ -250,21 +271,24 @@ impl SagaSpec {
 
     /// Whether one transaction of the worker may make this change. Its SQL may also cancel a saga.
     fn is_legal(&self, from: Progress, to: Progress) -> bool {
-        let next = self.next(from).map(|(_, next)| next);
+        let next = self.next(from).map(|next| next.target);
         from.is_cancelled_by(to) || next.is_some_and(|next| next == to || next.is_cancelled_by(to))
     }
 
-    /// The step to run or undo next, and the progress after that.
-    fn next(&self, from: Progress) -> Option<(&Step, Progress)> {
+    /// `None` if the saga has ended, has no step to undo, or names a step that does not exist.
+    fn next(&self, from: Progress) -> Option<NextStep<'_>> {
         match from.state {
             State::Running => {
                 let step = from.step + 1;
                 let state = if step == self.steps.len() { State::Done } else { State::Running };
-                Some((self.steps.get(from.step)?, Progress { step, state }))
+                Some(NextStep {
+                    step: self.steps.get(from.step)?,
+                    target: Progress { step, state },
+                })
             }
             State::Undoing => {
                 let step = from.step.checked_sub(1)?;
-                Some((self.steps.get(step)?, Progress::undoing(step)))
+                Some(NextStep { step: self.steps.get(step)?, target: Progress::undoing(step) })
             }
             State::Done | State::Undone => None,
         }

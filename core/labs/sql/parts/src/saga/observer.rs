@@ -10,17 +10,20 @@
 //! repeats steps: a script, another saga's step, a schema change, or a `failover`. The same goes
 //! for a saga that is deleted or given an unknown state when it is half done, or whose table is
 //! dropped.
+//!
+//! The parent module explains a saga's progress. The crate root defines *untested*, *standby*, *row
+//! ID* and a shard's *share* of a commit.
 
 use super::execution::StepFailed;
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
-use crate::observer::STALL_TIME;
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
+use crate::tables::is_repeated_report;
+use crate::{Observation, Observer, Redirected, Status, StoredRow, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
@@ -36,7 +39,9 @@ use shardlab_sql::value::Row;
 struct Commit {
     txn: TxnId,
     timestamp: Timestamp,
+    /// The trace event at which the shard applied its share.
     seq: u32,
+    /// Whether the commit changed the progress of a saga.
     has_progress: bool,
     /// Whether the commit wrote to another table, as only a step or a compensation does.
     has_effects: bool,
@@ -74,6 +79,7 @@ pub(super) struct SagaObserver {
     table: Option<Rc<Table>>,
     columns: Option<ProgressColumns>,
     failover: Option<Failover>,
+    /// The highest timestamp of any commit or schema change so far.
     last_commit: Timestamp,
     /// The unfinished sagas by row ID.
     open: Rc<BTreeMap<i64, OpenSaga>>,
@@ -95,6 +101,7 @@ pub(super) struct SagaObserver {
     begun_midway: u64,
     /// The latest error of a step or compensation that a retry cannot fix.
     failed_at: Option<Time>,
+    /// The longest duration of a saga that is no longer followed.
     slowest: Option<Duration>,
     /// The time of the worker's latest commit for any saga.
     advanced_at: Time,
@@ -103,12 +110,11 @@ pub(super) struct SagaObserver {
 
 impl SagaObserver {
     pub(super) fn new(spec: Rc<SagaSpec>) -> Self {
-        let (columns, open, commits, slowest, violation) = Default::default();
         Self {
             spec,
-            columns,
-            open,
-            commits,
+            columns: None,
+            open: Rc::default(),
+            commits: CowLog::default(),
             catalog: Rc::default(),
             handed_over: None,
             inherited: Rc::default(),
@@ -122,9 +128,9 @@ impl SagaObserver {
             begun_midway: 0,
             has_foreign_progress: false,
             failed_at: None,
-            slowest,
+            slowest: None,
             advanced_at: Time::ZERO,
-            violation,
+            violation: None,
         }
     }
 
@@ -132,8 +138,11 @@ impl SagaObserver {
     /// another shard is judged only where it arrives.
     fn is_saga_row(&self, change: &Change) -> bool {
         let is_source = self.table.as_ref().is_some_and(|table| *table.name == *change.table);
-        let is_copy = self.failover.as_ref().is_some_and(|failover| failover.copy == change.table);
-        (is_source || is_copy) && !matches!(change.after, RowWrite::MoveTo(_))
+        (is_source || self.is_on_standby(change)) && !matches!(change.after, RowWrite::MoveTo(_))
+    }
+
+    fn is_on_standby(&self, change: &Change) -> bool {
+        self.failover.as_ref().is_some_and(|failover| failover.copy == change.table)
     }
 
     fn progress(&self, row: Option<&Row>) -> Option<Progress> {
@@ -149,26 +158,32 @@ impl SagaObserver {
         }
     }
 
+    /// Updates the open and finished sagas after a change to a saga's row.
     fn track(&mut self, change: &Change, now: Time) {
         let progress = self.progress(change.after.row());
-        if !progress.is_some_and(|progress| progress.is_open())
-            && self.failover.as_ref().is_some_and(|failover| failover.copy == change.table)
+        if let Some(progress) = progress.filter(|progress| progress.is_open()) {
+            return self.track_open(change.row_id, progress, now);
+        }
+        // The saga has ended, has been deleted, or has been given an unknown state.
+        if self.is_on_standby(change)
             && let Some(first_seen) = Rc::make_mut(&mut self.inherited).remove(&change.row_id)
         {
             self.slowest = self.slowest.max(Some(now.since(first_seen)));
         }
-        if let Some(progress) = progress.filter(|progress| progress.is_open()) {
-            self.track_open(change.row_id, progress, now);
-        } else if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
+        if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
             self.slowest = self.slowest.max(Some(now.since(saga.first_seen)));
-            Rc::make_mut(&mut self.finished).extend(progress.map(|_| change.row_id));
+            if progress.is_some() {
+                Rc::make_mut(&mut self.finished).insert(change.row_id);
+            }
         }
     }
 
+    /// Records the progress of an open saga, which may be new.
     fn track_open(&mut self, row_id: i64, progress: Progress, now: Time) {
         let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
         let has_finished = self.finished.contains(&row_id);
         self.begun_midway += u64::from(is_new && !has_finished && progress.step > 0);
+        // A finished saga that runs again repeats its steps.
         self.has_foreign_progress |= is_new && has_finished && progress.state == State::Running;
         let table_created_at = self.table.as_ref().map(|table| table.created_at);
         let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
@@ -186,6 +201,18 @@ impl SagaObserver {
     fn open_count(&self) -> usize {
         let waiting = self.inherited.keys().filter(|row_id| !self.open.contains_key(*row_id));
         self.open.len() + waiting.count()
+    }
+
+    /// Switches to the promoted standby, if it has replaced the saga table.
+    fn on_redirected(&mut self, redirected: &Redirected, now: Time) {
+        if redirected.from != self.spec.table || self.failover.is_some() {
+            return;
+        }
+        self.slowest = self.slowest.max(self.oldest_open().map(|start| now.since(start)));
+        // The copies have other row IDs, so each saga reappears with its next step.
+        self.handed_over = Some(core::mem::take(&mut self.open));
+        self.failover =
+            Some(Failover { copy: Rc::clone(&redirected.to), snapshot: self.last_commit });
     }
 
     /// Finds the sagas that the promoted standby has taken over, once after the failover.
@@ -227,7 +254,8 @@ impl SagaObserver {
     fn check_transition(&mut self, change: &Change, seq: u32) -> Transition {
         let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
         let Some(to) = to else {
-            let Some((_, next)) = from.and_then(|from| self.spec.next(from)) else {
+            let next = from.and_then(|from| self.spec.next(from));
+            let Some(next) = next.map(|next| next.target) else {
                 return Transition::Unchanged;
             };
             // A step that removes its own saga cannot be repeated, but later steps never run.
@@ -237,7 +265,7 @@ impl SagaObserver {
         };
         // A new saga records no step. After a failover, though, the row may be an unseen one that
         // moved.
-        if from == Some(to) || from.is_none() && self.failover.is_none() {
+        if from == Some(to) || (from.is_none() && self.failover.is_none()) {
             return Transition::Unchanged;
         }
         self.count_outcome(to);
@@ -275,7 +303,7 @@ impl SagaObserver {
         };
         self.failover.as_ref().is_some_and(|failover| {
             !failover.kept_progress(&self.spec, tables)
-                || tables.rows(&failover.copy).any(|(_, row)| is_forgotten(row))
+                || tables.rows(&failover.copy).any(|stored| is_forgotten(stored.row))
         })
     }
 
@@ -284,57 +312,68 @@ impl SagaObserver {
     /// together.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let settled_before = tables.settled_before();
-        let settled = || self.commits.iter_from(0).filter(move |it| it.timestamp < settled_before);
+        let settled =
+            || self.commits.iter_from(0).filter(move |commit| commit.timestamp < settled_before);
         let recorded: BTreeSet<TxnId> =
-            settled().filter(|it| it.has_progress).map(|it| it.txn).collect();
+            settled().filter(|commit| commit.has_progress).map(|commit| commit.txn).collect();
         let advanced: BTreeSet<TxnId> =
             settled().filter(|commit| commit.advances > 0).map(|commit| commit.txn).collect();
-        let is_unrecorded = |commit: &&Commit| {
-            !recorded.contains(&commit.txn) || commit.has_effects && !advanced.contains(&commit.txn)
-        };
-        match settled().find(is_unrecorded) {
-            Some(it) => Verdict::Violated(
-                format!("transaction {} ran a step without recording it", it.txn),
-                Some(it.seq),
-            ),
-            None if recorded.is_empty() => Verdict::Untested("no saga step committed"),
-            None if self.is_stalled(tables.now()) => {
-                Verdict::Untested("unfinished sagas stopped advancing")
-            }
-            None if self.has_abandoned_saga => {
-                Verdict::Untested("a half-done saga was deleted or given an unknown state")
-            }
-            None if self.completed + self.compensated == 0 => Verdict::Untested("no saga finished"),
-            None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
-                Verdict::Untested("a saga is stuck on a step or compensation")
-            }
-            None if self.has_dropped_saga() => {
-                Verdict::Untested("the table of a half-done saga was dropped or renamed")
-            }
-            None if self.is_broken_by_failover(tables) => Verdict::Untested(
-                "the promoted standby lacked the progress of a saga, or never resumed one",
-            ),
-            None if self.has_foreign_progress || self.has_advanced_two_sagas() => {
-                Verdict::Untested("the progress of a saga was changed from outside")
-            }
-            None => {
-                let mut text = format!("{} checked", pluralize(recorded.len(), "transition"));
-                if !self.open.is_empty() {
-                    text += &format!(", {} unfinished", pluralize(self.open.len(), "saga"));
-                }
-                if self.begun_midway > 0 {
-                    let sagas = pluralize(self.begun_midway, "saga");
-                    text += &format!("; the earlier steps of {sagas} that began midway unchecked");
-                }
-                Verdict::Holds(text)
+        for Commit { txn, seq, has_effects, .. } in settled() {
+            // A transaction with effects has run a step, so a change of the state alone is not
+            // enough.
+            let is_recorded =
+                if *has_effects { advanced.contains(txn) } else { recorded.contains(txn) };
+            if !is_recorded {
+                let text = format!("transaction {txn} ran a step without recording it");
+                return Verdict::Violated(text, Some(*seq));
             }
         }
+        if recorded.is_empty() {
+            return Verdict::Untested("no saga step committed");
+        }
+        match self.untested_reason(tables) {
+            Some(reason) => Verdict::Untested(reason),
+            None => Verdict::Holds(self.describe_checked(recorded.len())),
+        }
+    }
+
+    /// The reason why legal transitions do not show that the sagas were atomic, if there is one.
+    fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
+        Some(if self.is_stalled(tables.now()) {
+            "unfinished sagas stopped advancing"
+        } else if self.has_abandoned_saga {
+            "a half-done saga was deleted or given an unknown state"
+        } else if self.completed + self.compensated == 0 {
+            "no saga finished"
+        } else if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) {
+            "a saga is stuck on a step or compensation"
+        } else if self.has_dropped_saga() {
+            "the table of a half-done saga was dropped or renamed"
+        } else if self.is_broken_by_failover(tables) {
+            "the promoted standby lacked the progress of a saga, or never resumed one"
+        } else if self.has_foreign_progress || self.has_advanced_two_sagas() {
+            "the progress of a saga was changed from outside"
+        } else {
+            return None;
+        })
+    }
+
+    fn describe_checked(&self, transitions: usize) -> String {
+        let mut text = format!("{} checked", pluralize(transitions, "transition"));
+        if !self.open.is_empty() {
+            text += &format!(", {} unfinished", pluralize(self.open.len(), "saga"));
+        }
+        if self.begun_midway > 0 {
+            let sagas = pluralize(self.begun_midway, "saga");
+            text += &format!("; the earlier steps of {sagas} that began midway unchecked");
+        }
+        text
     }
 
     /// The time after which a saga should have made its next move.
     fn patience(&self, saga: &OpenSaga) -> Duration {
         let next = self.spec.next(saga.progress).filter(|_| saga.progress.state == State::Running);
-        next.map_or(Duration::ZERO, |(step, _)| step.wait) + self.spec.poll + STALL_TIME
+        next.map_or(Duration::ZERO, |next| next.step.wait) + self.spec.poll + STALL_TIME
     }
 
     /// Whether the worker has stopped advancing all sagas.
@@ -364,9 +403,8 @@ impl Observer for SagaObserver {
                 (self.catalog, self.table) = (Rc::clone(catalog), table);
                 self.columns = self.table.as_deref().and_then(ProgressColumns::of);
             }
-            // The first shard reports the changes to a reference table for all.
-            Observation::Committed { shard: 1.., .. }
-                if self.table.as_ref().is_some_and(|table| table.is_reference()) => {}
+            Observation::Committed { shard, .. }
+                if self.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) => {}
             Observation::Committed { changes, .. } => {
                 // The worker's own commit has just been passed to `on_own_commit`.
                 let is_own = self.commits.last().is_some_and(|commit| commit.seq == meta.seq);
@@ -385,16 +423,8 @@ impl Observer for SagaObserver {
                 self.failed_at = Some(meta.at);
             }
             Observation::OtherPart(event) => {
-                if let Some(event) =
-                    event.get::<Redirected>().filter(|it| it.from == self.spec.table)
-                    && self.failover.is_none()
-                {
-                    self.slowest =
-                        self.slowest.max(self.oldest_open().map(|start| meta.at.since(start)));
-                    // The copies have other row IDs, so each saga reappears with its next step.
-                    self.handed_over = Some(core::mem::take(&mut self.open));
-                    self.failover =
-                        Some(Failover { copy: Rc::clone(&event.to), snapshot: self.last_commit });
+                if let Some(redirected) = event.get::<Redirected>() {
+                    self.on_redirected(redirected, meta.at);
                 }
             }
             _ => {}
@@ -402,7 +432,7 @@ impl Observer for SagaObserver {
     }
 
     fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
-        let Some(timestamp) = changes.first().map(|it| it.timestamp) else { return };
+        let Some(timestamp) = changes.first().map(|change| change.timestamp) else { return };
         let is_other_table = |name: &str| {
             self.catalog.tables.contains_key(name)
                 && self.table.as_ref().is_some_and(|table| table.name != name)
@@ -430,7 +460,7 @@ impl Observer for SagaObserver {
         let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
         let has_begun = self.commits.last().is_some();
         let mut vanished = BTreeMap::clone(&self.open);
-        for (_, row) in tables.rows(&table.name) {
+        for StoredRow { row, .. } in tables.rows(&table.name) {
             let Some(Value::Integer(row_id)) = row.last() else { continue };
             vanished.remove(row_id);
             let progress = self.progress(Some(row)).filter(|progress| progress.is_open());
@@ -453,7 +483,7 @@ impl Observer for SagaObserver {
             "sagas-open" => Some(Number::count(self.open_count() as u64)),
             "saga-time" => {
                 let oldest = self.oldest_open().map(|start| now.since(start));
-                self.slowest.max(oldest).map(|it| Number::time(it.0))
+                self.slowest.max(oldest).map(|duration| Number::time(duration.0))
             }
             _ => None,
         }
@@ -464,15 +494,13 @@ impl Observer for SagaObserver {
             .then(|| self.violation.clone().unwrap_or_else(|| self.check_commits(tables)))
     }
 
-    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
-        let rows = [
-            ("Open", "sagas-open"),
-            ("Completed", "sagas-completed"),
-            ("Compensated", "sagas-compensated"),
-            ("Slowest", "saga-time"),
+    fn status(&self, now: Time) -> Status {
+        let lines = [
+            MetricLine { label: "Open", keyword: "sagas-open" },
+            MetricLine { label: "Completed", keyword: "sagas-completed" },
+            MetricLine { label: "Compensated", keyword: "sagas-compensated" },
+            MetricLine { label: "Slowest", keyword: "saga-time" },
         ];
-        rows.into_iter()
-            .filter_map(|(label, it)| Some((label, self.metric(it, now)?.format())))
-            .collect()
+        status_of_metrics(self, &lines, now)
     }
 }

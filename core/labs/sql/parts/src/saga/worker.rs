@@ -2,6 +2,8 @@
 //!
 //! The worker keeps nothing durable, because each saga's row holds its progress. After a crash, an
 //! error or a takeover by another worker, a later poll finds the row and starts a new `Execution`.
+//!
+//! The parent module explains sagas, and the crate root defines *worker* and *token*.
 
 use super::SagaSpec;
 use super::execution::Execution;
@@ -30,17 +32,18 @@ impl Worker {
         Self { spec, executions: BTreeMap::new() }
     }
 
+    fn free_session(&self) -> Option<u32> {
+        (0..self.spec.concurrency)
+            .find(|session| !self.executions.contains_key(&u64::from(*session)))
+    }
+
     /// Starts an execution for each polled saga that has none, while sessions are free. The rows
     /// may be outdated, in which case their executions fail to claim a step and end.
     fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
         for row in &stored_rows(reply) {
-            let mut sessions = 0..self.spec.concurrency;
-            let Some(session) = sessions.find(|it| !self.executions.contains_key(&u64::from(*it)))
-            else {
-                return;
-            };
+            let Some(session) = self.free_session() else { return };
             match Execution::new(&self.spec, session, &reply.columns, row) {
-                Ok(new) if self.executions.values().any(|it| it.key == new.key) => {}
+                Ok(new) if self.executions.values().any(|running| running.key == new.key) => {}
                 Ok(mut new) => {
                     new.schedule(cx);
                     self.executions.insert(session.into(), new);
@@ -58,12 +61,16 @@ impl Part for Worker {
         if let Some(execution) = self.executions.get_mut(&token) {
             return execution.begin(cx);
         }
-        if !cx.is_on_duty(None) {
+        if !cx.is_on_duty() {
             return cx.set_timer(POLL, self.spec.poll);
         }
         let filter = &self.spec.filter;
         let (table, limit) = (identifier(&self.spec.table), self.spec.concurrency);
-        cx.query(format!("select * from {table} where state in ('running', 'undoing'){filter} order by id limit {limit}"), POLL);
+        let sql = format!(
+            "select * from {table} where state in ('running', 'undoing'){filter} \
+             order by id limit {limit}"
+        );
+        cx.query(sql, POLL);
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
@@ -77,6 +84,7 @@ impl Part for Worker {
         cx.set_timer(POLL, self.spec.poll);
         match result {
             Ok(reply) => self.admit(&reply, cx),
+            // The scenario may create the table later.
             Err(error) if error.state == SqlState::UndefinedTable => {}
             Err(error) => cx.report_if_permanent(&format!("saga {}", self.spec.table), &error),
         }

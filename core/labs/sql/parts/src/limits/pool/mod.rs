@@ -13,7 +13,7 @@ mod pools;
 pub use pools::Pools;
 
 use super::{Limits, next_option};
-use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec};
+use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
@@ -69,6 +69,13 @@ pub struct PoolSpec {
     max_connections: u64,
 }
 
+/// A pool's settings, with the part whose observer receives the gateways' events.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct DeployedPool {
+    pub part: PartId,
+    pub spec: PoolSpec,
+}
+
 fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
     let mut spec = PoolSpec { size: 10, max_connections: 100 };
     while let Some(option) = next_option(reader, KIND.options)? {
@@ -102,6 +109,6 @@ impl PartSpec for PoolSpec {
     }
 
     fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_>) {
-        limits.pool = Some((cx.part, *self));
+        limits.pool = Some(DeployedPool { part: cx.part, spec: *self });
     }
 }

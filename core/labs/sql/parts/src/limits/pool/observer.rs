@@ -2,12 +2,15 @@
 //!
 //! A round needs a connection from its start until it is answered or times out. The checker ignores
 //! the pool's own accounts, and assigns the rounds to as few connections as their overlap allows.
+//!
+//! For example, rounds from 0 to 5 ms and from 6 to 9 ms fit on one connection, and a third from 4
+//! to 7 ms needs another. The module `limits` defines *round*.
 
 use super::INVARIANT;
 use crate::limits::LimitEvent;
-use crate::{Observation, Observer, Tables, Verdict};
+use crate::{Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::{format, vec, vec::Vec};
 use core::ops::Range;
 use shardlab_base::number::{Number, pluralize};
@@ -40,8 +43,8 @@ impl PoolObserver {
     fn on_served(&mut self, meta: EventMeta, shard: u16, period: &Range<Time>) {
         self.served += 1;
         let free_at = self.schedules.entry((meta.node, shard)).or_default();
-        match free_at.iter_mut().filter(|at| **at <= period.start).max() {
-            Some(at) => *at = period.end,
+        match free_at.iter_mut().filter(|time| **time <= period.start).max() {
+            Some(best_fit) => *best_fit = period.end,
             None => free_at.push(period.end),
         }
         if free_at.len() as u64 > self.size && self.violation.is_none() {
@@ -64,7 +67,9 @@ impl Observer for PoolObserver {
         let Observation::Own(event) = observation else { return };
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
-                for shard in accesses.iter().map(|it| it.shard).collect::<BTreeSet<_>>() {
+                // A round's read and write of one shard share a connection.
+                let shards: BTreeSet<u16> = accesses.iter().map(|access| access.shard).collect();
+                for shard in shards {
                     self.on_served(meta, shard, period);
                 }
             }
@@ -105,7 +110,7 @@ impl Observer for PoolObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         vec![
             ("Connections", self.connections_by_shard().sum::<u64>().to_string()),
             ("Waits", self.waits.to_string()),

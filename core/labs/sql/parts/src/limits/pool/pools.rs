@@ -5,6 +5,8 @@
 //! to s0 while it waits for s1. If it had to find both free at the same moment, a stream of point
 //! queries could starve it. Transactions that each hold a connection that the other needs deadlock
 //! until one times out.
+//!
+//! A *task* is a gateway's work on one statement.
 
 use super::PoolSpec;
 use crate::limits::LimitEvent;
@@ -13,8 +15,10 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
+/// The connections to one shard.
 #[derive(Clone, Debug, Default)]
 struct Pool {
+    /// The number of connections that have been opened, whether or not they are in use.
     open: u64,
     /// The sessions that hold a connection.
     holders: BTreeSet<u32>,
@@ -87,8 +91,11 @@ impl Pools {
         is_alive: impl Fn(u64) -> bool,
         ctx: &mut dyn Node,
     ) -> Option<u64> {
+        // The queue is moved out so that `check_out` can borrow the pools.
         let mut queue = core::mem::take(&mut self.queue);
-        let ready = queue.iter_mut().position(|it| !is_alive(it.task) || self.check_out(it, ctx));
+        let ready = queue
+            .iter_mut()
+            .position(|waiter| !is_alive(waiter.task) || self.check_out(waiter, ctx));
         self.queue = queue;
         let waiter = self.queue.remove(ready?);
         LimitEvent::Waited(ctx.now().since(waiter.since)).trace(self.part, ctx);

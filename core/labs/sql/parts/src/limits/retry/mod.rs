@@ -6,6 +6,8 @@
 //! a tenth of a retry, so a node sends at most one retry for every ten statements.
 //!
 //! A statement with an unknown outcome is never retried, because it may have committed.
+//!
+//! The crate root defines *application node*, *call* and *planted bug*.
 
 mod observer;
 
@@ -64,9 +66,12 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `retry` command.
 #[derive(Clone, Copy, Debug)]
 struct RetrySpec {
+    /// The most attempts at one statement, including the first.
     attempts: u64,
+    /// The upper bound of the pause before the first retry.
     backoff: Duration,
     /// The share of a retry that each new statement earns, in millionths.
     budget: Option<u64>,
@@ -101,13 +106,22 @@ impl PartSpec for RetrySpec {
     }
 }
 
+/// A statement that is running, or pausing before a retry.
+#[derive(Clone, Debug)]
+struct PendingCall {
+    call: Call,
+    /// The number of times that it has been sent.
+    attempts: u64,
+}
+
+/// The retry policy on one application node.
 #[derive(Clone, Debug)]
 struct Retrier {
     spec: RetrySpec,
     /// The available retries, in millionths.
     balance: u64,
-    /// Each call with its number of attempts so far.
-    calls: BTreeMap<u64, (Call, u64)>,
+    /// Keyed by the token of the statement and of its timer.
+    calls: BTreeMap<u64, PendingCall>,
     last_token: u64,
 }
 
@@ -127,8 +141,9 @@ fn is_retryable(result: &PartResult, cx: &PartContext<'_>) -> bool {
 }
 
 impl Retrier {
+    /// Sends a statement. Its first attempt earns a share of a retry.
     fn attempt(&mut self, token: u64, cx: &mut PartContext<'_>) {
-        let Some((call, attempts)) = self.calls.get_mut(&token) else { return };
+        let Some(PendingCall { call, attempts }) = self.calls.get_mut(&token) else { return };
         *attempts += 1;
         if *attempts == 1 || cx.config.has_bug(PartBug::RetriesEarnBudget) {
             self.balance =
@@ -155,20 +170,20 @@ impl Part for Retrier {
             return Some(call);
         }
         self.last_token += 1;
-        self.calls.insert(self.last_token, (call, 0));
+        self.calls.insert(self.last_token, PendingCall { call, attempts: 0 });
         self.attempt(self.last_token, cx);
         None
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        let Some((call, attempts)) = self.calls.remove(&token) else { return };
+        let Some(PendingCall { call, attempts }) = self.calls.remove(&token) else { return };
         if is_retryable(&result, cx) && attempts < self.spec.attempts && self.pay_for_retry(cx) {
             let earlier_retries = attempts as u32 - 1;
             let limit = Backoff::uncapped(self.spec.backoff).limit(earlier_retries);
             // This is full jitter, except that the pause stays strictly below the limit.
             let pause = Duration(cx.rng().below(limit.0));
             cx.set_timer(token, pause);
-            self.calls.insert(token, (call, attempts));
+            self.calls.insert(token, PendingCall { call, attempts });
         } else {
             cx.respond(&call, result);
         }

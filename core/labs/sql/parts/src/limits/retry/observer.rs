@@ -2,11 +2,14 @@
 //!
 //! The observer counts the attempts that were sent, without looking at the budget's balance. A
 //! mistake in the part's own accounting therefore cannot hide a violation.
+//!
+//! For example, under `budget 10%`, a third retry is a violation if fewer than 30 statements have
+//! been sent.
 
 use super::{INVARIANT, MILLION, RetrySpec};
-use crate::{Observation, Observer, Payload, Tables, Verdict};
+use crate::{Observation, Observer, Payload, Status, Tables, Verdict};
 use alloc::string::{String, ToString};
-use alloc::{format, vec, vec::Vec};
+use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_runtime::lab::EventMeta;
@@ -103,7 +106,7 @@ impl Observer for RetryObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         vec![
             ("Statements", self.statements.to_string()),
             ("Retries", self.retries.to_string()),

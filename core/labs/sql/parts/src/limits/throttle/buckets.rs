@@ -7,6 +7,8 @@
 //!
 //! Buckets are refilled only when they are used. They start empty, so a restart creates no
 //! capacity.
+//!
+//! The parent module explains the hard limit, provisioned capacity and `adaptive`.
 
 use super::{MIN_BURST, Throttle};
 use crate::limits::{Access, MILLION};
@@ -34,11 +36,20 @@ impl Limit {
     }
 }
 
+/// The reason why a throttle has rejected a statement.
+#[derive(Clone, Copy, Debug)]
+pub struct OverLimit {
+    /// The first shard whose request found too few tokens.
+    pub shard: u16,
+    pub limit: Limit,
+}
+
 /// The parameters of a bucket, scaled so that all arithmetic is in integers.
 ///
 /// A bucket gains `per_second` tokens each microsecond, so a request costs a million tokens. To
 /// divide a rate among gateways or shards, `price` is multiplied by their number.
 struct Rate {
+    limit: Limit,
     per_second: u64,
     burst: Duration,
     price: u64,
@@ -46,27 +57,40 @@ struct Rate {
 
 impl Throttle {
     /// The buckets that an access pays into: the hard limit, and any provisioned capacity.
-    fn rates(&self, access: Access, shards: u64) -> impl Iterator<Item = (Limit, Rate)> {
+    fn rates(&self, access: Access, shards: u64) -> impl Iterator<Item = Rate> {
         let (spec, price) = (self.spec, self.gateways * MILLION);
-        let hard = Rate { per_second: spec.hard_limit(access.is_write), burst: MIN_BURST, price };
-        let (limit, price) = match spec.is_adaptive {
-            true => (Limit::Total { is_write: access.is_write }, price),
-            false => (Limit::Share(access), price * shards),
+        let hard = Rate {
+            limit: Limit::Hard(access),
+            per_second: spec.hard_limit(access.is_write),
+            burst: MIN_BURST,
+            price,
         };
-        let provisioned = spec
-            .provisioned
-            .map(|per_second| (limit, Rate { per_second, burst: spec.burst, price }));
-        [(Limit::Hard(access), hard)].into_iter().chain(provisioned)
+        let provisioned = spec.provisioned.map(|per_second| {
+            let burst = spec.burst;
+            if spec.is_adaptive {
+                Rate { limit: Limit::Total { is_write: access.is_write }, per_second, burst, price }
+            } else {
+                Rate { limit: Limit::Share(access), per_second, burst, price: price * shards }
+            }
+        });
+        core::iter::once(hard).chain(provisioned)
     }
+}
+
+/// The contents of one bucket when it was last used.
+#[derive(Clone, Copy, Debug)]
+struct Level {
+    tokens: u64,
+    counted_at: Time,
 }
 
 /// The levels of all token buckets of one gateway.
 #[derive(Clone, Debug)]
 pub struct Buckets {
-    /// The tokens in each bucket, and when they were counted.
-    levels: BTreeMap<Limit, (u64, Time)>,
+    levels: BTreeMap<Limit, Level>,
     /// When the unused buckets were empty: at boot, or when the number of shards last changed.
     empty_at: Time,
+    /// The number of shards at the latest request.
     shards: Option<u64>,
 }
 
@@ -75,32 +99,35 @@ impl Buckets {
         Self { levels: BTreeMap::new(), empty_at: now, shards: None }
     }
 
-    /// Pays for all accesses or for none. The error names the first shard over a limit.
+    /// Pays for all accesses or for none. `shards` is the present number of shards.
     pub fn take(
         &mut self,
         throttle: &Throttle,
         accesses: &BTreeSet<Access>,
         shards: u64,
         now: Time,
-    ) -> Result<(), (u16, Limit)> {
+    ) -> Result<(), OverLimit> {
         if self.shards.replace(shards).is_some_and(|old| old != shards) {
             self.empty_at = now;
         }
-        let unused = (0, self.empty_at.max(throttle.deployed_at));
-        let mut updated: BTreeMap<Limit, (u64, Time)> = BTreeMap::new();
+        let unused = Level { tokens: 0, counted_at: self.empty_at.max(throttle.deployed_at) };
+        // The new levels take effect only if every access can be paid for.
+        let mut updated: BTreeMap<Limit, Level> = BTreeMap::new();
         for access in accesses {
-            for (limit, Rate { per_second, burst, price }) in throttle.rates(*access, shards) {
-                let (tokens, at) =
-                    *updated.get(&limit).or(self.levels.get(&limit)).unwrap_or(&unused);
+            for Rate { limit, per_second, burst, price } in throttle.rates(*access, shards) {
+                let level = *updated.get(&limit).or(self.levels.get(&limit)).unwrap_or(&unused);
                 // However low the rate, a bucket can save up for one request.
                 let depth = if throttle.has_unbounded_burst {
                     u64::MAX
                 } else {
                     price.max(per_second * burst.0)
                 };
-                let tokens = tokens.saturating_add(per_second.saturating_mul(now.since(at).0));
-                let rest = tokens.min(depth).checked_sub(price).ok_or((access.shard, limit))?;
-                updated.insert(limit, (rest, now));
+                let refill = per_second.saturating_mul(now.since(level.counted_at).0);
+                let available = level.tokens.saturating_add(refill).min(depth);
+                let Some(tokens) = available.checked_sub(price) else {
+                    return Err(OverLimit { shard: access.shard, limit });
+                };
+                updated.insert(limit, Level { tokens, counted_at: now });
             }
         }
         self.levels.extend(updated);
@@ -130,19 +157,21 @@ mod tests {
         };
         let (mut buckets, access) =
             (Buckets::new(Time::ZERO), [Access { shard: 0, is_write }].into());
-        (1..MILLION).map(move |n| {
-            buckets
-                .take(&throttle, &access, 1, Time(idle_seconds * MILLION + n * MILLION / rate))
-                .is_ok()
+        let shards = 1;
+        (1..MILLION).map(move |number| {
+            let now = Time(idle_seconds * MILLION + number * MILLION / rate);
+            buckets.take(&throttle, &access, shards, now).is_ok()
         })
     }
 
     #[test]
     fn a_shard_serves_3000_reads_and_1000_writes_per_second() {
         let admitted = |is_write| {
-            offer(ThrottleSpec::DEFAULT, is_write, 0, 5_000).take(5_000).filter(|it| *it).count()
+            let outcomes = offer(ThrottleSpec::DEFAULT, is_write, /* idle_seconds */ 0, 5_000);
+            outcomes.take(5_000).filter(|is_admitted| *is_admitted).count()
         };
-        assert_eq!((admitted(false), admitted(true)), (3_000, 1_000));
+        assert_eq!(admitted(/* is_write */ false), 3_000);
+        assert_eq!(admitted(/* is_write */ true), 1_000);
     }
 
     /// The example in DynamoDB's documentation. Idling for longer saves nothing more.
@@ -154,7 +183,8 @@ mod tests {
             ..ThrottleSpec::DEFAULT
         };
         for idle in [300, 600] {
-            let admitted = offer(spec, false, idle, 200).take_while(|it| *it).count();
+            let outcomes = offer(spec, /* is_write */ false, idle, 200);
+            let admitted = outcomes.take_while(|is_admitted| *is_admitted).count();
             assert_eq!(admitted.div_ceil(200), 15 * 60);
         }
     }

@@ -10,7 +10,7 @@
 mod buckets;
 mod observer;
 
-pub use buckets::Buckets;
+pub use buckets::{Buckets, OverLimit};
 
 use super::{Limits, MILLION, next_option};
 use crate::bugs::PartBug;
@@ -59,10 +59,15 @@ pub(crate) const KIND: PartKind = PartKind {
 /// The settings of a `throttle` command. Rates are per second.
 #[derive(Clone, Copy, Debug, Hash)]
 struct ThrottleSpec {
+    /// The hard limit on the reads of one shard.
     reads: u64,
+    /// The hard limit on the writes of one shard.
     writes: u64,
+    /// The total for all shards, which applies to reads and to writes separately.
     provisioned: Option<u64>,
+    /// For how long unused provisioned capacity is saved up.
     burst: Duration,
+    /// Whether the shards draw on the provisioned capacity together, instead of in equal shares.
     is_adaptive: bool,
 }
 
@@ -87,7 +92,7 @@ pub struct Throttle {
     spec: ThrottleSpec,
     deployed_at: Time,
     gateways: u64,
-    /// A planted bug.
+    /// The planted bug `PartBug::UnboundedBurst`.
     has_unbounded_burst: bool,
 }
 
@@ -121,6 +126,7 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
     Ok(Rc::new(spec))
 }
 
+/// Reads a whole number of requests per second.
 fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
     let rate = reader.quantity_millionths("a rate such as `1000/s`", Unit::Rate)?;
     if rate.is_multiple_of(MILLION) && (1..=MILLION).contains(&(rate / MILLION)) {
@@ -158,6 +164,8 @@ impl PartSpec for ThrottleSpec {
             gateways: cx.config.gateways.len() as u64,
             has_unbounded_burst: cx.config.has_bug(PartBug::UnboundedBurst),
         };
-        cx.trace(*limits.throttle.insert(throttle));
+        limits.throttle = Some(throttle);
+        // The observer learns the limits from this event.
+        cx.trace(throttle);
     }
 }

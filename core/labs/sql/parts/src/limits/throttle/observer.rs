@@ -4,12 +4,15 @@
 //! all periods, the checker passes through the requests once and keeps the period that is furthest
 //! ahead of the rate. That period begins anew whenever the rate has caught up with it.
 //!
+//! For example, 100 requests per second with a burst of 1 s allow 300 requests in any 2 s, plus the
+//! one that each bucket can always save up.
+//!
 //! The requests of all gateways count together and in true time, so a gateway whose clock runs fast
 //! cannot hide the capacity that it hands out.
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
-use crate::{Observation, Observer, Tables, Verdict};
+use crate::{Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
@@ -23,6 +26,7 @@ use shardlab_runtime::lab::EventMeta;
 struct Served {
     sent_at: Time,
     access: Access,
+    /// The trace event that reported the answer.
     seq: u32,
 }
 
@@ -80,20 +84,21 @@ impl ThrottleObserver {
             buckets: gateways * shards.len() as u64,
         });
         let mut by_shard = BTreeMap::<Access, BusyPeriod>::new();
-        let mut reads_and_writes = [BusyPeriod::default(); 2];
-        requests.into_iter().find_map(|request| {
+        let (mut all_reads, mut all_writes) = (BusyPeriod::default(), BusyPeriod::default());
+        for request in requests {
             let Served { access, seq, .. } = request;
             let per_second = spec.hard_limit(access.is_write);
             let hard_limit = Allowance { per_second, burst: MIN_BURST, buckets: gateways };
-            let text = match by_shard.entry(access).or_default().add(request, hard_limit) {
-                Some(excess) => format!("s{} served {excess}", access.shard),
-                None => {
-                    let total = &mut reads_and_writes[usize::from(access.is_write)];
-                    format!("the shards served {}", total.add(request, provisioned?)?)
-                }
-            };
-            Some(Verdict::Violated(text, Some(seq)))
-        })
+            if let Some(excess) = by_shard.entry(access).or_default().add(request, hard_limit) {
+                let text = format!("s{} served {excess}", access.shard);
+                return Some(Verdict::Violated(text, Some(seq)));
+            }
+            let total = if access.is_write { &mut all_writes } else { &mut all_reads };
+            if let Some(excess) = provisioned.and_then(|allowance| total.add(request, allowance)) {
+                return Some(Verdict::Violated(format!("the shards served {excess}"), Some(seq)));
+            }
+        }
+        None
     }
 }
 
@@ -133,7 +138,7 @@ impl Observer for ThrottleObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, _: Time) -> Status {
         let worst = self.throttled.iter().max_by_key(|(_, count)| **count);
         vec![
             ("Served", self.served.len().to_string()),
