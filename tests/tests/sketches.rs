@@ -54,7 +54,7 @@ fn count_min(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut Stri
     for (error_ppm, failure_ppm) in [(10_000, 50_000), (1_000, 10_000)] {
         let mut sketch = CountMin::with_error_bound(error_ppm, failure_ppm);
         stream.iter().for_each(|key| sketch.add(mix(*key), 1));
-        let (width, depth) = sketch.width_and_depth();
+        let (width, depth) = (sketch.width(), sketch.depth());
         let (mut underestimates, mut estimates_above_bound) = (0_u64, 0_u64);
         for (key, count) in exact_counts {
             let estimate = u64::from(sketch.count(mix(*key)));

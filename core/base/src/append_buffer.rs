@@ -1,16 +1,25 @@
 //! A fixed-capacity buffer whose clones share storage even across appends.
 //!
-//! Slots are write-once and each clone has its own length. The first clone to append claims the
-//! next slot; any other must copy. Most clones belong to simulation checkpoints, which are rarely
-//! resumed, so copies are rare.
+//! A checkpoint (see the [crate's terms](crate#terms)) clones the whole simulation, and the
+//! original then keeps running. An ordinary copy-on-write vector would be copied by the first
+//! append after every checkpoint. Here the slots are write-once and each clone has its own length,
+//! so an append cannot disturb what another clone sees. The first clone to append claims the next
+//! slot, and only a clone that finds that slot taken must copy.
+//!
+//! For example, let `a` and `b` share `[1]`. `a.push(2)` fills the second slot in place, and `b`
+//! still sees `[1]`. A later `b.push(3)` copies. This is rare, since most checkpoints are never
+//! resumed.
 
 use alloc::rc::Rc;
 use core::cell::OnceCell;
 use core::fmt;
 
+/// A sequence of at most `N` items that is cloned in constant time.
 #[derive(Clone)]
 pub struct AppendBuffer<T, const N: usize> {
+    /// `None` until the first push.
     slots: Option<Rc<[OnceCell<T>; N]>>,
+    /// The number of slots that this clone sees. Later slots may belong to another clone.
     len: usize,
 }
 
@@ -59,12 +68,15 @@ impl<T, const N: usize> AppendBuffer<T, N> {
     where
         T: Clone,
     {
-        if self.slots.as_ref().is_none_or(|slots| slots[self.len].get().is_some()) {
+        let needs_own_slots =
+            self.slots.as_ref().is_none_or(|slots| slots[self.len].get().is_some());
+        if needs_own_slots {
             let mut slots = [const { OnceCell::new() }; N];
             slots[..self.len].clone_from_slice(self.filled());
             self.slots = Some(Rc::new(slots));
         }
         if let Some(slots) = &self.slots {
+            // The slot is empty by now, so this always stores the item.
             slots[self.len].get_or_init(|| item);
             self.len += 1;
         }

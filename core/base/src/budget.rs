@@ -1,8 +1,12 @@
-//! A wall-clock limit on computing one simulation event, such as a SQL query, to keep the UI live.
+//! A wall-clock limit on computing one simulation event, such as a SQL query.
 //!
-//! Work that cannot yield reports its row count periodically. Once over budget it is interrupted,
-//! and the caller discards the partial result; it may redo the work later without a limit. The
-//! wall clock thus affects when a result is computed, never its value.
+//! The page runs the simulation on its UI thread, and one event cannot yield halfway, so a large
+//! query would freeze the page. The caller therefore brackets the event with `begin` and `end`, and
+//! the query executor calls `charge` periodically with the rows that it has processed. Once the
+//! budget is exceeded, `charge` returns false and the executor stops.
+//!
+//! The caller discards the partial result, and may redo the work later without a limit. The wall
+//! clock thus affects when a result is computed, but never its value.
 
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicU32};
@@ -14,7 +18,10 @@ const LARGE_JOB_LIMIT_MS: u32 = 300;
 /// Applies regardless of row count, since single rows can be expensive.
 const HARD_LIMIT_MS: u32 = 3_000;
 
-/// Tracks one computation at a time.
+/// The time and rows that the current computation has used.
+///
+/// The fields are atomic only so that a budget can be a `static`. One thread uses it at a time, so
+/// separate relaxed loads and stores suffice.
 #[derive(Debug)]
 pub struct ExecutionBudget {
     /// Returns the time in milliseconds. Its argument is the number of rows being charged, which
@@ -23,14 +30,16 @@ pub struct ExecutionBudget {
     charged_rows: AtomicU32,
     /// Time of the first charge.
     started_ms: AtomicU32,
+    /// Set between `begin` and `end`. Outside them, rows are counted but no limit applies.
     interruptible: AtomicBool,
     interrupted: AtomicBool,
 }
 
-/// `None` means unlimited.
+/// The budget that a computation must charge, or `None` if it may take any time.
 pub type BudgetRef = Option<&'static ExecutionBudget>;
 
 impl ExecutionBudget {
+    /// `clock` receives the number of rows being charged, and returns the time in milliseconds.
     #[must_use]
     pub const fn new(clock: fn(u32) -> u32) -> Self {
         Self {
@@ -75,7 +84,7 @@ impl ExecutionBudget {
         !self.interrupted.load(Relaxed)
     }
 
-    /// Returns and resets the row count.
+    /// Returns and resets the row count, from which a run estimates how much work it has done.
     #[must_use]
     pub fn take_rows(&self) -> u32 {
         let rows = self.charged_rows.load(Relaxed);

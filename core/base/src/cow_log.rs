@@ -1,6 +1,13 @@
-//! A paged copy-on-write log with prefix and suffix truncation.
+//! A copy-on-write log that can be truncated at both ends.
 //!
-//! Simulation checkpoints clone every replica's log, so cloning must be O(1).
+//! Every checkpoint (see the [crate's terms](crate#terms)) clones the log of every replica, so a
+//! clone must take constant time and an append must not copy the log. The items are therefore
+//! stored in pages of 16. Clones share the list of full pages, and the last page is an
+//! `AppendBuffer`, which they share even while one of them appends. Only filling a page or
+//! truncating the log copies the list, and that copies pointers rather than items.
+//!
+//! For example, a log of 40 items has two full pages and a tail of 8. Dropping the first 20 items
+//! frees one page and sets `start` to 4, which hides the first four items of the next.
 
 use super::append_buffer::AppendBuffer;
 use alloc::rc::Rc;
@@ -8,8 +15,10 @@ use alloc::vec::Vec;
 
 const PAGE_LEN: usize = 16;
 
+/// A sequence indexed from zero. Dropping items from the front renumbers the rest.
 #[derive(Clone, Debug)]
 pub struct CowLog<T> {
+    /// The full pages, oldest first.
     pages: Rc<Vec<AppendBuffer<T, PAGE_LEN>>>,
     /// Number of items in `pages`, cached to avoid a dereference.
     paged_len: usize,
@@ -70,6 +79,7 @@ impl<T: Clone> CowLog<T> {
         self.tail.push(item);
     }
 
+    /// Removes the first `count` items, or all if there are fewer.
     pub fn drop_front(&mut self, count: usize) {
         self.start += count.min(self.len());
         let full_pages = (self.start / PAGE_LEN).min(self.pages.len());
@@ -81,8 +91,10 @@ impl<T: Clone> CowLog<T> {
         }
     }
 
+    /// Keeps only the first `count` items.
     pub fn truncate(&mut self, count: usize) {
         let end = count.min(self.len()) + self.start;
+        // If the new end lies in a full page, that page becomes the tail.
         if let Some(page) = self.pages.get(end / PAGE_LEN) {
             self.tail = page.clone();
             Rc::make_mut(&mut self.pages).truncate(end / PAGE_LEN);

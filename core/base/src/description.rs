@@ -1,10 +1,13 @@
-//! Human-readable descriptions of trace events.
+//! Human-readable descriptions of trace events. Each lab describes its own events with these types,
+//! so that the page can list them without knowing the protocol. See the [crate's
+//! terms](crate#terms).
 
 use alloc::string::String;
 
 /// The category under which the page's timeline lists an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum TimelineLane {
+    /// Crashes, partitions and other injected faults.
     Fault,
     /// Events emitted by protocol state machines, such as "became leader".
     Protocol,
@@ -14,11 +17,13 @@ pub enum TimelineLane {
     Network,
 }
 
+/// One trace event, as it is shown to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventDescription {
     pub lane: TimelineLane,
     /// A short tag for the type of event, such as `committed`.
     pub kind: &'static str,
+    /// A phrase that says what happened, such as "became leader".
     pub text: String,
     /// A shorter text for the timeline marker.
     pub marker_label: Option<String>,

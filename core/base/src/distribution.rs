@@ -1,4 +1,9 @@
-//! Probability distributions for delays.
+//! Probability distributions for simulated delays, such as those of network links and disks.
+//!
+//! Sampling uses only integer arithmetic, so that a seed gives the same delays on every platform. A
+//! log-normal delay is given by its median and 99th percentile. It is computed as
+//! `median * (p99 / median)^(z / 2.326)` from a standard normal variate `z`. For example, with a
+//! median of 10 ms and a p99 of 80 ms, `z = 0` gives 10 ms and `z = 2.326` gives 80 ms.
 
 use super::fixed::{exp2, log2};
 use super::{Duration, Rng};
@@ -6,9 +11,11 @@ use crate::hash::tagged;
 use crate::rng::NORMAL_SCALE;
 use crate::time::MAX_COMPUTED_MICROS;
 
+/// A distribution from which a delay is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DelayDistribution {
     Constant(Duration),
+    /// Includes both bounds.
     Uniform {
         low: Duration,
         high: Duration,
@@ -32,6 +39,11 @@ tagged!(DelayDistribution {
     2 Normal { mean, std_dev },
     3 LogNormal { median, p99 },
 });
+
+/// The 99th percentile of the standard normal distribution, in thousandths.
+const Z_P99_THOUSANDTHS: i128 = 2_326;
+/// A log-normal sample is within a factor of 2^20 of the median. In Q32.32 fixed point.
+const MAX_LOG2_FACTOR: i128 = 20 << 32;
 
 impl DelayDistribution {
     pub const ZERO: Self = Self::Constant(Duration::ZERO);
@@ -57,17 +69,14 @@ impl DelayDistribution {
                 Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
             }
             Self::LogNormal { median, p99 } => {
-                // The 99th percentile of a normal variate is 2.326 standard deviations above the
-                // mean. Values are Q32.32 fixed point, and the factor is limited to 2^±20.
+                // `log_ratio`, `power` and `factor` are in Q32.32 fixed point.
                 let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
                 let power = i128::from(log_ratio) * i128::from(rng.normal()) * 1_000
-                    / 2_326
+                    / Z_P99_THOUSANDTHS
                     / i128::from(NORMAL_SCALE);
-                let factor = exp2(power.clamp(-(20 << 32), 20 << 32) as i64);
-                Duration(
-                    ((u128::from(median.0) * u128::from(factor)) >> 32).min(MAX_COMPUTED_MICROS)
-                        as u64,
-                )
+                let factor = exp2(power.clamp(-MAX_LOG2_FACTOR, MAX_LOG2_FACTOR) as i64);
+                let micros = (u128::from(median.0) * u128::from(factor)) >> 32;
+                Duration(micros.min(MAX_COMPUTED_MICROS) as u64)
             }
         }
     }

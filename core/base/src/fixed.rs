@@ -1,5 +1,12 @@
-//! Fixed-point logarithm and exponential, so that random sampling is bit-identical on every
-//! platform.
+//! Fixed-point logarithm and exponential, for random sampling.
+//!
+//! Floating-point `ln` and `exp` may differ in the last bit between platforms, which would make
+//! runs diverge. These functions use integers in *Q32.32* format instead, which has 32 integer and
+//! 32 fractional bits, so that 1.5 is stored as `3 << 31`.
+//!
+//! Both work on one fractional bit at a time. `log2` finds each bit by squaring, and `exp2`
+//! multiplies one precomputed root of two for each bit that is set. For example, 2.75 is 10.11 in
+//! binary, so 2^2.75 = 4 · 2^(1/2) · 2^(1/4).
 
 /// 1.0 in Q32.32 format.
 pub const ONE: u64 = 1 << 32;
@@ -21,6 +28,7 @@ const fn roots() -> [u64; 32] {
     roots
 }
 
+/// The square root, rounded down, by bisection.
 const fn square_root(number: u128) -> u128 {
     let mut low: u128 = 0;
     let mut high: u128 = 1 << 64;
@@ -64,6 +72,7 @@ pub fn log2(number: u64) -> u64 {
 pub fn exp2(power: i64) -> u64 {
     let integer_part = power >> 32;
     let fraction = (power & 0xffff_ffff) as u64;
+    // The mantissa becomes 2^fraction, with 62 fractional bits like `ROOTS`.
     let mut mantissa: u64 = 1 << 62;
     for (index, &root) in ROOTS.iter().enumerate() {
         if fraction >> (31 - index) & 1 == 1 {
@@ -71,13 +80,11 @@ pub fn exp2(power: i64) -> u64 {
         }
     }
     // Convert from 62 to 32 fractional bits while multiplying by 2^integer_part.
-    match integer_part - 30 {
-        shift @ 0..=63 => {
-            // The mantissa occupies 63 bits, so a shift of two or more overflows.
-            mantissa.checked_shl(shift as u32).filter(|_| shift < 2).unwrap_or(u64::MAX)
-        }
+    match integer_part - (62 - 32) {
+        ..=-64 => 0,
         shift @ -63..=-1 => mantissa >> -shift,
-        shift if shift < 0 => 0,
+        shift @ 0..=1 => mantissa << shift,
+        // The mantissa occupies 63 bits, so a shift of two or more overflows.
         _ => u64::MAX,
     }
 }

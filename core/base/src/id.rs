@@ -1,4 +1,5 @@
-//! Node identifiers.
+//! The identifier by which the simulator, the protocols and the trace refer to a node. `NodeTable`
+//! maps it to the name that users see.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ impl NodeId {
     /// Pseudo-node for events that belong to no node, such as a network partition.
     pub const WORLD: Self = Self(u32::MAX);
 
+    /// The position of this node in a vector that has an element for each node.
     #[must_use]
     pub fn index(self) -> usize {
         self.0 as usize

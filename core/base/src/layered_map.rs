@@ -1,7 +1,12 @@
 //! A `u64`-keyed map that stays cheap to update after cloning.
 //!
-//! Updates go to an append buffer, which is merged into a shared sorted map when full. The few
-//! updates between two clones (simulation checkpoints) therefore rarely copy the map.
+//! A checkpoint (see the [crate's terms](crate#terms)) clones the map, and a plain copy-on-write
+//! map would be copied by the next update. This map works like a tiny LSM tree instead. Updates go
+//! to a short `AppendBuffer`, which clones share, and only a full buffer is merged into the sorted
+//! map. The few updates between two checkpoints therefore rarely copy anything.
+//!
+//! For example, after `insert(7, a)` and `insert(7, b)` the buffer holds both entries. A lookup
+//! searches it from the newest, finds `b` and never consults the sorted map.
 
 use super::append_buffer::AppendBuffer;
 use super::hash::mix;
@@ -9,21 +14,32 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// A map without removal that is cloned in constant time.
 #[derive(Clone, Debug)]
 pub struct LayeredMap<V> {
+    /// The latest `(key, value)` updates, oldest first. They override `older`.
     recent: AppendBuffer<(u64, V), RECENT_MAX>,
+    /// `None` until the first merge.
     older: Option<Rc<BTreeMap<u64, V>>>,
-    /// Bloom filter over all keys.
+    /// A 256-bit Bloom filter with one hash function, which lets most lookups of absent keys in a
+    /// small map skip the search.
     filter: [u64; 4],
+    /// The number of distinct keys in both layers together.
     len: u32,
 }
 
 const RECENT_MAX: usize = 32;
 
-/// Returns the key's `(word index, bit mask)` in the Bloom filter.
-fn filter_bit(key: u64) -> (usize, u64) {
-    let bits = mix(key);
-    ((bits >> 62) as usize, 1 << (bits & 63))
+/// The position of a key's bit in the Bloom filter.
+struct FilterBit {
+    word: usize,
+    mask: u64,
+}
+
+/// The top two bits of the key's hash select the word, and the lowest six select the bit.
+fn filter_bit(key: u64) -> FilterBit {
+    let hash = mix(key);
+    FilterBit { word: (hash >> 62) as usize, mask: 1 << (hash & 63) }
 }
 
 impl<V> Default for LayeredMap<V> {
@@ -55,8 +71,8 @@ impl<V: Clone> LayeredMap<V> {
 
     #[must_use]
     pub fn get(&self, key: &u64) -> Option<&V> {
-        let (word, bit) = filter_bit(*key);
-        if self.filter[word] & bit == 0 {
+        let FilterBit { word, mask } = filter_bit(*key);
+        if self.filter[word] & mask == 0 {
             return None;
         }
         match self.recent.iter().rfind(|(candidate, _)| candidate == key) {
@@ -70,12 +86,12 @@ impl<V: Clone> LayeredMap<V> {
             self.merge();
         }
         self.len += u32::from(self.get(&key).is_none());
-        let (word, bit) = filter_bit(key);
-        self.filter[word] |= bit;
+        let FilterBit { word, mask } = filter_bit(key);
+        self.filter[word] |= mask;
         self.recent.push((key, value));
     }
 
-    /// Merges `recent` into `older`.
+    /// Merges `recent` into `older`, and returns the result.
     fn merge(&mut self) -> &mut BTreeMap<u64, V> {
         let older = Rc::make_mut(self.older.get_or_insert_default());
         for (key, value) in core::mem::take(&mut self.recent).iter() {
@@ -84,6 +100,7 @@ impl<V: Clone> LayeredMap<V> {
         older
     }
 
+    /// A copy of all entries.
     #[must_use]
     pub fn to_map(&self) -> BTreeMap<u64, V> {
         core::mem::take(self.clone().merge())

@@ -3,6 +3,21 @@
 //! **Invariant:** results are identical across runs and platforms. They never depend on the host's
 //! clock, entropy or floating-point library.
 //!
+//! # Terms
+//!
+//! - A *machine* is the protocol code of one node, written as a state machine that performs no I/O.
+//!   See [`machine`].
+//! - A *scenario* is the text that describes a simulation: its clusters, workloads, faults and
+//!   expectations. A *run* is one execution of it.
+//! - A *lab* is a kind of system that a scenario can declare, such as Raft, and a *cluster* is one
+//!   instance of a lab.
+//! - The *trace* is the list of all events of a run. Two runs were identical if their *trace
+//!   hashes* are equal.
+//! - A *checkpoint* is a clone of a whole run, from which the run can continue. Checkpoints are
+//!   taken often so that the user can seek backward, which is why the collections here are cheap to
+//!   clone.
+//! - The *page* is the web application, and its *timeline* shows the notable events of a run.
+//!
 //! # Example
 //!
 //! The same seed and stream give the same random numbers:

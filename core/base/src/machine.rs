@@ -1,12 +1,15 @@
 //! The sans-I/O state machine interface that every protocol implements.
 //!
-//! The simulator passes a `Machine` one `Input` at a time, with a `Context` that collects its
-//! effects. A machine has no clock, socket, disk or entropy of its own, so equal inputs give equal
-//! effects.
+//! A run can be repeated only if the protocol code has no clock, socket, disk or entropy of its
+//! own. The simulator therefore passes a [`Machine`] one [`Input`] at a time, and the machine
+//! describes what it wants done as [`Effect`]s, which a [`Context`] collects. Equal inputs give
+//! equal effects.
 //!
-//! **Effects are ordered.** Effects after `Effect::Persist` are deferred until the write completes;
-//! an earlier crash loses both. A reply that depends on a write of an earlier step, such as the
-//! reply to a duplicate message, must follow `Effect::Fence`.
+//! **Effects are ordered.** Effects after `Effect::Persist` are deferred until the write completes,
+//! and an earlier crash loses both. For example, a node that calls `ctx.persist(vote)` and then
+//! `ctx.send(candidate, granted)` never grants a vote that it could forget. A reply that depends on
+//! a write of an earlier step, such as the reply to a duplicate message, must follow
+//! `Effect::Fence`.
 //!
 //! **Writes can fail.** The machine is notified and the deferred effects are dropped. The disk
 //! contents are then unknown, so a machine that relies on them should emit `Effect::Halt` and
@@ -26,11 +29,13 @@ pub trait Machine: Clone + Debug + Sized {
     type Durable: Clone + Debug + Default;
     /// An update to the durable state.
     type Write: Clone + Debug;
+    /// What nodes send to each other over the network.
     type Message: Clone + Debug + Digest;
     /// Identifies a timer.
     type Timer: Clone + Eq + Debug + Digest;
     /// External input: a client operation or an admin command.
     type Request: Clone + Debug + Digest;
+    /// The answer to a `Request`.
     type Reply: Clone + Debug + PartialEq + Hash;
     /// A protocol-level event for the trace, such as "became leader".
     type TraceEvent: Clone + Debug + Digest;
@@ -75,10 +80,11 @@ pub trait Machine: Clone + Debug + Sized {
     }
 }
 
-/// Unique within a simulation.
+/// Pairs a reply with its request. Unique within a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u32);
 
+/// The reason why a disk write failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum WriteError {
@@ -88,6 +94,7 @@ pub enum WriteError {
     Failed = 1,
 }
 
+/// An event that a machine handles in one step.
 // This and other enums that are moved on every event use a 32-bit tag, so that the bytes after the
 // tag are word-aligned and fast to copy.
 #[derive(Clone, Debug)]
@@ -97,7 +104,9 @@ pub enum Input<M: Machine> {
         from: NodeId,
         message: M::Message,
     },
+    /// A timer has fired, or a disk read has completed.
     Timer(M::Timer),
+    /// A request from outside the network, which `Effect::Reply` answers under the same `id`.
     Request {
         id: RequestId,
         request: M::Request,
@@ -135,6 +144,7 @@ pub enum Effect<M: Machine> {
         id: RequestId,
         reply: M::Reply,
     },
+    /// Records a protocol-level event in the trace.
     Trace(M::TraceEvent),
     /// Stops the node until it is restarted. Later effects are dropped.
     Halt,
@@ -168,7 +178,9 @@ impl<M: Machine> Effect<M> {
     }
 }
 
+/// The destination of a machine's effects.
 enum EffectSink<'a, M: Machine> {
+    /// Collects the effects for the simulator to execute after the step.
     List(&'a mut Vec<Effect<M>>),
     /// Passes each effect to a callback, such as one that forwards it to an enclosing machine.
     Callback(&'a mut dyn FnMut(Effect<M>)),
@@ -292,19 +304,16 @@ impl<'a, M: Machine> Context<'a, M> {
         convert: impl Fn(Effect<N>) -> Effect<M>,
         run: impl FnOnce(&mut Context<'_, N>) -> T,
     ) -> T {
-        let (id, now, wall, completed_writes) =
-            (self.id, self.now, self.wall, self.completed_writes);
         let sink = &mut self.sink;
         let mut outer = |effect: Effect<N>| sink.push(convert(effect));
-        let rng = &mut *self.rng;
         run(&mut Context {
-            id,
-            now,
-            wall,
+            id: self.id,
+            now: self.now,
+            wall: self.wall,
             true_time: self.true_time,
-            completed_writes,
+            completed_writes: self.completed_writes,
             entry_cost: self.entry_cost,
-            rng,
+            rng: &mut *self.rng,
             sink: EffectSink::Callback(&mut outer),
         })
     }

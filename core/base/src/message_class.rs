@@ -1,11 +1,12 @@
-//! Protocol-independent message classes for visualization.
+//! Protocol-independent classes of messages. Each lab assigns a class to its messages, so that the
+//! page can draw them without knowing the protocol.
 
 /// The purpose of a message; determines its shape in the UI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum MessageClass {
     /// A client request.
     Request,
-    /// A response.
+    /// The response to a request.
     Response,
     /// Replication traffic.
     Data,
@@ -19,7 +20,7 @@ pub enum MessageClass {
     Reject,
     /// A large piece of state, such as a snapshot.
     Bulk,
-    /// A heartbeat.
+    /// A periodic sign of life.
     Heartbeat,
     /// Confirms that something was received.
     Ack,

@@ -1,4 +1,8 @@
 //! Node names and roles, and resolution of the names used in scenarios.
+//!
+//! The simulator knows nodes only by `NodeId`. The runtime uses a [`NodeTable`] to find the nodes
+//! that a statement such as `crash n3` refers to, and to name the nodes in its output. See the
+//! [crate's terms](crate#terms) for *scenario* and *cluster*.
 
 use super::NodeId;
 use alloc::format;
@@ -6,6 +10,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The part that a node plays in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Role {
     /// A data node in any kind of cluster except a single Raft group, which uses `Replica`.
@@ -21,6 +26,7 @@ pub enum Role {
     Replica,
 }
 
+/// The names and role of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeEntry {
     /// Name within the cluster: `n3`.
@@ -32,23 +38,34 @@ pub struct NodeEntry {
     pub role: Role,
 }
 
+impl NodeEntry {
+    /// Whether `name` is this node's global name or its name within the cluster.
+    fn has_name(&self, name: &str) -> bool {
+        &*self.name == name || &*self.short_name == name
+    }
+}
+
+/// An entry of a map from the name of a set of nodes to the names of its members.
+type NamedMembers = (String, Vec<String>);
+
 /// All nodes, indexed by `NodeId`. Copy-on-write.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
     cluster_names: Rc<[Rc<str>]>,
-    /// User-defined node groups, as `(group name, member names)`.
-    groups: Rc<[(String, Vec<String>)]>,
-    /// Racks and geographic regions, as `(name, member names)`. Node and group names shadow these.
-    locations: Rc<[(String, Vec<String>)]>,
+    /// The groups of nodes that the scenario defines.
+    groups: Rc<[NamedMembers]>,
+    /// Racks and geographic regions. Node and group names shadow these.
+    locations: Rc<[NamedMembers]>,
 }
 
 impl NodeTable {
+    /// A table without nodes. `clusters` yields the names of the clusters in declaration order.
     #[must_use]
     pub fn new<'p>(
         clusters: impl Iterator<Item = &'p str>,
-        groups: &[(String, Vec<String>)],
-        locations: Vec<(String, Vec<String>)>,
+        groups: &[NamedMembers],
+        locations: Vec<NamedMembers>,
     ) -> Self {
         Self {
             entries: Rc::default(),
@@ -58,6 +75,7 @@ impl NodeTable {
         }
     }
 
+    /// Empty if there is no such cluster.
     #[must_use]
     pub fn cluster_name(&self, cluster: usize) -> &str {
         self.cluster_names.get(cluster).map_or("", |name| name)
@@ -88,6 +106,7 @@ impl NodeTable {
         Some(NodeId(index as u32))
     }
 
+    /// Registers a node and returns its ID, which is the next unused one.
     pub fn add(&mut self, cluster: usize, short_name: &str, role: Role) -> NodeId {
         let name = match self.cluster_names.get(cluster) {
             Some(cluster_name) if self.cluster_names.len() > 1 => {
@@ -106,7 +125,7 @@ impl NodeTable {
     /// in every cluster.
     #[must_use]
     pub fn resolve(&self, name: &str) -> Vec<NodeId> {
-        if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
+        if let Some(members) = self.group_members(name) {
             // Groups do not nest.
             return members.iter().flat_map(|member| self.find_by_name(member)).collect();
         }
@@ -114,11 +133,8 @@ impl NodeTable {
         if !named.is_empty() {
             return named;
         }
-        let matching = self.locations.iter().filter(|(location, _)| location == name);
         let mut nodes: Vec<NodeId> = Vec::new();
-        for node in
-            matching.flat_map(|(_, members)| members).flat_map(|member| self.find_by_name(member))
-        {
+        for node in self.location_members(name).flat_map(|member| self.find_by_name(member)) {
             if !nodes.contains(&node) {
                 nodes.push(node);
             }
@@ -130,15 +146,15 @@ impl NodeTable {
     #[must_use]
     pub fn resolves_to(&self, name: &str, node: NodeId) -> bool {
         let Some(entry) = self.get(node) else { return false };
-        let has_name =
-            |entry: &NodeEntry, name: &str| &*entry.name == name || &*entry.short_name == name;
-        if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
-            return members.iter().any(|member| has_name(entry, member));
+        if let Some(members) = self.group_members(name) {
+            return members.iter().any(|member| entry.has_name(member));
         }
-        let mut matching = self.locations.iter().filter(|(location, _)| location == name);
-        has_name(entry, name)
-            || matching.any(|(_, members)| members.iter().any(|member| has_name(entry, member)))
-                && !self.entries.iter().any(|other| has_name(other, name))
+        if entry.has_name(name) {
+            return true;
+        }
+        let is_in_location = self.location_members(name).any(|member| entry.has_name(member));
+        // The location does not count if the name of some node shadows it.
+        is_in_location && !self.entries.iter().any(|other| other.has_name(name))
     }
 
     /// The nodes that store data.
@@ -151,8 +167,18 @@ impl NodeTable {
     }
 
     fn find_by_name(&self, name: &str) -> Vec<NodeId> {
-        let has_name = |entry: &NodeEntry| &*entry.name == name || &*entry.short_name == name;
         let all = (0..).zip(self.entries.iter());
-        all.filter(|(_, entry)| has_name(entry)).map(|(index, _)| NodeId(index)).collect()
+        all.filter(|(_, entry)| entry.has_name(name)).map(|(index, _)| NodeId(index)).collect()
+    }
+
+    fn group_members(&self, name: &str) -> Option<&[String]> {
+        let (_, members) = self.groups.iter().find(|(group, _)| group == name)?;
+        Some(members.as_slice())
+    }
+
+    /// The members of every location called `name`. A member may appear more than once.
+    fn location_members(&self, name: &str) -> impl Iterator<Item = &String> {
+        let matching = self.locations.iter().filter(move |(location, _)| location == name);
+        matching.flat_map(|(_, members)| members)
     }
 }

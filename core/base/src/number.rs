@@ -1,8 +1,13 @@
-//! Fixed-point metric values and their formatting.
+//! The values of metrics, and their formatting for people.
+//!
+//! A value is an integer number of millionths, so that comparing it with an expectation gives the
+//! same result on every platform. For example, 12.5 ms is 12,500 millionths of a second, and 18.9 %
+//! is 189,000 millionths of one.
 
 use alloc::format;
 use alloc::string::String;
 
+/// A measured value with the unit in which it is displayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Number {
     /// In millionths of the base unit: a second, a byte, one per second, or 1 (which is 100 %).
@@ -10,6 +15,7 @@ pub struct Number {
     pub unit: DisplayUnit,
 }
 
+/// What a [`Number`] measures. Each variant shows an example of its format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum DisplayUnit {
     /// `1,204`
@@ -26,10 +32,10 @@ pub enum DisplayUnit {
     Rate,
 }
 
-/// Saturation value; leaves headroom for an addition.
+/// The value at which results saturate. Two such values can be added without overflow.
 pub const MAX_MILLIONTHS: i64 = i64::MAX / 2;
 
-/// Returns `MAX_MILLIONTHS` on overflow.
+/// Converts a whole number to millionths. Returns `MAX_MILLIONTHS` on overflow.
 #[must_use]
 pub fn to_millionths(count: u64) -> i64 {
     i64::try_from(count)
@@ -38,7 +44,7 @@ pub fn to_millionths(count: u64) -> i64 {
         .unwrap_or(MAX_MILLIONTHS)
 }
 
-/// Returns 0 if the denominator is 0.
+/// The quotient in millionths, rounded down, or 0 if the denominator is 0.
 #[must_use]
 pub fn fraction_millionths(numerator: u64, denominator: u64) -> i64 {
     if denominator == 0 {
@@ -149,6 +155,7 @@ impl Number {
     }
 }
 
+/// A millionth is the sixth decimal place.
 const MAX_DECIMALS: u32 = 6;
 
 /// Formats with about three significant digits plus `extra_decimals`.
@@ -163,11 +170,13 @@ fn format_decimal(millionths: i64, extra_decimals: u32) -> String {
         _ => 0,
     };
     let places = (places + extra_decimals).min(MAX_DECIMALS);
+    // Round half up to `places` decimals.
     let scale = 10_u64.pow(MAX_DECIMALS - places);
     let rounded = (magnitude + scale / 2) / scale;
     let unit = 10_u64.pow(places);
     let sign = if millionths < 0 && rounded > 0 { "-" } else { "" };
     let (whole, mut fractional_part) = (rounded / unit, rounded % unit);
+    // Drop trailing zeros.
     let mut width = places as usize;
     while width > 0 && fractional_part.is_multiple_of(10) {
         fractional_part /= 10;
@@ -181,6 +190,7 @@ fn format_decimal(millionths: i64, extra_decimals: u32) -> String {
     }
 }
 
+/// Formats with commas, as in `1,204`.
 fn group_thousands(number: i64) -> String {
     let digits = format!("{}", number.unsigned_abs());
     let mut text = String::from(if number < 0 { "-" } else { "" });
@@ -197,28 +207,40 @@ fn group_thousands(number: i64) -> String {
 #[must_use]
 pub fn pluralize(count: impl TryInto<u64>, noun: &str) -> String {
     let count = count.try_into().unwrap_or(u64::MAX);
-    let suffix = match noun {
-        _ if count == 1 => return format!("1 {noun}"),
-        _ if noun.ends_with("ch") || noun.ends_with("sh") => "es",
-        _ => "s",
-    };
+    if count == 1 {
+        return format!("1 {noun}");
+    }
+    let suffix = if noun.ends_with("ch") || noun.ends_with("sh") { "es" } else { "s" };
     match noun.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o'])) {
         Some(stem) => format!("{count} {stem}ies"),
         None => format!("{count} {noun}{suffix}"),
     }
 }
 
-/// Peak-to-mean ratio and coefficient of variation, in millionths.
+/// How unevenly something is spread, such as keys over nodes. Both ratios are in millionths.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Imbalance {
+    /// The largest count divided by the mean.
+    pub peak_to_mean: i64,
+    /// The standard deviation divided by the mean.
+    pub coefficient_of_variation: i64,
+}
+
+/// Measures the imbalance of `counts`. Both ratios are zero if the counts sum to zero.
 #[must_use]
-pub fn peak_to_mean_and_cv(counts: &[u64]) -> (i64, i64) {
+pub fn peak_to_mean_and_cv(counts: &[u64]) -> Imbalance {
     let sum: u64 = counts.iter().sum();
-    let Some(max) = counts.iter().max() else { return (0, 0) };
+    let Some(max) = counts.iter().max() else { return Imbalance::default() };
     let len = counts.len() as u64;
     let squares: u128 = counts.iter().map(|count| u128::from(*count).pow(2)).sum();
+    // The variance is `squares / len - (sum / len)^2`. Scaling it by `len^2` avoids the divisions.
     let variance_times_len_squared =
         (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
     let stddev_times_len = variance_times_len_squared.isqrt() as u64;
-    (fraction_millionths(max * len, sum), fraction_millionths(stddev_times_len, sum))
+    Imbalance {
+        peak_to_mean: fraction_millionths(max * len, sum),
+        coefficient_of_variation: fraction_millionths(stddev_times_len, sum),
+    }
 }
 
 #[cfg(test)]

@@ -1,10 +1,19 @@
-//! Deterministic random numbers.
+//! Deterministic random numbers, from which the simulator and the protocols draw every random
+//! choice.
+//!
+//! The generator adds a constant to a 64-bit counter and scrambles the sum. Its whole state is that
+//! counter, so a clone continues with the same numbers as the original.
 
 use super::hash::mix;
 use super::wide::mul_wide;
 
 /// Fixed-point scale of `Rng::normal`: one standard deviation.
 pub(crate) const NORMAL_SCALE: i64 = 65_536;
+
+/// 2^64 divided by the golden ratio. Its multiples are spread evenly over all 64-bit values.
+pub(crate) const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
+/// An arbitrary constant that keeps the common seed 0 away from `mix(0) == 0`.
+const SEED_SALT: u64 = 0x5bd1_e995_9d1b_32a7;
 
 /// SplitMix64 (Steele, Lea and Flood, 2014).
 ///
@@ -13,20 +22,21 @@ pub(crate) const NORMAL_SCALE: i64 = 65_536;
 pub struct Rng(u64);
 
 impl Rng {
+    /// The generator for one of the independent streams of a run with this `seed`.
     #[must_use]
     pub fn derive(seed: u64, stream: u64) -> Self {
-        Self(mix(mix(seed ^ 0x5bd1_e995_9d1b_32a7) ^ stream.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
+        Self(mix(mix(seed ^ SEED_SALT) ^ stream.wrapping_mul(GOLDEN_GAMMA)))
     }
 
     pub fn next_u64(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        self.0 = self.0.wrapping_add(GOLDEN_GAMMA);
         mix(self.0)
     }
 
     /// Uniform in `0..end`; 0 if the range is empty.
     pub fn below(&mut self, end: u64) -> u64 {
-        let (high_word, _) = mul_wide(self.next_u64(), end);
-        high_word
+        // Scales the random word to the range without a division (Lemire, 2019).
+        mul_wide(self.next_u64(), end).high
     }
 
     /// Uniform in `low..=high`.
@@ -46,6 +56,8 @@ impl Rng {
 
     /// Approximate standard normal variate times `NORMAL_SCALE` (Irwin-Hall sum of 12 uniforms).
     pub fn normal(&mut self) -> i64 {
+        // Each word supplies four uniform 16-bit numbers. The sum of twelve has a mean of 6 and a
+        // standard deviation of 1, in units of 2^16.
         let mut sum = 0;
         for _ in 0..3 {
             let bits = self.next_u64();

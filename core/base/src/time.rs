@@ -1,4 +1,7 @@
 //! Virtual time, advanced only by the simulator.
+//!
+//! Times and durations are whole microseconds. Their arithmetic saturates, so that an extreme value
+//! in a scenario cannot cause an overflow.
 
 use core::fmt;
 use core::ops::{Add, AddAssign, Sub};
@@ -75,15 +78,14 @@ impl Duration {
         })
     }
 
+    /// This duration multiplied by `percent` / 100.
     #[must_use]
     pub fn scaled(self, percent: u32) -> Self {
-        match percent {
-            100 => self,
-            _ => {
-                Self((u128::from(self.0) * u128::from(percent) / 100).min(MAX_COMPUTED_MICROS)
-                    as u64)
-            }
+        if percent == 100 {
+            return self;
         }
+        let micros = u128::from(self.0) * u128::from(percent) / 100;
+        Self(micros.min(MAX_COMPUTED_MICROS) as u64)
     }
 }
 

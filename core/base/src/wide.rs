@@ -1,15 +1,23 @@
-//! 64 x 64 to 128-bit multiplication.
+//! Multiplication of two 64-bit numbers into 128 bits. The RNG and the trace hash do this for every
+//! event, so WebAssembly, which has no instruction for it, gets its own implementation.
 
-/// The high and the low half of a product.
+/// A 128-bit product as two 64-bit halves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WideProduct {
+    pub high: u64,
+    pub low: u64,
+}
+
+/// The exact product of `a` and `b`.
 #[must_use]
 #[inline(always)]
-pub fn mul_wide(a: u64, b: u64) -> (u64, u64) {
+pub fn mul_wide(a: u64, b: u64) -> WideProduct {
     #[cfg(target_arch = "wasm32")]
     return mul_wide_portable(a, b);
     #[cfg(not(target_arch = "wasm32"))]
     {
         let product = u128::from(a) * u128::from(b);
-        ((product >> 64) as u64, product as u64)
+        WideProduct { high: (product >> 64) as u64, low: product as u64 }
     }
 }
 
@@ -17,7 +25,7 @@ pub fn mul_wide(a: u64, b: u64) -> (u64, u64) {
 /// would restore that call, so the carry is derived from the low half instead.
 #[cfg(any(test, target_arch = "wasm32"))]
 #[inline(always)]
-fn mul_wide_portable(a: u64, b: u64) -> (u64, u64) {
+fn mul_wide_portable(a: u64, b: u64) -> WideProduct {
     const LOW_MASK: u64 = u32::MAX as u64;
     let (a_high, a_low) = (a >> 32, a & LOW_MASK);
     let (b_high, b_low) = (b >> 32, b & LOW_MASK);
@@ -27,7 +35,8 @@ fn mul_wide_portable(a: u64, b: u64) -> (u64, u64) {
     // (adding `LOW_MASK`) yields the same carry.
     let carry =
         ((high_by_low & LOW_MASK) + (low_by_high & LOW_MASK) + LOW_MASK - (low >> 32)) >> 32;
-    (a_high * b_high + (high_by_low >> 32) + (low_by_high >> 32) + carry, low)
+    let high = a_high * b_high + (high_by_low >> 32) + (low_by_high >> 32) + carry;
+    WideProduct { high, low }
 }
 
 #[cfg(test)]
@@ -42,7 +51,8 @@ mod tests {
         for a in edge_cases.into_iter().chain(random) {
             for b in edge_cases.into_iter().chain([mix(a), a]) {
                 let expected = u128::from(a) * u128::from(b);
-                assert_eq!(mul_wide_portable(a, b), ((expected >> 64) as u64, expected as u64));
+                let product = mul_wide_portable(a, b);
+                assert_eq!((product.high, product.low), ((expected >> 64) as u64, expected as u64));
                 assert_eq!(mul_wide(a, b), mul_wide_portable(a, b));
             }
         }

@@ -99,8 +99,7 @@ pub(super) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
     let Ok(key) = <[u8; 16]>::try_from(key) else {
         return Err(VectorError::field("key_hex", "16 bytes"));
     };
-    let key_bits = u128::from_le_bytes(key);
-    let key = (key_bits as u64, (key_bits >> 64) as u64);
+    let key = u128::from_le_bytes(key);
     let input = vector.hex_field("input_hex")?;
     Ok(vec![
         computed_field("sip24", format!("{:016x}", sip24(key, &input))),

@@ -5,6 +5,7 @@ use crc::{CRC_16_XMODEM, Crc};
 /// Table-driven, because comparing placement strategies hashes up to a million keys.
 static XMODEM: Crc<u16> = Crc::<u16>::new(&CRC_16_XMODEM);
 
+/// The checksum with polynomial 0x1021 and initial value 0.
 #[must_use]
 pub fn crc16(bytes: &[u8]) -> u16 {
     XMODEM.checksum(bytes)

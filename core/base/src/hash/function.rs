@@ -1,4 +1,5 @@
-//! Hash functions that a scenario can select by name.
+//! The hash functions that a scenario can select by name, in order to place keys exactly as a
+//! particular real system would.
 
 use super::{TailMode, cassandra_token, crc16, fnv1a_64, md5, murmur3, sip13, sip24, xxh3, xxh64};
 
@@ -81,15 +82,17 @@ impl HashFunction {
     /// Cassandra's signed token is reinterpreted as unsigned; CRC-16 is zero-extended.
     #[must_use]
     pub fn hash_bytes(self, bytes: &[u8]) -> u64 {
+        const SEED: u64 = 0;
+        const SIP_KEY: u128 = 0;
         match self {
-            Self::Xxh3 => xxh3(bytes, 0),
-            Self::Xxh64 => xxh64(bytes, 0),
-            Self::Murmur3 => murmur3(bytes, 0, TailMode::Unsigned).0,
+            Self::Xxh3 => xxh3(bytes, SEED),
+            Self::Xxh64 => xxh64(bytes, SEED),
+            Self::Murmur3 => murmur3(bytes, SEED, TailMode::Unsigned).0,
             Self::Cassandra => cassandra_token(bytes) as u64,
             Self::Md5 => (u128::from_be_bytes(md5(bytes)) >> 64) as u64,
             Self::Fnv1a => fnv1a_64(bytes),
-            Self::Sip13 => sip13((0, 0), bytes),
-            Self::Sip24 => sip24((0, 0), bytes),
+            Self::Sip13 => sip13(SIP_KEY, bytes),
+            Self::Sip24 => sip24(SIP_KEY, bytes),
             Self::Crc16 => u64::from(crc16(bytes)),
         }
     }

@@ -1,7 +1,9 @@
-//! Merkle tree hashing (RFC 6962).
+//! Merkle tree hashing, as specified by RFC 6962.
 //!
-//! Leaves and inner nodes have distinct prefix bytes for domain separation. A tree splits at the
-//! largest power of two below its size.
+//! A Merkle tree hashes each leaf, and then each pair of hashes, up to a single root. Two lists are
+//! equal if their roots are, and otherwise the unequal subtrees lead to the difference. If the
+//! number of leaves is not a power of two, the left subtree takes the largest power of two below
+//! it. For example, the root of three leaves is `node(node(leaf(a), leaf(b)), leaf(c))`.
 
 use alloc::vec::Vec;
 use sha2::{Digest, Sha256};
@@ -9,32 +11,49 @@ use sha2::{Digest, Sha256};
 /// A SHA-256 digest.
 pub type MerkleHash = [u8; 32];
 
+// The prefixes keep a leaf whose bytes are two hashes from being mistaken for an inner node.
+const LEAF_PREFIX: u8 = 0;
+const NODE_PREFIX: u8 = 1;
+
+/// The root of a perfect subtree with 2^`height` leaves.
+struct Subtree {
+    height: u32,
+    hash: MerkleHash,
+}
+
 /// The hash of a leaf.
 #[must_use]
 pub fn leaf(bytes: &[u8]) -> MerkleHash {
-    Sha256::new().chain_update([0]).chain_update(bytes).finalize().into()
+    Sha256::new().chain_update([LEAF_PREFIX]).chain_update(bytes).finalize().into()
 }
 
 /// The hash of an inner node.
 #[must_use]
 pub fn node(left: &MerkleHash, right: &MerkleHash) -> MerkleHash {
-    Sha256::new().chain_update([1]).chain_update(left).chain_update(right).finalize().into()
+    Sha256::new()
+        .chain_update([NODE_PREFIX])
+        .chain_update(left)
+        .chain_update(right)
+        .finalize()
+        .into()
 }
 
 /// Root hash of the leaves; an empty tree hashes as the empty string.
 #[must_use]
 pub fn root<B: AsRef<[u8]>>(leaves: impl IntoIterator<Item = B>) -> MerkleHash {
-    // `(height, hash)` of perfect subtrees awaiting a sibling of equal height, largest first.
-    let mut subtrees: Vec<(u32, MerkleHash)> = Vec::new();
+    // The subtrees that await a sibling of equal height, largest first. Adding a leaf merges them
+    // as incrementing a binary counter carries its bits.
+    let mut subtrees: Vec<Subtree> = Vec::new();
     for bytes in leaves {
         let (mut height, mut hash) = (0, leaf(bytes.as_ref()));
-        while let Some((_, left)) = subtrees.pop_if(|(left_height, _)| *left_height == height) {
-            hash = node(&left, &hash);
+        while let Some(left) = subtrees.pop_if(|left| left.height == height) {
+            hash = node(&left.hash, &hash);
             height += 1;
         }
-        subtrees.push((height, hash));
+        subtrees.push(Subtree { height, hash });
     }
-    let mut trees = subtrees.into_iter().rev().map(|(_, root)| root);
+    // The subtrees that remain have different heights, and are joined from the right.
+    let mut trees = subtrees.into_iter().rev().map(|subtree| subtree.hash);
     match trees.next() {
         Some(last) => trees.fold(last, |right, left| node(&left, &right)),
         None => Sha256::digest([]).into(),

@@ -30,7 +30,7 @@ pub const fn mix(bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// Position of a key on the 64-bit hash ring (XXH3).
+/// The position of a key on a consistent-hashing ring, which is its 64-bit XXH3 hash.
 #[must_use]
 pub fn ring_position(text: &str) -> u64 {
     twox_hash::XxHash3_64::oneshot(text.as_bytes())
@@ -39,18 +39,28 @@ pub fn ring_position(text: &str) -> u64 {
 /// Implements `Hash` for an enum with explicit variant tags, so that adding or reordering variants
 /// preserves trace hashes. Explicit discriminants would need `#[repr(u8)]`, which disables field
 /// reordering.
+///
+/// Each variant is listed with its tag and all its fields, which are hashed in that order:
+///
+/// ```text
+/// tagged!(Shape { 0 Empty, 1 Circle(radius), 2 Rectangle { width, height } });
+/// ```
 #[macro_export]
 macro_rules! tagged {
-    ($T:ty $(where $P:ident: $Bound:ident)? {
-        $($tag:literal $V:ident $({ $($f:ident),* $(,)? })? $(($($b:ident),* $(,)?))?),* $(,)?
+    ($Enum:ty $(where $Param:ident: $Bound:ident)? {
+        $(
+            $tag:literal $Variant:ident
+            $({ $($field:ident),* $(,)? })?
+            $(($($item:ident),* $(,)?))?
+        ),* $(,)?
     }) => {
-        impl $(<$P: $Bound>)? core::hash::Hash for $T {
+        impl $(<$Param: $Bound>)? core::hash::Hash for $Enum {
             fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
                 match self {
-                    $(Self::$V $({ $($f),* })? $(($($b),*))? => {
+                    $(Self::$Variant $({ $($field),* })? $(($($item),*))? => {
                         state.write_u8($tag);
-                        $($(core::hash::Hash::hash($f, state);)*)?
-                        $($(core::hash::Hash::hash($b, state);)*)?
+                        $($(core::hash::Hash::hash($field, state);)*)?
+                        $($(core::hash::Hash::hash($item, state);)*)?
                     })*
                 }
             }

@@ -1,7 +1,12 @@
-//! MurmurHash3 (x64, 128 bits), including Cassandra's variant.
+//! MurmurHash3 (x64, 128 bits), including the variant by which Cassandra places keys.
 //!
-//! Cassandra sign-extends the last `length % 16` bytes, so it differs from the reference only if
-//! that tail contains a byte of 0x80 or above.
+//! The hash keeps two 64-bit words of state, `h1` and `h2`. It mixes each 16-byte block of input
+//! into them, then the remaining *tail* and the length, and finally scrambles both words. Names and
+//! constants are those of Austin Appleby's reference implementation.
+//!
+//! Cassandra sign-extends the bytes of the tail, so it differs from the reference only if the tail
+//! contains a byte of 0x80 or above. For example, the two agree on `test` but not on `kremówki`.
+//! Libraries do not offer this variant, which is why the hash is implemented here.
 
 /// How the bytes after the last whole block are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +37,7 @@ const fn mix_k2(k2: u64) -> u64 {
     k2.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1)
 }
 
+/// The finalizer, which makes every bit of the result depend on every bit of `h`.
 const fn fmix64(h: u64) -> u64 {
     let h = (h ^ (h >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
     let h = (h ^ (h >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);
@@ -42,10 +48,11 @@ fn read_le(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte))
 }
 
-/// Both halves of MurmurHash3 x64 128.
+/// The two halves of the 128-bit hash, `(h1, h2)`. Systems that need 64 bits take the first.
 #[must_use]
 pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
     let (mut h1, mut h2) = (seed, seed);
+    // Mix in the whole blocks.
     let mut blocks = bytes.chunks_exact(16);
     for block in &mut blocks {
         let (low, high) = block.split_at(8);
@@ -56,6 +63,7 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
         h2 = h2.rotate_left(31).wrapping_add(h1);
         h2 = h2.wrapping_mul(5).wrapping_add(0x3849_5ab5);
     }
+    // Mix in the tail. Mixing zero changes nothing, so a short tail needs no special case.
     let (mut k1, mut k2) = (0, 0);
     for (index, &byte) in (0_u32..).zip(blocks.remainder()) {
         let bits = tail.widen(byte);
@@ -67,6 +75,7 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
     }
     h2 ^= mix_k2(k2);
     h1 ^= mix_k1(k1);
+    // Finalize.
     h1 ^= bytes.len() as u64;
     h2 ^= bytes.len() as u64;
     h1 = h1.wrapping_add(h2);
@@ -85,7 +94,8 @@ pub fn cassandra_token(key: &[u8]) -> i64 {
     if key.is_empty() {
         return i64::MIN;
     }
-    match murmur3(key, 0, TailMode::Signed).0 as i64 {
+    let (h1, _) = murmur3(key, /* seed */ 0, TailMode::Signed);
+    match h1 as i64 {
         i64::MIN => i64::MAX,
         token => token,
     }

@@ -1,18 +1,21 @@
-//! SipHash, a keyed hash that resists hash flooding.
+//! SipHash, a keyed hash that resists hash flooding, and that a scenario can choose for placing
+//! keys. The key is given as the little-endian value of its 16 bytes.
 
 use core::hash::Hasher;
 use siphasher::sip::{SipHasher13, SipHasher24};
 
+/// SipHash-1-3, which has one round per block and three final rounds.
 #[must_use]
-pub fn sip13(key: (u64, u64), bytes: &[u8]) -> u64 {
-    let mut hasher = SipHasher13::new_with_keys(key.0, key.1);
+pub fn sip13(key: u128, bytes: &[u8]) -> u64 {
+    let mut hasher = SipHasher13::new_with_keys(key as u64, (key >> 64) as u64);
     hasher.write(bytes);
     hasher.finish()
 }
 
+/// SipHash-2-4, the variant that the paper recommends.
 #[must_use]
-pub fn sip24(key: (u64, u64), bytes: &[u8]) -> u64 {
-    let mut hasher = SipHasher24::new_with_keys(key.0, key.1);
+pub fn sip24(key: u128, bytes: &[u8]) -> u64 {
+    let mut hasher = SipHasher24::new_with_keys(key as u64, (key >> 64) as u64);
     hasher.write(bytes);
     hasher.finish()
 }
@@ -23,7 +26,7 @@ mod tests {
 
     #[test]
     fn matches_reference_vectors_around_block_boundary() {
-        let key = (0x0706_0504_0302_0100, 0x0f0e_0d0c_0b0a_0908);
+        let key = 0x0f0e_0d0c_0b0a_0908_0706_0504_0302_0100;
         let bytes: [u8; 16] = core::array::from_fn(|byte| byte as u8);
         let hashes = [
             (0, 0x726f_db47_dd0e_0e31, 0xabac_0158_050f_c4dc),

@@ -1,4 +1,12 @@
 //! Platform-independent hashing of simulation traces, to check that two runs were identical.
+//!
+//! Rust's hashers make no such promise: for example, a `usize` contributes four bytes in
+//! WebAssembly and eight natively. [`StableHasher`] therefore widens every integer to one 64-bit
+//! word, and cuts byte strings into words, before mixing them. Both `5_u8` and `5_usize` become the
+//! word 5.
+//!
+//! The encoding into words (`WordHasher`) is separate from what is done with them (`WordSink`), so
+//! that [`Prehashed`] can record the words of a large value once and replay them later.
 
 use super::mix;
 use crate::wide::mul_wide;
@@ -28,10 +36,12 @@ impl<T: Hash> Digest for T {
 #[derive(Clone, Debug, Default)]
 pub struct WordHasher<S>(S);
 
+/// Consumes the words that a `WordHasher` produces.
 pub trait WordSink {
     fn push_word(&mut self, word: u64);
     /// Words are little-endian.
     fn push_words(&mut self, words: &[[u8; 8]]);
+    /// The hash of all the words so far.
     fn finalize(&self) -> u64;
 }
 
@@ -39,12 +49,13 @@ pub trait WordSink {
 #[derive(Clone, Debug, Default)]
 pub struct Accumulator(u64);
 
-/// A folded multiply with the constants of wyhash.
+/// Mixes a word into the state with a folded multiply, which XORs the two halves of a 128-bit
+/// product. The constants are those of wyhash.
 #[inline(always)]
 fn mix_word(state: u64, word: u64) -> u64 {
     let keyed = state ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
-    let (high, low) = mul_wide(keyed, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
-    state.rotate_left(23) ^ low ^ high
+    let product = mul_wide(keyed, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
+    state.rotate_left(23) ^ product.low ^ product.high
 }
 
 impl WordSink for Accumulator {
@@ -157,12 +168,14 @@ const MAX_CACHED_BYTES: usize = 1 << 16;
 impl<T: Hash> Prehashed<T> {
     #[must_use]
     pub fn new(value: T) -> Self {
-        let mut words = WordHasher(Vec::new());
-        value.hash(&mut words);
-        if words.0.len() > MAX_CACHED_BYTES {
-            words.0 = words.finish().to_le_bytes().into();
-        }
-        Self(Rc::new(PrehashedInner { value, hasher_input: words.0 }))
+        let mut recorder = WordHasher(Vec::new());
+        value.hash(&mut recorder);
+        let hasher_input: Vec<u8> = if recorder.0.len() > MAX_CACHED_BYTES {
+            recorder.finish().to_le_bytes().into()
+        } else {
+            recorder.0
+        };
+        Self(Rc::new(PrehashedInner { value, hasher_input }))
     }
 }
 

@@ -1,4 +1,5 @@
-//! The non-cryptographic hashes XXH64 and XXH3.
+//! The non-cryptographic hashes XXH64 and XXH3, which are used to place keys. These are thin
+//! wrappers of the `twox_hash` crate.
 
 use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 

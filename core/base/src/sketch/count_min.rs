@@ -1,15 +1,24 @@
 //! Count-min sketch for frequency estimation (Cormode and Muthukrishnan, 2005).
 //!
-//! The estimate is the minimum of a key's counters, one per row, and is never too low. With width
-//! e/ε and depth ln(1/δ), its error exceeds ε times the stream length with probability at most δ.
+//! Counting every key of a stream exactly needs a counter for each key. The sketch instead has
+//! `depth` rows of `width` counters, and each row hashes a key to one of its counters. Adding a key
+//! increments its counter in every row. Keys that collide can only inflate a counter, so the
+//! smallest of a key's counters is the best estimate, and it is never too low.
+//!
+//! For example, if a key that occurred 5 times has the counters 9, 5 and 7, the estimate is 5. With
+//! width e/ε and depth ln(1/δ), the error exceeds ε times the length of the stream with probability
+//! at most δ.
 
 use crate::hash::mix;
+use crate::rng::GOLDEN_GAMMA;
 use alloc::vec::Vec;
 
+/// Approximate frequencies of the keys in a stream.
 #[derive(Clone, Debug)]
 pub struct CountMin {
     width: u32,
     depth: u32,
+    /// The counters, row by row.
     cells: Vec<u32>,
     total: u64,
 }
@@ -21,6 +30,7 @@ const E_MILLIONTHS: u32 = 2_718_282;
 const INVERSE_E_MILLIONTHS: u64 = 367_879;
 
 impl CountMin {
+    /// A sketch with `depth` rows of `width` counters. Both are clamped to the supported range.
     #[must_use]
     pub fn new(width: u32, depth: u32) -> Self {
         let (width, depth) = (width.clamp(1, WIDTH_MAX), depth.clamp(1, DEPTH_MAX));
@@ -35,24 +45,31 @@ impl CountMin {
         // which limits rounding error; each iteration divides it by e.
         let (mut depth, mut failure_bound) = (0, 1_000_000_000_000_u64);
         while failure_bound > u64::from(probability.max(1)) * 1_000_000 {
-            failure_bound = failure_bound / 1_000_000 * INVERSE_E_MILLIONTHS
-                + failure_bound % 1_000_000 * INVERSE_E_MILLIONTHS / 1_000_000;
+            failure_bound = failure_bound * INVERSE_E_MILLIONTHS / 1_000_000;
             depth += 1;
         }
         Self::new(width, depth)
     }
 
-    /// Returns `(width, depth)`.
+    /// The number of counters in a row.
     #[must_use]
-    pub fn width_and_depth(&self) -> (u32, u32) {
-        (self.width, self.depth)
+    pub fn width(&self) -> u32 {
+        self.width
     }
 
+    /// The number of rows.
+    #[must_use]
+    pub fn depth(&self) -> u32 {
+        self.depth
+    }
+
+    /// The length of the stream, which is the sum of all weights.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.total
     }
 
+    /// Counts `weight` occurrences of the key with this hash.
     pub fn add(&mut self, hash: u64, weight: u32) {
         self.total += u64::from(weight);
         for row in 0..self.depth {
@@ -67,9 +84,10 @@ impl CountMin {
         (0..self.depth).map(|row| self.cells[self.cell(hash, row)]).min().unwrap_or(0)
     }
 
+    /// The index in `cells` of the key's counter in `row`.
     fn cell(&self, hash: u64, row: u32) -> usize {
         // Salt the hash per row with the 64-bit golden ratio, then scale it to `0..width`.
-        let bits = mix(hash.wrapping_add(u64::from(row + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+        let bits = mix(hash.wrapping_add(u64::from(row + 1).wrapping_mul(GOLDEN_GAMMA)));
         let column = (u128::from(bits) * u128::from(self.width)) >> 64;
         row as usize * self.width as usize + column as usize
     }
@@ -85,7 +103,7 @@ mod tests {
         // With ε = 1% of 30,000 additions and δ = 5% of 3,000 keys, at most 150 keys may be
         // overestimated by more than 300.
         let mut sketch = CountMin::with_error_bound(10_000, 50_000);
-        assert_eq!(sketch.width_and_depth(), (272, 3));
+        assert_eq!((sketch.width(), sketch.depth()), (272, 3));
         let mut rng = Rng::derive(/* seed */ 4, /* stream */ 1);
         let mut exact_counts = alloc::vec![0_u32; 3_000];
         for _ in 0..30_000 {
@@ -114,6 +132,7 @@ mod tests {
         sketch.add(1, u32::MAX);
         assert_eq!(sketch.count(1), u32::MAX);
         // δ is raised to one millionth, and ln(10^6) rounds up to 14.
-        assert_eq!(CountMin::with_error_bound(0, 0).width_and_depth(), (WIDTH_MAX, 14));
+        let largest = CountMin::with_error_bound(0, 0);
+        assert_eq!((largest.width(), largest.depth()), (WIDTH_MAX, 14));
     }
 }

@@ -1,22 +1,33 @@
 //! HyperLogLog cardinality estimation (Flajolet et al., 2007).
 //!
-//! The top bits of a hash select a register, which keeps the maximum leading-zero rank of the rest.
-//! The standard error is 1.04/√m for m registers. We use Ertl's estimator (2017), which needs only
-//! basic IEEE arithmetic and is therefore reproducible across platforms.
+//! Counting distinct keys exactly requires remembering them all. HyperLogLog relies instead on rare
+//! hashes: only one hash in 2^k begins with k zeros, so seeing one suggests about 2^k distinct
+//! keys, and duplicates change nothing. One such observation is very noisy, so the keys are spread
+//! over m *registers* whose observations are averaged. The standard error is 1.04/√m.
+//!
+//! The top bits of a hash select the register, which keeps the highest *rank* that it has seen. The
+//! rank is the position of the first one among the remaining bits. For example, with 16 registers
+//! the hash `0101 001…` has rank 3 in register 5.
+//!
+//! We use Ertl's estimator (2017), which needs only basic IEEE arithmetic and is therefore
+//! reproducible across platforms.
 
 use alloc::vec::Vec;
 
+/// An approximate count of the distinct keys in a stream.
 #[derive(Clone, Debug)]
 pub struct HyperLogLog {
+    /// The number of hash bits that select a register.
     precision: u32,
+    /// The highest rank that each register has seen, or 0 if it has seen no key.
     registers: Vec<u8>,
 }
 
-/// 1 / (2 ln 2).
+/// The estimator's bias correction, 1 / (2 ln 2).
 const ALPHA: f64 = 0.721_347_520_444_481_7;
 
 impl HyperLogLog {
-    /// 2^precision registers, precision 4 to 16.
+    /// A sketch with 2^`precision` registers. The precision is clamped to between 4 and 16.
     #[must_use]
     pub fn new(precision: u32) -> Self {
         let precision = precision.clamp(4, 16);
@@ -41,6 +52,7 @@ impl HyperLogLog {
         true
     }
 
+    /// The rank in each register, for sending the sketch to another node.
     #[must_use]
     pub fn registers(&self) -> &[u8] {
         &self.registers
@@ -64,13 +76,15 @@ impl HyperLogLog {
         if registers_per_rank[0] as usize == self.registers.len() {
             return 0;
         }
-        // Omits the correction for saturated registers, which matters only near 2^60 keys.
+        // The sum of 2^-rank over the non-empty registers, by Horner's rule. It omits the
+        // correction for saturated registers, which matters only near 2^60 keys.
         let nonempty_register_sum = registers_per_rank[1..]
             .iter()
             .rev()
             .fold(0.0, |sum, count| (sum + f64::from(*count)) * 0.5);
         let sum = register_count * sigma(f64::from(registers_per_rank[0]) / register_count)
             + nonempty_register_sum;
+        // Adding a half rounds to the nearest integer.
         (ALPHA * register_count * register_count / sum + 0.5) as u64
     }
 }

@@ -1,4 +1,7 @@
-//! Streaming sketches for heavy hitters, frequency and cardinality.
+//! Streaming sketches, which summarize a stream of keys approximately in a fixed amount of memory.
+//!
+//! [`SpaceSaving`] finds the most frequent keys, [`CountMin`] estimates the frequency of any key,
+//! and [`HyperLogLog`] estimates the number of distinct keys.
 //!
 //! Keys are identified by a 64-bit hash. Among a million keys, the probability of a collision is
 //! about one in forty million.

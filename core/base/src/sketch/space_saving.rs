@@ -1,12 +1,20 @@
 //! The Space-Saving top-k algorithm (Metwally, Agrawal and El Abbadi, 2005).
 //!
-//! There are k counters. Once all are in use, an untracked key takes over the smallest one and
-//! inherits its count. Counts overestimate by at most the inherited amount, and every key with more
-//! than 1/k of the stream is tracked.
+//! The task is to find the most frequent keys of a stream with only k counters. A tracked key
+//! increments its counter. Once all counters are in use, an untracked key takes over the smallest
+//! one and inherits its count, because it may have occurred that often while it was not tracked. A
+//! count is thus too high by at most the inherited amount, and every key with more than 1/k of the
+//! stream is tracked.
+//!
+//! For example, two counters hold a = 3 and b = 1 after `a a a b`. If `c` comes next, it replaces
+//! `b` with a count of 2, of which 1 may be error.
+//!
+//! A hash table finds the counter of a key, and a min-heap finds the smallest counter.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// A tracked key with its counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeavyHitter {
     pub key: String,
@@ -16,22 +24,32 @@ pub struct HeavyHitter {
     pub max_error: u64,
 }
 
+/// The approximately most frequent keys of a stream.
 #[derive(Clone, Debug)]
 pub struct SpaceSaving {
+    /// The number of counters, k.
     capacity: usize,
     total: u64,
     /// A counter never moves, so its index serves as its ID.
     counters: Vec<HeavyHitter>,
     /// The hash of each counter's key, parallel to `counters`.
     hashes: Vec<u64>,
-    /// Binary min-heap of `(count, counter index)`.
-    heap: Vec<(u64, u32)>,
+    /// A binary min-heap of the counters, by count.
+    heap: Vec<HeapEntry>,
     /// Each counter's position in `heap`.
     heap_positions: Vec<u32>,
     index: CounterIndex,
 }
 
-/// Linear-probing hash table. A slot holds a counter index plus one, or 0 if empty.
+/// A counter's ID with a copy of its count, which saves a lookup in each comparison.
+#[derive(Clone, Copy, Debug)]
+struct HeapEntry {
+    count: u64,
+    counter_id: u32,
+}
+
+/// A linear-probing hash table from a key's hash to its counter. A slot holds the counter's ID plus
+/// one, or 0 if it is empty. Methods take `SpaceSaving::hashes` to learn the hash of an occupant.
 #[derive(Clone, Debug)]
 struct CounterIndex(Vec<u32>);
 
@@ -59,7 +77,7 @@ impl CounterIndex {
         slot
     }
 
-    /// Backward-shift deletion.
+    /// Removes `hash`, and shifts later entries back into the hole so that no tombstone is needed.
     fn remove(&mut self, hash: u64, hashes: &[u64]) {
         let mut hole = self.slot(hash, hashes);
         let mut slot = self.next_slot(hole);
@@ -106,75 +124,88 @@ impl SpaceSaving {
         if let Some(counter_id) = self.index.0[slot].checked_sub(1) {
             let counter = &mut self.counters[counter_id as usize];
             counter.count = counter.count.saturating_add(weight);
-            let entry = (counter.count, counter_id);
+            let entry = HeapEntry { count: counter.count, counter_id };
             self.sift_down(self.heap_positions[counter_id as usize] as usize, entry);
             return;
         }
         let counter_id = if self.counters.len() < self.capacity {
-            let counter_id = self.counters.len() as u32;
-            self.counters.push(HeavyHitter { key: key.into(), count: weight, max_error: 0 });
-            self.hashes.push(hash);
-            self.heap_positions.push(self.heap.len() as u32);
-            self.heap.push((weight, counter_id));
-            self.sift_up(self.heap.len() - 1);
-            counter_id
+            self.add_counter(hash, key, weight)
         } else {
-            let (_, counter_id) = self.heap[0];
-            let counter = &mut self.counters[counter_id as usize];
-            let max_error = counter.count;
-            // Reuse the allocation: evictions dominate in long-tailed streams.
-            counter.key.clear();
-            counter.key.push_str(key);
-            (counter.count, counter.max_error) = (max_error.saturating_add(weight), max_error);
-            self.index.remove(self.hashes[counter_id as usize], &self.hashes);
-            self.hashes[counter_id as usize] = hash;
-            self.sift_down(0, (max_error.saturating_add(weight), counter_id));
-            counter_id
+            self.replace_smallest(hash, key, weight)
         };
+        // An eviction may have shifted entries of the index, so the slot is looked up again.
         let slot = self.index.slot(hash, &self.hashes);
         self.index.0[slot] = counter_id + 1;
+    }
+
+    /// Gives `key` an unused counter, and returns its ID.
+    fn add_counter(&mut self, hash: u64, key: &str, weight: u64) -> u32 {
+        let counter_id = self.counters.len() as u32;
+        self.counters.push(HeavyHitter { key: key.into(), count: weight, max_error: 0 });
+        self.hashes.push(hash);
+        self.heap_positions.push(self.heap.len() as u32);
+        self.heap.push(HeapEntry { count: weight, counter_id });
+        self.sift_up(self.heap.len() - 1);
+        counter_id
+    }
+
+    /// Evicts the key with the smallest count, gives its counter to `key`, and returns its ID.
+    fn replace_smallest(&mut self, hash: u64, key: &str, weight: u64) -> u32 {
+        let counter_id = self.heap[0].counter_id;
+        let counter = &mut self.counters[counter_id as usize];
+        // Reuse the allocation: evictions dominate in long-tailed streams.
+        counter.key.clear();
+        counter.key.push_str(key);
+        counter.max_error = counter.count;
+        counter.count = counter.count.saturating_add(weight);
+        let entry = HeapEntry { count: counter.count, counter_id };
+        self.index.remove(self.hashes[counter_id as usize], &self.hashes);
+        self.hashes[counter_id as usize] = hash;
+        self.sift_down(0, entry);
+        counter_id
     }
 
     /// The most frequent keys, by descending count and then by key.
     #[must_use]
     pub fn top(&self, limit: usize) -> Vec<&HeavyHitter> {
         let mut all: Vec<&HeavyHitter> = self.counters.iter().collect();
-        all.sort_by(|a, b| (b.count, &a.key).cmp(&(a.count, &b.key)));
+        all.sort_by(|left, right| right.count.cmp(&left.count).then(left.key.cmp(&right.key)));
         all.truncate(limit);
         all
     }
 
     fn sift_up(&mut self, mut node: usize) {
-        while node > 0 && self.heap[node].0 < self.heap[(node - 1) / 2].0 {
+        while node > 0 && self.heap[node].count < self.heap[(node - 1) / 2].count {
             let parent = (node - 1) / 2;
             self.heap.swap(node, parent);
-            self.heap_positions[self.heap[node].1 as usize] = node as u32;
-            self.heap_positions[self.heap[parent].1 as usize] = parent as u32;
+            self.heap_positions[self.heap[node].counter_id as usize] = node as u32;
+            self.heap_positions[self.heap[parent].counter_id as usize] = parent as u32;
             node = parent;
         }
     }
 
-    /// Replaces the heap element at `node` by `entry`, a (count, counter ID), and restores the
-    /// order.
-    fn sift_down(&mut self, mut node: usize, entry: (u64, u32)) {
+    /// Replaces the heap element at `node` by `entry`, and restores the order.
+    fn sift_down(&mut self, mut node: usize, entry: HeapEntry) {
         let (heap, positions) = (&mut self.heap[..], &mut self.heap_positions[..]);
         loop {
             let mut smaller_child = 2 * node + 1;
             if smaller_child >= heap.len() {
                 break;
             }
-            if smaller_child + 1 < heap.len() && heap[smaller_child + 1].0 < heap[smaller_child].0 {
+            if smaller_child + 1 < heap.len()
+                && heap[smaller_child + 1].count < heap[smaller_child].count
+            {
                 smaller_child += 1;
             }
-            if entry.0 <= heap[smaller_child].0 {
+            if entry.count <= heap[smaller_child].count {
                 break;
             }
             heap[node] = heap[smaller_child];
-            positions[heap[node].1 as usize] = node as u32;
+            positions[heap[node].counter_id as usize] = node as u32;
             node = smaller_child;
         }
         heap[node] = entry;
-        positions[entry.1 as usize] = node as u32;
+        positions[entry.counter_id as usize] = node as u32;
     }
 }
 
@@ -200,7 +231,7 @@ mod tests {
             sketch.add(ring_position(&text), &text, 1);
         }
         assert_eq!(sketch.total(), 20_000);
-        assert_eq!(sketch.counters.iter().map(|c| c.count).sum::<u64>(), 20_000);
+        assert_eq!(sketch.counters.iter().map(|counter| counter.count).sum::<u64>(), 20_000);
         for hitter in sketch.top(50) {
             let exact = exact_counts[&hitter.key.parse::<u64>().unwrap()];
             assert!(
@@ -211,7 +242,10 @@ mod tests {
         }
         for (key, count) in exact_counts.iter().filter(|(_, count)| **count > 20_000 / 50) {
             let text = format!("{key}");
-            assert!(sketch.top(50).iter().any(|h| *h.key == *text), "{key}, {count} times");
+            assert!(
+                sketch.top(50).iter().any(|hitter| *hitter.key == *text),
+                "{key}, {count} times"
+            );
         }
     }
 
@@ -227,7 +261,11 @@ mod tests {
         for key in ["a", "b", "b", "c", "b"] {
             sketch.add(ring_position(key), key, 2);
         }
-        let top: Vec<_> = sketch.top(2).iter().map(|h| (&*h.key, h.count, h.max_error)).collect();
+        let top: Vec<_> = sketch
+            .top(2)
+            .iter()
+            .map(|hitter| (&*hitter.key, hitter.count, hitter.max_error))
+            .collect();
         assert_eq!(top, [("b", 6, 0), ("a", 2, 0)]);
     }
 }

@@ -1,4 +1,10 @@
-//! Handling of Unicode bidirectional text.
+//! Handling of Unicode bidirectional text in scenarios and in the sentences that quote them.
+//!
+//! Right-to-left (RTL) text causes two problems. Invisible control characters can reorder a line on
+//! the screen, so that a shared scenario appears to do something other than it does; the parser
+//! finds them with [`find_bidi_control`]. And an ordinary Hebrew or Arabic key in an English
+//! sentence swaps places with a number that follows it, unless [`isolate_rtl`] has marked where it
+//! ends.
 
 use alloc::string::String;
 
@@ -16,9 +22,13 @@ fn is_rtl(ch: char) -> bool {
 /// Finds a control character that could make a statement display differently from how it parses.
 #[must_use]
 pub fn find_bidi_control(line: &Line<'_>) -> Option<char> {
-    let chars =
-        line.tokens.iter().flat_map(|token| token.raw.chars()).chain(line.verbatim_text.chars());
-    chars.into_iter().find(|it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'))
+    let token_chars = line.tokens.iter().flat_map(|token| token.raw.chars());
+    token_chars.chain(line.verbatim_text.chars()).find(|ch| is_bidi_control(*ch))
+}
+
+/// Whether `ch` begins or ends a directional embedding, override or isolate.
+fn is_bidi_control(ch: char) -> bool {
+    matches!(ch, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Wraps each right-to-left run in isolates, so that it does not reorder adjacent numbers.
@@ -29,7 +39,7 @@ pub fn isolate_rtl(sentence: String) -> String {
         return sentence;
     }
     let mut output = String::with_capacity(sentence.len() + 8);
-    // End offset of the current RTL run.
+    // The offset in `output` after the last RTL character of the open run, if a run is open.
     let mut end = None;
     for ch in sentence.chars() {
         if is_rtl(ch) {

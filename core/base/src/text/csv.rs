@@ -1,4 +1,12 @@
 //! Streaming CSV readers with delimiter detection, and a row writer.
+//!
+//! Users supply CSV files of keys or query statistics that may be too large to hold in memory, so
+//! the readers take their input in chunks, which may end anywhere. A caller passes one chunk to
+//! `next` until that returns `None`, and then continues with the following chunk. The reader keeps
+//! an unfinished cell in between.
+//!
+//! The `csv_core` crate does the parsing. [`RowReader`] yields whole rows, and [`ColumnReader`]
+//! yields the cells of one column.
 
 use alloc::string::String;
 use alloc::vec;
@@ -10,36 +18,47 @@ const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 /// Bytes that may precede a cell: the previous line ending and a byte order mark.
 const SKIPPED_PREFIX: &[u8] = b"\r\n\xef\xbb\xbf";
 
+/// The initial size of the buffer for one cell, which doubles as needed.
 const INITIAL_CAPACITY: usize = 256;
 
+/// The most frequent delimiter outside quotes in the first row. A tie goes to the last of
+/// `DELIMITERS`.
+fn detect_delimiter(prefix: &[u8]) -> u8 {
+    let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
+    for byte in prefix {
+        quoted ^= *byte == b'"';
+        if quoted {
+            continue;
+        }
+        if *byte == b'\n' {
+            break;
+        }
+        if let Some(index) = DELIMITERS.iter().position(|delimiter| delimiter == byte) {
+            counts[index] += 1;
+        }
+    }
+    let most_frequent = (0..DELIMITERS.len()).max_by_key(|index| counts[*index]).unwrap_or(0);
+    DELIMITERS[most_frequent]
+}
+
+/// Splits chunks of input into cells.
 #[derive(Clone, Debug)]
 struct CellReader {
     reader: Reader,
+    /// The buffer into which `csv_core` writes the unescaped cell.
     text: Vec<u8>,
     /// Length of the current cell in `text`.
     length: usize,
-    /// `None` until the cell's first byte is seen.
+    /// Whether the cell began with a quote; `None` until its first byte is seen.
     quoted: Option<bool>,
+    /// Whether `next` has reported the cell, and so must start a new one.
     is_cell_complete: bool,
 }
 
 impl CellReader {
-    /// Picks the most frequent delimiter in the first row of `prefix`, the start of the input.
+    /// `prefix` is the start of the input, used to detect the delimiter.
     fn new(prefix: &[u8]) -> Self {
-        let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
-        for byte in prefix {
-            quoted ^= *byte == b'"';
-            if *byte == b'\n' && !quoted {
-                break;
-            }
-            if let Some(index) =
-                DELIMITERS.iter().position(|delimiter| delimiter == byte && !quoted)
-            {
-                counts[index] += 1;
-            }
-        }
-        let best = (0..DELIMITERS.len()).max_by_key(|index| counts[*index]).unwrap_or(0);
-        let reader = ReaderBuilder::new().delimiter(DELIMITERS[best]).build();
+        let reader = ReaderBuilder::new().delimiter(detect_delimiter(prefix)).build();
         Self {
             reader,
             text: vec![0; INITIAL_CAPACITY],
@@ -96,6 +115,7 @@ impl CellReader {
     }
 }
 
+/// Reads a CSV file row by row.
 #[derive(Clone, Debug)]
 pub struct RowReader {
     cells: CellReader,
@@ -130,11 +150,12 @@ impl RowReader {
     }
 }
 
+/// Reads the non-empty cells of one column of a CSV file.
 #[derive(Clone, Debug)]
 pub struct ColumnReader {
     cells: CellReader,
-    /// Zero-based index of the selected column; `usize::MAX` until `header_to_find` is found.
-    selected_column: usize,
+    /// Zero-based index of the selected column; `None` until `header_to_find` is found.
+    selected_column: Option<usize>,
     /// Header to look for; cleared after the first row.
     header_to_find: Option<String>,
     /// Zero-based column index of the next cell.
@@ -149,7 +170,7 @@ impl ColumnReader {
     #[must_use]
     pub fn new(prefix: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
-        let selected_column = number.map_or(usize::MAX, |number| number.saturating_sub(1));
+        let selected_column = number.map(|number| number.saturating_sub(1));
         let header_to_find = number.is_none().then(|| String::from(column));
         Self {
             cells: CellReader::new(prefix),
@@ -172,13 +193,14 @@ impl ColumnReader {
             self.completed_rows += usize::from(ends_row);
             self.current_column = if ends_row { 0 } else { current_column + 1 };
             if let Some(name) = &self.header_to_find {
-                if self.selected_column == usize::MAX && self.cells.cell() == name.as_bytes() {
-                    self.selected_column = current_column;
+                if self.selected_column.is_none() && self.cells.cell() == name.as_bytes() {
+                    self.selected_column = Some(current_column);
                 }
                 if ends_row {
                     self.header_to_find = None;
                 }
-            } else if current_column == self.selected_column && !self.cells.cell().is_empty() {
+            } else if self.selected_column == Some(current_column) && !self.cells.cell().is_empty()
+            {
                 break;
             }
         }
@@ -230,6 +252,7 @@ pub fn push_row<C: AsRef<[u8]>>(table: &mut Vec<u8>, row: impl IntoIterator<Item
         }
         table.push(b'"');
         let start = table.len();
+        // In the worst case every byte is a quote, which is doubled.
         table.resize(start + cell.len() * 2, 0);
         let (quote, escape, double_quotes) = (b'"', b'"', true);
         let (.., written) =

@@ -4,7 +4,7 @@
 //! reference are driven. A command, an invariant and a [metric](super::metric) each have a struct.
 //! Other keywords, such as options and events, need only a [`KeywordDoc`].
 
-/// A keyword and its one-line description.
+/// A keyword and its one-line description. A table of these is written like the entries of a map.
 pub type KeywordDoc = (&'static str, &'static str);
 
 /// An entry of any keyword table, as completion and error messages see it.
@@ -97,7 +97,8 @@ pub fn contains_keyword(table: &[impl KeywordEntry], keyword: &str) -> bool {
     table.iter().any(|entry| entry.keyword() == keyword)
 }
 
-/// The closest candidate within an edit-distance threshold; the first wins ties.
+/// The candidate that `word` most likely misspells, if any is close enough. One edit is tolerated,
+/// plus another for every three characters of `word`. The first candidate wins a tie.
 #[must_use]
 pub fn nearest<'w>(word: &str, candidates: impl Iterator<Item = &'w str>) -> Option<&'w str> {
     let length = |word: &str| word.chars().take(MAX_COMPARED_CHARS).count();
@@ -118,6 +119,7 @@ pub fn nearest<'w>(word: &str, candidates: impl Iterator<Item = &'w str>) -> Opt
     best
 }
 
+/// Longer words are compared by their prefix, which lets the distance table live on the stack.
 const MAX_COMPARED_CHARS: usize = 24;
 
 /// Optimal string alignment (restricted Damerau-Levenshtein) distance, ignoring ASCII case.
@@ -133,6 +135,8 @@ fn edit_distance(left: &str, right: &str) -> usize {
         len
     };
     let (m, n) = (copy_lowercase(left, &mut a), copy_lowercase(right, &mut b));
+    // `distances[i][j]` is the number of insertions, deletions, substitutions and swaps of
+    // neighbours that turn the first `i` characters of `a` into the first `j` of `b`.
     let mut distances = [[0; MAX_COMPARED_CHARS + 1]; MAX_COMPARED_CHARS + 1];
     for i in 0..=m {
         for j in 0..=n {

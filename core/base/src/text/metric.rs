@@ -2,6 +2,7 @@
 //!
 //! The crate that measures a metric also lists its [`MetricDoc`]. The parser, completion, the
 //! language reference, the list of results and the page's verdicts all read that one definition.
+//! The [parent module](super) defines *metric* and *verdict*.
 //!
 //! # Sentences
 //!

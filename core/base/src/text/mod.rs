@@ -1,5 +1,9 @@
 //! Lexer, token reader and diagnostics for the scenario language. The runtime and the labs build
-//! their grammars on `Reader`.
+//! their grammars on [`Reader`]. See the [crate's terms](crate#terms) for *scenario* and *lab*.
+//!
+//! A scenario has one *statement* per line, such as `at 2s crash n3`. An `expect` statement either
+//! compares a *metric*, which is a quantity measured during the run, or asserts an *invariant*. Its
+//! result is a *verdict*. The *reference* is the generated list of all keywords.
 
 pub mod bidi;
 pub mod csv;
@@ -22,7 +26,7 @@ use alloc::string::String;
 /// An error or warning with its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// One-based.
+    /// The one-based number of the line on which the statement begins.
     pub line: u32,
     /// Byte offset from the start of the scenario text.
     pub start: u32,
@@ -31,5 +35,6 @@ pub struct Diagnostic {
     pub message: String,
     /// Replacement text for the range.
     pub suggestion: Option<String>,
+    /// A warning does not prevent the scenario from running.
     pub is_warning: bool,
 }

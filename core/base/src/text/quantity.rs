@@ -1,5 +1,9 @@
-//! Numbers with units: `150ms`, `20 MB/s`, `5%`, `1kB`, `200/s`.
+//! Parses the numbers with units that scenarios contain, such as `150ms`, `20MB/s`, `5%` and
+//! `200/s`.
+//!
+//! The digits are scaled with integer arithmetic, so a value such as `0.1s` is exact.
 
+/// The dimension of a [`Quantity`]. The suffixes `ms` and `s`, for example, are both `Time`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     Unitless,
@@ -7,6 +11,7 @@ pub enum Unit {
     /// A fraction, such as `5%`.
     Fraction,
     Bytes,
+    /// Bytes per second.
     ByteRate,
     /// Events per second.
     Rate,
@@ -21,30 +26,48 @@ pub struct Quantity {
     pub is_truncated: bool,
 }
 
-/// Suffix, scale in millionths, and dimension.
-const UNITS: [(&str, i64, Unit); 17] = [
-    ("", 1_000_000, Unit::Unitless),
-    ("us", 1, Unit::Time),
-    ("ms", 1_000, Unit::Time),
-    ("s", 1_000_000, Unit::Time),
-    ("min", 60_000_000, Unit::Time),
-    ("%", 10_000, Unit::Fraction),
-    ("ppm", 1, Unit::Fraction),
-    ("B", 1_000_000, Unit::Bytes),
-    ("kB", 1_000_000_000, Unit::Bytes),
-    ("MB", 1_000_000_000_000, Unit::Bytes),
-    ("GB", 1_000_000_000_000_000, Unit::Bytes),
-    ("B/s", 1_000_000, Unit::ByteRate),
-    ("kB/s", 1_000_000_000, Unit::ByteRate),
-    ("MB/s", 1_000_000_000_000, Unit::ByteRate),
-    ("GB/s", 1_000_000_000_000_000, Unit::ByteRate),
-    ("/s", 1_000_000, Unit::Rate),
-    ("k", 1_000_000_000, Unit::Unitless),
+/// The text that may follow a number.
+struct Suffix {
+    text: &'static str,
+    /// The value of the number 1 with this suffix, in millionths of the base unit.
+    scale: i64,
+    unit: Unit,
+}
+
+impl Suffix {
+    const fn new(text: &'static str, scale: i64, unit: Unit) -> Self {
+        Self { text, scale, unit }
+    }
+
+    fn find(text: &str) -> Option<&'static Self> {
+        SUFFIXES.iter().find(|suffix| suffix.text == text)
+    }
+}
+
+static SUFFIXES: [Suffix; 17] = [
+    Suffix::new("", 1_000_000, Unit::Unitless),
+    Suffix::new("us", 1, Unit::Time),
+    Suffix::new("ms", 1_000, Unit::Time),
+    Suffix::new("s", 1_000_000, Unit::Time),
+    Suffix::new("min", 60_000_000, Unit::Time),
+    Suffix::new("%", 10_000, Unit::Fraction),
+    Suffix::new("ppm", 1, Unit::Fraction),
+    Suffix::new("B", 1_000_000, Unit::Bytes),
+    Suffix::new("kB", 1_000_000_000, Unit::Bytes),
+    Suffix::new("MB", 1_000_000_000_000, Unit::Bytes),
+    Suffix::new("GB", 1_000_000_000_000_000, Unit::Bytes),
+    Suffix::new("B/s", 1_000_000, Unit::ByteRate),
+    Suffix::new("kB/s", 1_000_000_000, Unit::ByteRate),
+    Suffix::new("MB/s", 1_000_000_000_000, Unit::ByteRate),
+    Suffix::new("GB/s", 1_000_000_000_000_000, Unit::ByteRate),
+    Suffix::new("/s", 1_000_000, Unit::Rate),
+    Suffix::new("k", 1_000_000_000, Unit::Unitless),
 ];
 
+/// Whether `word` is a unit on its own, such as `ms`.
 #[must_use]
 pub fn is_unit(word: &str) -> bool {
-    !word.is_empty() && UNITS.iter().any(|(name, _, _)| *name == word)
+    !word.is_empty() && Suffix::find(word).is_some()
 }
 
 /// A hint listing the valid units, if `word` is a number with an unknown suffix.
@@ -52,7 +75,7 @@ pub fn is_unit(word: &str) -> bool {
 pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
     let number = word.trim_start_matches(['+', '-']);
     let unit = number.trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_'));
-    let unknown = unit.len() < number.len() && !UNITS.iter().any(|(name, _, _)| *name == unit);
+    let unknown = unit.len() < number.len() && Suffix::find(unit).is_none();
     (unknown && unit.starts_with(char::is_alphabetic)).then_some(
         "valid units: us, ms, s, min (time); B, kB, MB, GB (size); /s, B/s, kB/s, MB/s, GB/s \
          (rate); %, ppm (fraction); k (thousand)",
@@ -67,8 +90,8 @@ pub fn parse_quantity(word: &str) -> Option<Quantity> {
         None => (false, word.strip_prefix('+').unwrap_or(word)),
     };
     let suffix_start = word.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_');
-    let (number, unit) = word.split_at(suffix_start.unwrap_or(word.len()));
-    let (_, scale, unit) = UNITS.iter().find(|(name, _, _)| *name == unit)?;
+    let (number, suffix) = word.split_at(suffix_start.unwrap_or(word.len()));
+    let &Suffix { scale, unit, .. } = Suffix::find(suffix)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if !number.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains(['.', '_']) {
         return None;
@@ -77,15 +100,16 @@ pub fn parse_quantity(word: &str) -> Option<Quantity> {
     for digit in whole.bytes().filter(u8::is_ascii_digit) {
         value = value.checked_mul(10)?.checked_add(i64::from(digit - b'0'))?;
     }
-    value = value.checked_mul(*scale)?;
-    let mut digit_scale = *scale;
+    value = value.checked_mul(scale)?;
+    // Each digit of the fraction is worth a tenth of the one before it.
+    let mut digit_scale = scale;
     let mut is_truncated = false;
     for digit in fraction.bytes() {
         digit_scale /= 10;
         is_truncated |= digit_scale == 0 && digit != b'0';
         value = value.checked_add(digit_scale.checked_mul(i64::from(digit - b'0'))?)?;
     }
-    Some(Quantity { millionths: if negative { -value } else { value }, unit: *unit, is_truncated })
+    Some(Quantity { millionths: if negative { -value } else { value }, unit, is_truncated })
 }
 
 #[cfg(test)]

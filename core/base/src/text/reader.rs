@@ -1,4 +1,12 @@
 //! Parsing primitives over the tokens of one scenario statement.
+//!
+//! The runtime and the labs parse their statements by recursive descent with a [`Reader`]. Each
+//! method consumes one kind of value. If it finds something else, it records a diagnostic that
+//! points at the token and returns [`ErrorReported`], so a grammar needs only `?` to handle errors.
+//!
+//! For example, `latency 5ms` is parsed by `reader.accept("latency")` and
+//! `reader.duration("a latency")?`. Given `latency soon`, the second call reports "expected a
+//! latency such as `150ms`, found `soon`".
 
 use super::Diagnostic;
 use super::keyword::{KeywordDoc, nearest};
@@ -19,7 +27,12 @@ const MAX_DIAGNOSTICS_WITH_SUGGESTIONS: usize = 50;
 /// Maximum number of alternatives listed for an unknown keyword.
 const MAX_LISTED_KEYWORDS: usize = 12;
 
+/// The result of parsing. The details of an error are in the reader's list of diagnostics.
 pub type ParseResult<T> = Result<T, ErrorReported>;
+
+/// The start and the exclusive end of a piece of the scenario, as byte offsets. It is a pair
+/// because view models serialize it as one.
+pub type Span = (u32, u32);
 
 /// A cursor over the tokens of a statement.
 ///
@@ -28,7 +41,7 @@ pub type ParseResult<T> = Result<T, ErrorReported>;
 pub struct Reader<'l, 't> {
     line: &'l Line<'t>,
     position: usize,
-    /// Token positions of the most recent list read by `names`.
+    /// Token positions of the most recent list read by `names`. See `misspelled_keyword`.
     last_names: Range<usize>,
     diagnostics: &'l mut Vec<Diagnostic>,
 }
@@ -59,6 +72,11 @@ impl<'l, 't> Reader<'l, 't> {
         self.line.tokens.get(self.position + 1).copied()
     }
 
+    /// The last token read.
+    fn previous(&self) -> Option<Token<'t>> {
+        self.line.tokens.get(self.position.checked_sub(1)?).copied()
+    }
+
     /// The raw text of the next token; empty at the end.
     #[must_use]
     pub fn peek_text(&self) -> &'t str {
@@ -81,26 +99,29 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Byte range of the last token read, or of the statement if none was.
     #[must_use]
-    pub fn span(&self) -> (u32, u32) {
-        match self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)) {
+    pub fn span(&self) -> Span {
+        match self.previous() {
             Some(token) => (token.start, token.end()),
             None => self.statement_span(),
         }
     }
 
+    /// Byte range of the whole statement, without its comment.
     #[must_use]
-    pub fn statement_span(&self) -> (u32, u32) {
+    pub fn statement_span(&self) -> Span {
         let start = self.line.tokens.first().map_or(self.line.start, |token| token.start);
         let end = self.line.tokens.last().map_or(start, Token::end);
         // `verbatim_end` covers the untokenized text of a `title` or `summary` statement.
         (start, end.max(self.line.verbatim_end))
     }
 
-    pub fn error_at(&mut self, span: (u32, u32), message: String, suggestion: Option<&str>) {
+    /// Reports an error. `suggestion` is text that could replace the span.
+    pub fn error_at(&mut self, span: Span, message: String, suggestion: Option<&str>) {
+        let (start, end) = span;
         self.diagnostics.push(Diagnostic {
             line: self.line.number,
-            start: span.0,
-            end: span.1,
+            start,
+            end,
             message,
             suggestion: suggestion.map(ToString::to_string),
             is_warning: false,
@@ -123,13 +144,13 @@ impl<'l, 't> Reader<'l, 't> {
     /// Reports an error at the last token read.
     pub fn fail<T>(&mut self, message: String) -> ParseResult<T> {
         let span = self.span();
-        self.error_at(span, message, None);
+        self.error_at(span, message, /* suggestion */ None);
         Err(ErrorReported)
     }
 
     /// Rejects the last token read with "expected X, found Y".
     pub fn expected<T>(&mut self, expected: &str) -> ParseResult<T> {
-        match self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)) {
+        match self.previous() {
             Some(token) => self.fail(format!("expected {expected}, found `{}`", token.raw)),
             None => self.fail_at_end_of_line(expected),
         }
@@ -185,43 +206,36 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     /// Reads one of `keywords`.
-    ///
-    /// In `n1 latncy 5ms`, `names` has already consumed the misspelled keyword as a node name. The
-    /// error therefore points at the previous word if all of these hold:
-    /// - A value or the end of the line follows it.
-    /// - It does not end in a digit; node names such as `n1` do.
-    /// - It is the last of several names, or resembles one of `keywords`.
     pub fn one_of(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
-        let next = self.peek();
-        if let Some(token) = next.filter(|token| keywords.contains(&token.raw)) {
+        if let Some(token) = self.peek().filter(|token| keywords.contains(&token.raw)) {
             self.position += 1;
             return Ok(token.raw);
         }
-        // A value is `none`, a quantity such as `5ms`, or a factor such as `10x`.
-        let at_value_or_end = next.is_none_or(|token| {
-            token.raw == "none" || parse_quantity(token.raw.trim_end_matches('x')).is_some()
-        });
-        let previous =
-            self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)).copied();
-        let misspelled_keyword = previous.filter(|token| {
-            at_value_or_end
-                && token.kind == TokenKind::Word
-                && !token.raw.ends_with(|c: char| c.is_ascii_digit())
-                && (self.last_names.end == self.position && self.last_names.len() > 1
-                    || nearest(token.raw, keywords.iter().copied()).is_some())
-        });
-        match (misspelled_keyword, next) {
-            (Some(token), _) => self.fail_not_one_of(token.raw, keywords),
-            (None, Some(token)) => {
-                self.position += 1;
-                self.fail_not_one_of(token.raw, keywords)
-            }
-            (None, None) => {
-                self.fail_at_end_of_line(&format!("one of `{}`", keywords.join("`, `")))
-            }
+        match self.misspelled_keyword(keywords).or_else(|| self.next_token()) {
+            Some(token) => self.fail_not_one_of(token.raw, keywords),
+            None => self.fail_at_end_of_line(&format!("one of `{}`", keywords.join("`, `"))),
         }
     }
 
+    /// The last token read, if it was probably meant to be one of `keywords`.
+    ///
+    /// In `n1 latncy 5ms`, `names` has already consumed the misspelled keyword as a node name, and
+    /// the error should point at it rather than at `5ms`.
+    fn misspelled_keyword(&self, keywords: &[&str]) -> Option<Token<'t>> {
+        let previous = self.previous().filter(|token| token.kind == TokenKind::Word)?;
+        let precedes_value_or_end = self.peek().is_none_or(is_value);
+        let looks_like_node_name = previous.raw.ends_with(|c: char| c.is_ascii_digit());
+        if !precedes_value_or_end || looks_like_node_name {
+            return None;
+        }
+        let is_last_of_several_names =
+            self.last_names.end == self.position && self.last_names.len() > 1;
+        let is_suspect =
+            is_last_of_several_names || nearest(previous.raw, keywords.iter().copied()).is_some();
+        is_suspect.then_some(previous)
+    }
+
+    /// Reads an unquoted word.
     pub fn word(&mut self, expected: &str) -> ParseResult<&'t str> {
         match self.next_token() {
             Some(token) if token.kind == TokenKind::Word => Ok(token.raw),
@@ -242,7 +256,11 @@ impl<'l, 't> Reader<'l, 't> {
     fn fail_at_end_of_line<T>(&mut self, expected: &str) -> ParseResult<T> {
         let (_, end) = self.statement_span();
         let start = self.line.tokens.last().map_or(self.line.start, |token| token.start);
-        self.error_at((start, end), format!("expected {expected}, found end of line"), None);
+        self.error_at(
+            (start, end),
+            format!("expected {expected}, found end of line"),
+            /* suggestion */ None,
+        );
         Err(ErrorReported)
     }
 
@@ -265,10 +283,12 @@ impl<'l, 't> Reader<'l, 't> {
                 let following_count = self.peek().filter(|token| {
                     token.raw.parse::<u64>().is_ok() && word.chars().all(char::is_alphabetic)
                 });
-                let hint = match (following_count, unknown_unit_hint(word)) {
-                    (Some(count), _) => format!("; did you mean `{} {word}`?", count.raw),
-                    (None, Some(units)) => format!("; {units}"),
-                    (None, None) => String::new(),
+                let hint = if let Some(count) = following_count {
+                    format!("; did you mean `{} {word}`?", count.raw)
+                } else if let Some(units) = unknown_unit_hint(word) {
+                    format!("; {units}")
+                } else {
+                    String::new()
                 };
                 self.fail(format!("expected {expected}, found `{word}`{hint}"))
             }
@@ -290,7 +310,8 @@ impl<'l, 't> Reader<'l, 't> {
         self.quantity_millionths(&format!("{expected} such as `150ms`"), Unit::Time).map(Duration)
     }
 
-    /// Reads a duration of at least 1ms. A timer that repeats more often would stall the simulation.
+    /// Reads a duration of at least 1ms. A timer that repeats more often would stall the
+    /// simulation.
     pub fn interval(&mut self, description: &str) -> ParseResult<Duration> {
         match self.duration(description)? {
             interval if interval < Duration::millis(1) => {
@@ -330,9 +351,8 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads a nonzero rate in bytes per second.
     pub fn byte_rate(&mut self, expected: &str) -> ParseResult<u64> {
-        match self.quantity_millionths(&format!("{expected} such as `20MB/s`"), Unit::ByteRate)?
-            / 1_000_000
-        {
+        let description = format!("{expected} such as `20MB/s`");
+        match self.quantity_millionths(&description, Unit::ByteRate)? / 1_000_000 {
             0 => self.expected(&format!("{expected} of at least `1B/s`")),
             rate => Ok(rate),
         }
@@ -382,20 +402,17 @@ impl<'l, 't> Reader<'l, 't> {
     /// Like [`Self::names`], but also stops at `options`, which remain valid names elsewhere.
     pub fn names_until(&mut self, expected: &str, options: &[&str]) -> ParseResult<Vec<String>> {
         let mut names = Vec::new();
-        let is_number =
-            |token: Token<'_>| parse_quantity(token.raw.trim_end_matches('x')).is_some();
         while let Some(token) = self.peek() {
+            if token.kind != TokenKind::Word || is_number(token) {
+                break;
+            }
             // `slow` may name a group of nodes; it is a keyword only in `slow 10x` or `slow none`.
-            let is_factor = |token: Token<'_>| is_number(token) || token.raw == "none";
-            let is_slow_keyword =
-                || token.raw == "slow" && self.peek_second().is_some_and(is_factor);
-            let ends_list = token.kind != TokenKind::Word
-                || is_number(token)
-                || (NAME_TERMINATORS.contains(&token.raw)
-                    || options.contains(&token.raw)
-                    || is_slow_keyword())
-                    && !names.is_empty();
-            if ends_list {
+            let is_slow_keyword = token.raw == "slow" && self.peek_second().is_some_and(is_value);
+            let is_option = NAME_TERMINATORS.contains(&token.raw)
+                || options.contains(&token.raw)
+                || is_slow_keyword;
+            // The list cannot be empty, so its first word is a name even if it spells an option.
+            if is_option && !names.is_empty() {
                 break;
             }
             self.position += 1;
@@ -410,9 +427,19 @@ impl<'l, 't> Reader<'l, 't> {
         if let Some(token) = self.peek() {
             let word = token.raw.trim_matches('"');
             let message = format!("expected end of line, found `{word}`");
-            self.error_at((token.start, token.end()), message, None);
+            self.error_at((token.start, token.end()), message, /* suggestion */ None);
         }
     }
+}
+
+/// Whether `token` is a quantity such as `5ms`, or a factor such as `10x`.
+fn is_number(token: Token<'_>) -> bool {
+    parse_quantity(token.raw.trim_end_matches('x')).is_some()
+}
+
+/// Whether `token` can be the value of an option.
+fn is_value(token: Token<'_>) -> bool {
+    token.raw == "none" || is_number(token)
 }
 
 /// Options of network, clock, disk and node statements. Each ends a preceding list of node names.
@@ -443,7 +470,8 @@ const NAME_TERMINATORS: [&str; 24] = [
     "weight",
 ];
 
-/// Parses `low..high`. A unitless lower bound inherits the unit of the upper bound.
+/// Parses `low..high` into its two bounds. A unitless lower bound inherits the unit of the upper
+/// bound, as in `1..3ms`. Returns `None` if the dimensions differ or the bounds are out of order.
 #[must_use]
 pub fn parse_range(word: &str) -> Option<(Quantity, Quantity)> {
     let (low, high) = word.split_once("..")?;
@@ -453,6 +481,7 @@ pub fn parse_range(word: &str) -> Option<(Quantity, Quantity)> {
         let unit = high.trim_start_matches(|c: char| c.is_ascii_digit() || ".-_".contains(c));
         low_quantity = parse_quantity(&format!("{low}{unit}"))?;
     }
-    (low_quantity.unit == high_quantity.unit && low_quantity.millionths <= high_quantity.millionths)
-        .then_some((low_quantity, high_quantity))
+    let is_valid = low_quantity.unit == high_quantity.unit
+        && low_quantity.millionths <= high_quantity.millionths;
+    is_valid.then_some((low_quantity, high_quantity))
 }

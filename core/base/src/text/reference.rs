@@ -1,15 +1,18 @@
-//! Sections of the scenario language reference.
+//! Sections of the scenario language reference. The runtime and the labs build them from their
+//! keyword tables, so the reference lists exactly what the parser accepts.
 
 use super::KeywordDoc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// A titled list of related keywords.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReferenceSection {
     pub title: &'static str,
     pub entries: Vec<ReferenceEntry>,
 }
 
+/// The documentation of one keyword.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReferenceEntry {
     pub keyword: &'static str,

@@ -1,11 +1,17 @@
 //! The lexer for scenarios, the line-oriented text files that describe a simulation.
+//!
+//! Each physical line is split into words, quoted strings and punctuation, and an indented line is
+//! then joined to the statement above it. For example, `c1: put seat:1 "a b" # why` has the tokens
+//! `c1`, `:`, `put`, `seat:1` and `"a b"`, and the comment `why`. Lexing never fails: an unclosed
+//! string runs to the end of its line.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The lexical class of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenKind {
-    /// A word, a name, a number with its unit.
+    /// A keyword, a name, or a number with its unit.
     Word,
     /// A quoted string.
     Quoted,
@@ -13,6 +19,7 @@ pub enum TokenKind {
     Punct,
 }
 
+/// A token that borrows its text from the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token<'t> {
     pub kind: TokenKind,
@@ -29,6 +36,7 @@ impl<'t> Token<'t> {
         self.start + self.raw.len() as u32
     }
 
+    /// The text without its quotes, if it has any.
     #[must_use]
     pub fn unquoted(&self) -> &'t str {
         match self.kind {
@@ -58,6 +66,29 @@ pub struct Line<'t> {
     pub comment: Option<String>,
 }
 
+impl Line<'_> {
+    /// Appends an indented line, given as both its scanned form and its text. This line must
+    /// already have a token.
+    fn append_continuation(&mut self, mut continuation: Self, source_line: &str) {
+        if VERBATIM_KEYWORDS.contains(&self.tokens[0].raw) {
+            if !self.verbatim_text.is_empty() {
+                self.verbatim_text.push(' ');
+            }
+            self.verbatim_text.push_str(source_line.trim());
+            self.verbatim_end = continuation.start + source_line.trim_end().len() as u32;
+            return;
+        }
+        self.tokens.append(&mut continuation.tokens);
+        let Some(more) = continuation.comment else { return };
+        if let Some(comment) = &mut self.comment {
+            comment.push(' ');
+            comment.push_str(&more);
+        } else {
+            self.comment = Some(more);
+        }
+    }
+}
+
 /// Tokens that need no surrounding whitespace.
 const PUNCTUATION: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"];
 
@@ -85,23 +116,7 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
         scanned.number = number as u32 + 1;
         match lines.last_mut() {
             Some(previous) if is_continuation && !previous.tokens.is_empty() => {
-                if VERBATIM_KEYWORDS.contains(&previous.tokens[0].raw) {
-                    if !previous.verbatim_text.is_empty() {
-                        previous.verbatim_text.push(' ');
-                    }
-                    previous.verbatim_text.push_str(source_line.trim());
-                    previous.verbatim_end = line_start + source_line.trim_end().len() as u32;
-                    continue;
-                }
-                previous.tokens.append(&mut scanned.tokens);
-                match (&mut previous.comment, scanned.comment) {
-                    (Some(comment), Some(continuation)) => {
-                        comment.push(' ');
-                        comment.push_str(&continuation);
-                    }
-                    (comment @ None, continuation) => *comment = continuation,
-                    (Some(_), None) => {}
-                }
+                previous.append_continuation(scanned, source_line);
             }
             _ => lines.push(scanned),
         }
@@ -125,6 +140,7 @@ fn scan_physical_line(source_line: &str, line_start: u32) -> Line<'_> {
         }
         let start = line_start + offset as u32;
         let (kind, raw) = if next == '"' {
+            // The length includes both quotes.
             let len = remaining[1..].find('"').map_or(remaining.len(), |end| end + 2);
             (TokenKind::Quoted, remaining[..len].trim_end())
         } else if let Some(punct) = leading_punct(remaining) {
@@ -152,12 +168,19 @@ pub fn quoted(value: &str) -> Option<String> {
     (!value.contains(['"', '\n'])).then(|| alloc::format!("\"{value}\""))
 }
 
+/// Writes `value` so that it is read back as one token; `None` if [`quoted`] cannot.
 #[must_use]
 pub fn quote_if_needed(value: &str) -> Option<String> {
     let is_plain = |ch: char| ch.is_alphanumeric() || "._:/-".contains(ch);
-    let is_word = value.chars().all(is_plain)
-        && matches!(&tokenize(value)[..], [line] if matches!(line.tokens[..], [token] if token.kind == TokenKind::Word && token.raw == value));
+    let is_word = value.chars().all(is_plain) && is_single_word(value);
     if is_word { Some(String::from(value)) } else { quoted(value) }
+}
+
+/// Whether the lexer reads all of `text` as one word. It would split `a:`, for example.
+fn is_single_word(text: &str) -> bool {
+    let lines = tokenize(text);
+    let [line] = lines.as_slice() else { return false };
+    matches!(line.tokens[..], [token] if token.kind == TokenKind::Word && token.raw == text)
 }
 
 /// Whether a colon followed by `rest` is a separate token.

@@ -147,5 +147,6 @@ pub fn balance_and_load_cv(report: &PlacementReport) -> (i64, i64) {
         .iter()
         .map(|load| u64::from(load.keys) * max_weight / u64::from(load.weight.max(1)))
         .collect();
-    peak_to_mean_and_cv(&normalized)
+    let imbalance = peak_to_mean_and_cv(&normalized);
+    (imbalance.peak_to_mean, imbalance.coefficient_of_variation)
 }

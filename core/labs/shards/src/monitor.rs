@@ -243,8 +243,7 @@ impl HealthMonitor {
         // Loads accumulate over samples until there are enough operations to compare the groups.
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
-            let (peak_to_mean, _) = peak_to_mean_and_cv(&loads);
-            hottest_load = peak_to_mean;
+            hottest_load = peak_to_mean_and_cv(&loads).peak_to_mean;
             for group in groups {
                 self.groups.entry(group.id).or_default().load = 0;
             }
@@ -252,7 +251,7 @@ impl HealthMonitor {
         // Whether this interval completed over 1.5 times the mean of the earlier ones.
         let is_busy = 2 * completed * self.samples.len() as u64 > 3 * self.total_completed;
         self.total_completed += completed;
-        let (_, size_variation_coefficient) = peak_to_mean_and_cv(&sizes);
+        let size_variation_coefficient = peak_to_mean_and_cv(&sizes).coefficient_of_variation;
         // In the order of `GAUGES`.
         let values = [
             size_variation_coefficient,

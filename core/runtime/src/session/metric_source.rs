@@ -30,7 +30,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
 use shardlab_base::number::{
-    MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv, to_millionths,
+    Imbalance, MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{NodeId, Time};
@@ -55,13 +55,6 @@ const KEY_METRICS: [&str; 9] = [
     "unavailable-time",
     "size-variance",
 ];
-
-/// How unevenly a cluster's keys are spread over its nodes. Both ratios are in millionths.
-#[derive(Default)]
-struct KeyImbalance {
-    peak_to_mean: i64,
-    coefficient_of_variation: i64,
-}
 
 /// The first of the reasons, provided that none of them is missing.
 fn unanimous_reason(
@@ -548,8 +541,8 @@ impl MetricSource<'_> {
     }
 
     /// A node without keys counts only if it is a current member, to which keys could be assigned.
-    fn key_imbalance(&self, cluster: usize) -> KeyImbalance {
-        let Some(spec) = self.scenario.cluster(cluster) else { return KeyImbalance::default() };
+    fn key_imbalance(&self, cluster: usize) -> Imbalance {
+        let Some(spec) = self.scenario.cluster(cluster) else { return Imbalance::default() };
         let is_member = |node: NodeId| {
             let recorded =
                 self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
@@ -567,7 +560,6 @@ impl MetricSource<'_> {
                 key_counts.push(keys);
             }
         }
-        let (peak_to_mean, coefficient_of_variation) = peak_to_mean_and_cv(&key_counts);
-        KeyImbalance { peak_to_mean, coefficient_of_variation }
+        peak_to_mean_and_cv(&key_counts)
     }
 }

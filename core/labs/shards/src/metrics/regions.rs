@@ -125,8 +125,7 @@ impl ShardMetrics {
             owned.map(|(_, load)| load).sum::<u64>()
         };
         let loads: Vec<u64> = config.groups.iter().map(|group| load(group.id)).collect();
-        let (peak_to_mean, _) = peak_to_mean_and_cv(&loads);
-        peak_to_mean
+        peak_to_mean_and_cv(&loads).peak_to_mean
     }
 }
 
