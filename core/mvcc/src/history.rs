@@ -55,6 +55,15 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
         self.versions_after(key, snapshot).first().map(|(_, version)| version)
     }
 
+    /// The version of `key` superseded exactly at `timestamp`.
+    fn get(&self, key: &K, timestamp: T) -> Option<&V> {
+        let chain = self.versions(key);
+        let position =
+            chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at).ok()?;
+        let (_, version) = &chain[position];
+        Some(version)
+    }
+
     /// Removes the versions that no snapshot at or after `horizon` sees.
     pub fn collect_garbage(&mut self, horizon: T, mut on_remove: impl FnMut(V)) {
         self.chains.prune(horizon, |chain| {
