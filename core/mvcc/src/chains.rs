@@ -1,11 +1,16 @@
-//! Containers for the version chains of a `VersionHistory`.
+//! Containers for the version chains of a `VersionHistory`. See the [crate's terms](crate#terms).
+//!
+//! Each user of the history needs different things from its container, so the history is generic
+//! over [`ChainMap`]. The default, [`IndexedChains`], also lists the keys by timestamp, so that
+//! garbage collection and change feeds visit only the chains that concern them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-/// The versions of one key, sorted by the timestamp of the write that superseded each.
+/// The superseded versions of one key, as a small sorted map from the timestamp of the superseding
+/// write to the version. Most chains have one entry, which is stored inline.
 pub type Chain<T, V> = SmallVec<[(T, V); 1]>;
 
 /// A map from keys to chains. Implementations trade lookups by time against the cost of cloning.
@@ -24,6 +29,7 @@ pub trait ChainMap<K, T, V> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IndexedChains<K: Ord, T: Ord, V> {
     pub(crate) by_key: BTreeMap<K, Chain<T, V>>,
+    /// The keys that have a version superseded at each timestamp.
     pub(crate) keys_by_time: BTreeMap<T, Vec<K>>,
 }
 
@@ -40,17 +46,22 @@ impl<K: Ord + Clone, T: Ord + Copy, V> ChainMap<K, T, V> for IndexedChains<K, T,
 
     fn prepare_insert(&mut self, key: K, timestamp: T) -> &mut Chain<T, V> {
         let chain = self.by_key.entry(key.clone()).or_default();
-        if chain.binary_search_by_key(&timestamp, |(at, _)| *at).is_err() {
+        if chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at).is_err() {
             self.keys_by_time.entry(timestamp).or_default().push(key);
         }
         chain
     }
 
     fn prune(&mut self, horizon: T, mut trim: impl FnMut(&mut Chain<T, V>)) {
-        if self.keys_by_time.keys().next_back().is_none_or(|newest| *newest <= horizon) {
-            return core::mem::take(self).by_key.values_mut().for_each(trim);
+        let newest = self.keys_by_time.keys().next_back();
+        if newest.is_none_or(|newest| *newest <= horizon) {
+            // Everything is garbage, so there is no need to look up the keys one by one.
+            core::mem::take(self).by_key.values_mut().for_each(trim);
+            return;
         }
-        while let Some(entry) = self.keys_by_time.first_entry().filter(|it| *it.key() <= horizon) {
+        while let Some(entry) = self.keys_by_time.first_entry()
+            && *entry.key() <= horizon
+        {
             for key in entry.remove() {
                 let Some(chain) = self.by_key.get_mut(&key) else { continue };
                 trim(chain);

@@ -1,7 +1,14 @@
-//! Superseded versions, kept for snapshot reads.
+//! Superseded versions, kept for snapshot reads. See the [crate's terms](crate#terms).
 //!
-//! The latest version of each key is stored elsewhere, as with InnoDB's undo log, so reads of
-//! current data pay nothing for MVCC.
+//! A snapshot must see the value that a key had at its timestamp, although later writes have
+//! replaced it. As with InnoDB's undo log, the latest version of each key is stored elsewhere, so
+//! reads of current data pay nothing for MVCC. A write moves the version that it replaces here,
+//! labelled with the write's own timestamp. A snapshot then sees the first version that was
+//! superseded after it, or the latest version if there is none.
+//!
+//! For example, let `x` be `a` until a write at 10 makes it `b`, and a write at 20 makes it `c`.
+//! Its chain is `[(10, a), (20, b)]`. Snapshot 5 sees `a`, snapshot 15 sees `b`, and snapshot 20
+//! finds nothing here and reads `c`. Once the horizon reaches 10, `a` can be removed.
 
 #[cfg(test)]
 mod tests;
@@ -30,8 +37,11 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
     /// recorded for that write. Timestamps may arrive in any order.
     pub fn record(&mut self, key: K, timestamp: T, version: V) -> Option<V> {
         let chain = self.chains.prepare_insert(key, timestamp);
-        match chain.binary_search_by_key(&timestamp, |(at, _)| *at) {
-            Ok(position) => Some(core::mem::replace(&mut chain[position].1, version)),
+        match chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at) {
+            Ok(position) => {
+                let (_, recorded) = &mut chain[position];
+                Some(core::mem::replace(recorded, version))
+            }
             Err(position) => {
                 chain.insert(position, (timestamp, version));
                 None
@@ -39,7 +49,7 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
         }
     }
 
-    /// The superseded versions of `key`, oldest first.
+    /// The chain of `key`, oldest first.
     pub fn versions(&self, key: &K) -> &[(T, V)] {
         self.chains.get(key).map_or(&[], |chain| chain)
     }
@@ -47,7 +57,7 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
     /// The versions of `key` superseded after `snapshot`, oldest first.
     pub fn versions_after(&self, key: &K, snapshot: T) -> &[(T, V)] {
         let chain = self.versions(key);
-        &chain[chain.partition_point(|(at, _)| *at <= snapshot)..]
+        &chain[chain.partition_point(|(superseded_at, _)| *superseded_at <= snapshot)..]
     }
 
     /// The version of `key` that `snapshot` sees, or `None` if it sees the latest.
@@ -67,7 +77,7 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
     /// Removes the versions that no snapshot at or after `horizon` sees.
     pub fn collect_garbage(&mut self, horizon: T, mut on_remove: impl FnMut(V)) {
         self.chains.prune(horizon, |chain| {
-            let expired = chain.partition_point(|(at, _)| *at <= horizon);
+            let expired = chain.partition_point(|(superseded_at, _)| *superseded_at <= horizon);
             chain.drain(..expired).for_each(|(_, version)| on_remove(version));
         });
     }

@@ -1,7 +1,15 @@
 //! Concurrency control structures of one shard: a lock table and a history of superseded versions.
 //!
 //! Both are plain values without I/O or clocks, so they can be part of a replicated state machine.
-//! SQL shards use both, and key-value regions use the history.
+//! The shards of the SQL database use both, and those of the key-value store use only the history.
+//!
+//! # Terms
+//!
+//! - A write *supersedes* the version of its key that was the latest until then.
+//! - A *chain* is the list of the superseded versions of one key.
+//! - A *snapshot* is a timestamp. It sees exactly the writes at or before that timestamp.
+//! - The *horizon* is a timestamp that no snapshot in use precedes. Versions that were superseded
+//!   at or before it are garbage.
 //!
 //! # Example
 //!

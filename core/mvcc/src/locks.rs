@@ -1,7 +1,13 @@
 //! A lock table with PostgreSQL's four row lock modes and a FIFO wait queue.
 //!
-//! A released lock is not handed to a waiter. It stays reserved until the waiter retries, so later
-//! requests cannot overtake it.
+//! The table is part of a replicated state machine, so it can neither block a transaction nor wake
+//! one. A request that conflicts fails with the transactions to wait for, which are its edges in
+//! the waits-for graph. The caller then enqueues the request and retries it later.
+//!
+//! Retries come in no particular order, so a transaction could be overtaken forever. To prevent
+//! that, a lock that has become free is reserved for the first waiter until that waiter retries.
+//! For example, `ann` holds a row while `bob` and then `cyd` queue for it. After `ann` has released
+//! it, `cyd` is still told to wait for `bob`, even if `cyd` retries first.
 
 #[cfg(test)]
 mod tests;
@@ -46,11 +52,13 @@ struct Claim<O> {
     seq: u32,
 }
 
-/// Locks on keys `K`, held by transactions `O`.
+/// Locks on keys `K`, held by transactions `O`, which are called their owners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockTable<K: Ord, O> {
+    /// An owner that upgrades its lock keeps its weaker claim too, so that rolling back to a
+    /// savepoint restores it.
     granted: BTreeMap<K, SmallVec<[Claim<O>; 1]>>,
-    /// In arrival order, with at most one entry per owner.
+    /// The awaited keys with their claims, in arrival order. An owner has at most one entry.
     queue: Vec<(K, Claim<O>)>,
 }
 
@@ -61,7 +69,8 @@ impl<K: Ord, O> Default for LockTable<K, O> {
 }
 
 impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
-    /// Acquires a lock, or returns the transactions to wait for.
+    /// Acquires a lock, or returns the transactions to wait for. `seq` is the position of the
+    /// operation within its transaction, by which `release` can select the lock.
     pub fn try_acquire(
         &mut self,
         owner: O,
@@ -73,8 +82,11 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         if !blockers.is_empty() {
             return Err(blockers);
         }
-        self.queue
-            .retain(|(awaited, claim)| claim.owner != owner || awaited != key || claim.mode > mode);
+        // The owner stops waiting if this lock satisfies its queued request.
+        self.queue.retain(|(awaited, claim)| {
+            let is_satisfied = claim.owner == owner && awaited == key && claim.mode <= mode;
+            !is_satisfied
+        });
         let claims = self.granted.entry(key.clone()).or_default();
         if !claims.iter().any(|claim| claim.owner == owner && claim.mode >= mode) {
             claims.push(Claim { owner, mode, seq });
@@ -84,6 +96,7 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
 
     /// Queues `owner` for a lock. It keeps its position if it is already waiting for that key.
     pub fn enqueue(&mut self, owner: O, key: &K, mode: LockMode, seq: u32) {
+        // An owner waits for one key at a time, so it gives up its wait for any other.
         self.queue.retain(|(awaited, claim)| claim.owner != owner || awaited == key);
         let claim = Claim { owner, mode, seq };
         match self.queue.iter_mut().find(|(_, queued)| queued.owner == owner) {
@@ -98,6 +111,7 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         queued.map_or_else(Vec::new, |(key, claim)| self.blockers(owner, key, claim.mode))
     }
 
+    /// The owners of the locks on `key`. One that has upgraded its lock appears more than once.
     pub fn holders(&self, key: &K) -> impl Iterator<Item = O> {
         self.granted.get(key).into_iter().flatten().map(|claim| claim.owner)
     }
@@ -107,7 +121,9 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         self.granted.keys()
     }
 
-    /// Releases the locks, and abandons the wait, whose sequence numbers satisfy `is_released`.
+    /// Releases those locks of `owner` whose `seq` satisfies `is_released`, and likewise abandons
+    /// its wait. The end of a transaction releases all, and a rollback to a savepoint only the
+    /// later ones.
     pub fn release(&mut self, owner: O, is_released: impl Fn(u32) -> bool) {
         let is_kept = |claim: &Claim<O>| claim.owner != owner || !is_released(claim.seq);
         self.queue.retain(|(_, claim)| is_kept(claim));
@@ -120,10 +136,11 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
     fn conflicting_holders(&self, owner: O, key: &K, mode: LockMode) -> impl Iterator<Item = O> {
         let claims = self.granted.get(key).into_iter().flatten();
         claims
-            .filter(move |it| it.owner != owner && it.mode.conflicts_with(mode))
-            .map(|it| it.owner)
+            .filter(move |claim| claim.owner != owner && claim.mode.conflicts_with(mode))
+            .map(|claim| claim.owner)
     }
 
+    /// The transactions that a request must wait for; empty if it can be granted.
     fn blockers(&self, owner: O, key: &K, mode: LockMode) -> Vec<O> {
         let mut blockers: Vec<O> = self.conflicting_holders(owner, key, mode).collect();
         // An upgrade bypasses the queue, whose members may be waiting for this very owner.
@@ -132,16 +149,21 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         }
         let waiters =
             self.queue.iter().filter(|(awaited, _)| awaited == key).map(|(_, claim)| claim);
-        let ahead =
-            waiters.take_while(|it| it.owner != owner).filter(|it| it.mode.conflicts_with(mode));
+        let conflicting_ahead = waiters
+            .take_while(|waiter| waiter.owner != owner)
+            .filter(|waiter| waiter.mode.conflicts_with(mode));
         if blockers.is_empty() {
-            let is_grantable =
-                |it: &&Claim<O>| self.conflicting_holders(it.owner, key, it.mode).next().is_none();
-            blockers.extend(ahead.clone().filter(is_grantable).map(|it| it.owner));
+            // No holder is in the way, but the lock is reserved for any earlier waiter that could
+            // take it now.
+            let is_grantable = |waiter: &&Claim<O>| {
+                self.conflicting_holders(waiter.owner, key, waiter.mode).next().is_none()
+            };
+            let reserving = conflicting_ahead.clone().filter(is_grantable);
+            blockers.extend(reserving.map(|waiter| waiter.owner));
         }
         // A predecessor of at least the same strength waits for the same holders. Naming only that
         // one keeps a waiter's edge in the waits-for graph unchanged while the queue advances.
-        match ahead.filter(|it| it.mode >= mode).last() {
+        match conflicting_ahead.filter(|waiter| waiter.mode >= mode).last() {
             Some(predecessor) if !blockers.is_empty() => vec![predecessor.owner],
             _ => blockers,
         }

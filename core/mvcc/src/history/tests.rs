@@ -1,3 +1,5 @@
+//! Compares the version history with a flat map under random operations.
+
 use super::VersionHistory;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,7 +30,10 @@ fn assert_same_reads(history: &History, model: &Model, snapshot: u64) {
         let newer = model.range((key, snapshot + 1)..(key + 1, 0));
         let expected: Vec<_> = newer.map(|((_, at), version)| (*at, *version)).collect();
         assert_eq!(history.versions_after(&key, snapshot), expected);
-        assert_eq!(history.visible_at(&key, snapshot), expected.first().map(|(_, it)| it));
+        assert_eq!(
+            history.visible_at(&key, snapshot),
+            expected.first().map(|(_, version)| version)
+        );
     }
 }
 

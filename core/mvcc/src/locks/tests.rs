@@ -1,3 +1,5 @@
+//! Tests of the lock table's conflict rules, queue order and partial release.
+
 use super::LockMode::{self, KeyShare, NoKeyUpdate, Share, Update};
 use alloc::vec::Vec;
 
