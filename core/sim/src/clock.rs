@@ -1,11 +1,16 @@
-//! Per-node clocks with drift and skew.
+//! Per-node clocks with drift and skew. See the [crate's terms](crate#terms).
 //!
 //! The monotonic clock starts at zero, may drift and never goes back; timers and leases use it. The
 //! wall clock adds an adjustable offset; IDs and timestamps use it. Both keep running while a node
 //! is down.
+//!
+//! A clock does not tick. Its reading is computed from true time, the current drift and the error
+//! that had accumulated when the drift last changed. For example, a clock that runs 10 % fast from
+//! 1 s on reads 2.1 s at 2 s, and a timer of 110 ms on it fires after 100 ms.
 
 use shardlab_base::{Duration, Time};
 
+/// The two clocks of one node. In every method, `now` is true time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
     /// True time of the last drift change.
@@ -18,7 +23,7 @@ pub struct Clock {
     drift_ppm: i32,
 }
 
-/// Maximum absolute drift in ppm.
+/// The largest drift in either direction. It is below 100 %, so a slow clock still advances.
 pub const MAX_DRIFT_PPM: i32 = 500_000;
 
 impl Clock {
@@ -64,12 +69,12 @@ impl Clock {
         if self.drift_ppm == 0 {
             return duration;
         }
-        let rate = (1_000_000 + i128::from(self.drift_ppm)) as u128;
-        Duration(
-            (u128::from(duration.0) * 1_000_000).div_ceil(rate).min(u128::from(u64::MAX)) as u64
-        )
+        let rate_ppm = (1_000_000 + i128::from(self.drift_ppm)) as u128;
+        let micros = (u128::from(duration.0) * 1_000_000).div_ceil(rate_ppm);
+        Duration(micros.min(u128::from(u64::MAX)) as u64)
     }
 
+    /// Changes the rate of both clocks without making them jump.
     pub fn set_drift(&mut self, drift_ppm: i32, now: Time) {
         self.offset = self.monotonic_offset(now);
         self.drift_changed_at = now;

@@ -1,13 +1,20 @@
-//! Disk timing model.
+//! The timing model of a disk. See the [crate's terms](crate#terms).
 //!
-//! A *transfer* moves the bytes of one read or write; the disk performs one at a time.
-//! A write needs a sync that starts after its transfer has finished, and is durable when that sync
-//! ends. Up to `sync_depth` syncs run concurrently. Without group commit, each write needs its own.
+//! The model stores no data. It only computes, when a read or write is issued, the time at which it
+//! will complete. A *transfer* moves the bytes of one read or write, and the disk performs one at a
+//! time. A write then needs a sync that starts after its transfer has finished, and is durable when
+//! that sync ends. Up to `sync_depth` syncs run concurrently. With group commit, all the writes
+//! that are waiting share the next sync; without it, each needs its own.
+//!
+//! For example, let a sync take 1 ms, and let three writes be transferred at 0, 0.2 and 0.4 ms. The
+//! first is durable at 1 ms. The other two missed its sync and share the next, which ends at 2 ms.
+//! Without group commit, the third would be durable at 3 ms.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{DelayDistribution, Duration, Rng, Time};
 
+/// The speed and the faults of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskProfile {
     /// Access latency per seek.
@@ -44,27 +51,46 @@ impl Default for DiskProfile {
     }
 }
 
+/// The amount of work in one read or write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TransferSize {
+    pub bytes: u64,
+    /// The number of separate places on the disk, each of which costs the access latency.
+    pub seeks: u32,
+}
+
+/// The period during which one sync runs.
+#[derive(Clone, Copy, Debug)]
+struct SyncInterval {
+    start: Time,
+    end: Time,
+}
+
+/// When a write is acknowledged and when it is durable. The two differ only with a lying fsync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteTiming {
     pub acked_at: Time,
     pub durable_at: Time,
 }
 
+/// The work that is queued on one node's disk.
 #[derive(Clone, Debug)]
 pub struct Disk {
     pub profile: DiskProfile,
+    /// The end of the last queued transfer.
     busy_until: Time,
     last_write: WriteTiming,
     /// The time at which each of the `sync_depth` sync slots becomes free.
     sync_slots: Vec<Time>,
-    /// Start and end time.
-    last_sync: Option<(Time, Time)>,
+    /// The latest sync, which another write can join as long as it has not started.
+    last_sync: Option<SyncInterval>,
     /// Acknowledgement times of the writes that were outstanding as of the latest write.
     pending_acks: VecDeque<Time>,
     /// The largest number of writes that awaited acknowledgement at once.
     peak_queue_len: u32,
 }
 
+/// The largest supported `DiskProfile::sync_depth`.
 pub const MAX_SYNC_DEPTH: u32 = 256;
 
 impl Disk {
@@ -87,17 +113,17 @@ impl Disk {
         self.peak_queue_len
     }
 
-    /// Queues a transfer and returns its completion time. A slowdown of 100 % is normal speed.
+    /// Queues a transfer and returns its completion time.
     fn transfer(
         &mut self,
         now: Time,
-        (bytes, seeks): (u64, u32),
+        size: TransferSize,
         slowdown_percent: u32,
         rng: &mut Rng,
     ) -> Time {
         let start = now.max(self.busy_until);
-        let transfer_time = Duration::for_transfer(bytes, self.profile.bandwidth);
-        let seek_time = (0..seeks)
+        let transfer_time = Duration::for_transfer(size.bytes, self.profile.bandwidth);
+        let seek_time = (0..size.seeks)
             .fold(Duration::ZERO, |total, _| total + self.profile.access_latency.sample(rng));
         self.busy_until = start + (seek_time + transfer_time).scaled(slowdown_percent);
         self.busy_until
@@ -105,23 +131,24 @@ impl Disk {
 
     /// Queues a read and returns its completion time.
     pub fn read(&mut self, now: Time, bytes: u64, slowdown_percent: u32, rng: &mut Rng) -> Time {
-        self.transfer(now, (bytes, 1), slowdown_percent, rng)
+        self.transfer(now, TransferSize { bytes, seeks: 1 }, slowdown_percent, rng)
     }
 
-    /// Queues a write of `(bytes, seeks)`. Writes complete in order.
+    /// Queues a write and returns when it will complete.
     pub fn write(
         &mut self,
         now: Time,
-        bytes_and_seeks: (u64, u32),
+        size: TransferSize,
         slowdown_percent: u32,
         rng: &mut Rng,
     ) -> WriteTiming {
-        let transferred_at = self.transfer(now, bytes_and_seeks, slowdown_percent, rng);
+        let transferred_at = self.transfer(now, size, slowdown_percent, rng);
         let synced_at = self.schedule_sync(transferred_at, slowdown_percent, rng);
         let timing = match self.profile.durability_lag {
             None => WriteTiming { acked_at: synced_at, durable_at: synced_at },
             Some(lag) => WriteTiming { acked_at: transferred_at, durable_at: synced_at + lag },
         };
+        // Writes complete in order, even if a later sync happens to be faster.
         self.last_write = WriteTiming {
             acked_at: timing.acked_at.max(self.last_write.acked_at),
             durable_at: timing.durable_at.max(self.last_write.durable_at),
@@ -141,11 +168,11 @@ impl Disk {
         slowdown_percent: u32,
         rng: &mut Rng,
     ) -> Time {
-        if let Some((sync_start, sync_end)) = self.last_sync
+        if let Some(sync) = self.last_sync
             && self.profile.group_commit
-            && transferred_at <= sync_start
+            && transferred_at <= sync.start
         {
-            return sync_end;
+            return sync.end;
         }
         self.sync_slots
             .resize(self.profile.sync_depth.clamp(1, MAX_SYNC_DEPTH) as usize, Time::ZERO);
@@ -153,10 +180,11 @@ impl Disk {
         let Some(earliest_slot) = self.sync_slots.iter_mut().min() else {
             return transferred_at + latency;
         };
-        let sync_start = transferred_at.max(*earliest_slot);
-        *earliest_slot = sync_start + latency;
-        self.last_sync = Some((sync_start, *earliest_slot));
-        *earliest_slot
+        let start = transferred_at.max(*earliest_slot);
+        let end = start + latency;
+        *earliest_slot = end;
+        self.last_sync = Some(SyncInterval { start, end });
+        end
     }
 
     /// Acknowledgement time of the latest write.
@@ -178,11 +206,10 @@ impl Disk {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::NO_SLOWDOWN;
 
     // Times are in microseconds. By default, a seek takes 50 µs and a sync 1,000 µs.
-    const ONE_BYTE_ONE_SEEK: (u64, u32) = (1, 1);
-    /// A `slowdown_percent` that changes nothing.
-    const NO_SLOWDOWN: u32 = 100;
+    const ONE_BYTE_ONE_SEEK: TransferSize = TransferSize { bytes: 1, seeks: 1 };
     const SEED: u64 = 1;
     const RNG_STREAM: u64 = 1;
 
@@ -205,7 +232,11 @@ mod tests {
         let profile = DiskProfile { bandwidth: 1_000_000, ..DiskProfile::default() };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(SEED, RNG_STREAM));
         // Three seeks of 50 µs, plus 1 µs per byte.
-        assert_eq!(disk.write(Time(0), (100, 3), NO_SLOWDOWN, &mut rng).durable_at, Time(1_250));
+        assert_eq!(
+            disk.write(Time(0), TransferSize { bytes: 100, seeks: 3 }, NO_SLOWDOWN, &mut rng)
+                .durable_at,
+            Time(1_250)
+        );
         assert_eq!(disk.read(Time(0), 30, NO_SLOWDOWN, &mut rng), Time(330));
         assert_eq!(disk.read(Time(1_000), 30, 2 * NO_SLOWDOWN, &mut rng), Time(1_160));
     }

@@ -4,13 +4,23 @@
 //! `Machine::step` and schedules the resulting effects. Every event is recorded with its cause and
 //! folded into the trace hash. Machines observe faults only through their inputs.
 //!
-//! Processing is instantaneous unless a node has a CPU cost. Messages then queue and are delivered
-//! when their service time ends. Timers, disk completions and requests bypass that queue, so load
-//! delays replies but not heartbeats. A pause suspends the queue and a crash drops it. An optional
-//! NIC limit serializes all of a node's outgoing messages.
-//!
 //! **Invariant:** the simulator and the protocols know each other only through
-//! `shardlab_base::machine`.
+//! `shardlab_base::machine`, which defines *machine*, *input* and *effect*.
+//!
+//! # Terms
+//!
+//! - *True time* is the simulator's own time. A node sees only its clocks, which may be wrong.
+//! - A *scheduled event* is something that is yet to happen, and a *trace event* records something
+//!   that has. The *cause* of a trace event is the sequence number of the one that led to it.
+//! - The *trace hash* combines the digests of all trace events, so that runs can be compared.
+//! - A *scenario* is the user's script of a run. The runtime executes it by calling `World`.
+//! - A node's *incarnation* counts its crashes.
+//! - A write is *pending* until the disk acknowledges it, and *durable* once it would survive a
+//!   crash. Normally both happen at once. A disk with a *lying fsync* acknowledges early, and the
+//!   write is *unsynced* in between. A *torn* write has reached the disk only in part.
+//! - A *fence* is an effect that waits for all pending writes of its node.
+//! - A *slowdown* multiplies delays and is given in percent, so that 100 is normal speed.
+//! - Probabilities and clock drift are given in parts per million (*ppm*).
 //!
 //! # Example
 //!
@@ -56,3 +66,6 @@ pub use network::{LinkChange, LinkProfile};
 pub use network::{LinkRule, Network, NetworkPartition, NodeSelector, SideNames};
 pub use trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Trace, Unhashed};
 pub use world::{CpuLoad, InFlightMessage, MessageFault, NodeCostChange, PowerState, World};
+
+/// The slowdown that changes nothing, in percent.
+const NO_SLOWDOWN: u32 = 100;

@@ -1,6 +1,20 @@
-//! Network model: directed links with latency, bandwidth, loss, duplication, reordering and
-//! partitions.
+//! The network model: directed links with latency, bandwidth, loss, duplication, reordering and
+//! partitions. See the [crate's terms](crate#terms).
+//!
+//! `Network::transmit` decides the fate of a message when it is sent. The message first queues at
+//! the sender's network interface (NIC), if that has a limit, and then at the *link* from the
+//! sender to the receiver. Unless it is lost there, it arrives a random latency after its last byte
+//! has been sent, but normally not before an earlier message on the same link.
+//!
+//! For example, a link carries 1 MB/s with a latency of 1 ms. A message of 500 kB that is sent at
+//! time 0 arrives at 501 ms, and one of 1 kB that follows it at once arrives at 502 ms.
+//!
+//! A scenario changes links with *rules* and partitions. Both are kept, because a link is created
+//! only on first use and must then reflect all of them. Each link has its own RNG, so traffic on
+//! one link does not change the random draws of another.
 
+use crate::NO_SLOWDOWN;
+use crate::trace::Unhashed;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -8,6 +22,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_base::{DelayDistribution, Duration, NodeId, Rng, Time};
 
+/// The speed and the faults of a link in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkProfile {
     pub latency: DelayDistribution,
@@ -34,7 +49,7 @@ impl Default for LinkProfile {
             loss_ppm: 0,
             duplicate_ppm: 0,
             reorder_ppm: 0,
-            slowdown_percent: 100,
+            slowdown_percent: NO_SLOWDOWN,
         }
     }
 }
@@ -45,16 +60,13 @@ impl LinkProfile {
     pub fn severity(&self) -> u32 {
         let fault_ppm =
             self.loss_ppm.saturating_add(self.duplicate_ppm).saturating_add(self.reorder_ppm);
-        // The score comes wrapped in `Unhashed`, a type for trace fields that the trace hash skips.
-        let super::trace::Unhashed(score) = super::trace::Unhashed::severity(
-            self.latency.median().scaled(self.slowdown_percent).0,
-            self.bandwidth,
-            fault_ppm,
-        );
+        let latency = self.latency.median().scaled(self.slowdown_percent);
+        let Unhashed(score) = Unhashed::severity(latency.0, self.bandwidth, fault_ppm);
         score
     }
 }
 
+/// The nodes on one side of a rule or partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeSelector {
     Only(Vec<NodeId>),
@@ -110,6 +122,7 @@ impl LinkChange {
     }
 }
 
+/// A fault that blocks the messages between two sets of nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkPartition {
     pub left: NodeSelector,
@@ -120,15 +133,22 @@ pub struct NetworkPartition {
 
 impl NetworkPartition {
     fn blocks(&self, from: NodeId, to: NodeId) -> bool {
-        self.left.contains(from) && self.right.contains(to)
-            || !self.one_way && self.right.contains(from) && self.left.contains(to)
+        let goes_right = self.left.contains(from) && self.right.contains(to);
+        let goes_left = self.right.contains(from) && self.left.contains(to);
+        goes_right || (goes_left && !self.one_way)
     }
 }
 
-/// The node, group or rack names that the scenario used for each side: `(from, to)` for a link
-/// rule and `(left, right)` for a partition.
-pub type SideNames<'n> = (&'n [String], &'n [String]);
+/// The node, group or rack names that the scenario used for each side of a rule or partition.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SideNames<'n> {
+    /// The senders of a rule, or the left side of a partition.
+    pub first: &'n [String],
+    /// The receivers of a rule, or the right side of a partition.
+    pub second: &'n [String],
+}
 
+/// An index into `Network::rules` or `Network::partitions`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultIndex {
     Rule(usize),
@@ -143,11 +163,16 @@ struct NamedSides {
     second: Rc<[String]>,
 }
 
+/// One direction between two nodes. `profile` and `partitioned` cache the effect of all rules and
+/// partitions.
 #[derive(Clone, Debug)]
 struct Link {
+    from: NodeId,
+    to: NodeId,
     rng: Rng,
     profile: LinkProfile,
     partitioned: bool,
+    /// The time at which the last byte of the latest message will have been sent.
     busy_until: Time,
     /// Arrival time of the last in-order message; enforces FIFO delivery.
     last_due: Time,
@@ -164,6 +189,20 @@ struct Nic {
     peak_queue_len: u32,
 }
 
+impl Nic {
+    /// Queues a message and returns the time at which it will have left the interface.
+    fn send(&mut self, now: Time, bytes: u64) -> Time {
+        self.busy_until = now.max(self.busy_until) + Duration::for_transfer(bytes, self.rate);
+        while self.departures.front().is_some_and(|departed_at| *departed_at <= now) {
+            self.departures.pop_front();
+        }
+        self.departures.push_back(self.busy_until);
+        self.peak_queue_len = self.peak_queue_len.max(self.departures.len() as u32);
+        self.busy_until
+    }
+}
+
+/// What happens to a message that is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkOutcome {
     Arrives(Time),
@@ -176,7 +215,9 @@ pub enum LinkOutcome {
 #[derive(Clone, Debug)]
 pub struct Network {
     seed: u64,
+    /// The profile of a link to which no rule applies.
     base: LinkProfile,
+    /// In the order of their addition, so that a later rule overrides an earlier one.
     rules: Vec<LinkRule>,
     partitions: Vec<NetworkPartition>,
     /// Shared between clones, which checkpoints make; rarely changes after startup.
@@ -186,8 +227,8 @@ pub struct Network {
     /// One-based index into `links` by sender and receiver; 0 if absent. The table is quadratic in
     /// the node count, so clones of the network share its rows.
     link_index: Vec<Rc<[u32]>>,
-    /// `(sender, receiver, link)`, in order of first use.
-    links: Vec<(NodeId, NodeId, Link)>,
+    /// In order of first use.
+    links: Vec<Link>,
     /// Empty until a NIC limit is set.
     nics: Vec<Nic>,
 }
@@ -219,8 +260,8 @@ impl Network {
 
     /// Applies a rule and returns its index.
     pub fn add_rule(&mut self, rule: LinkRule) -> u32 {
-        for (from, to, link) in &mut self.links {
-            if rule.from.contains(*from) && rule.to.contains(*to) {
+        for link in &mut self.links {
+            if rule.from.contains(link.from) && rule.to.contains(link.to) {
                 rule.change.apply(&mut link.profile);
             }
         }
@@ -252,8 +293,8 @@ impl Network {
 
     /// Applies a partition and returns its index.
     pub fn add_partition(&mut self, partition: NetworkPartition) -> u32 {
-        for (from, to, link) in &mut self.links {
-            link.partitioned |= partition.blocks(*from, *to);
+        for link in &mut self.links {
+            link.partitioned |= partition.blocks(link.from, link.to);
         }
         self.partitions.push(partition);
         (self.partitions.len() - 1) as u32
@@ -289,7 +330,8 @@ impl Network {
 
     fn names_of(&self, target: &FaultIndex) -> SideNames<'_> {
         let named = self.side_names.iter().find(|named| named.target == *target);
-        named.map_or((&[], &[]), |named| (&*named.first, &*named.second))
+        let Some(named) = named else { return SideNames::default() };
+        SideNames { first: &named.first, second: &named.second }
     }
 
     fn record_names(&mut self, target: FaultIndex, first: &[String], second: &[String]) {
@@ -329,7 +371,7 @@ impl Network {
             Rc::make_mut(&mut self.side_names)
                 .retain(|named| matches!(named.target, FaultIndex::Rule(_)));
         }
-        for (_, _, link) in &mut self.links {
+        for link in &mut self.links {
             link.partitioned = false;
         }
     }
@@ -378,34 +420,29 @@ impl Network {
     /// (`AllExcept`) rather than chosen senders (`Only`).
     #[must_use]
     pub fn slowdown_percent(&self, node: NodeId) -> u32 {
-        let covers_all_outgoing = |rule: &&LinkRule| {
-            rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_))
+        let sets_own_slowdown = |rule: &&LinkRule| {
+            let covers_all_outgoing =
+                rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_));
+            covers_all_outgoing && rule.change.slowdown_percent.is_some()
         };
-        let mut rules = self.rules.iter().rev().filter(covers_all_outgoing);
-        let last = rules.find_map(|rule| Some((rule.change.slowdown_percent?, &rule.from)));
-        last.filter(|(_, from)| matches!(from, NodeSelector::Only(_)))
-            .map_or(100, |(slowdown, _)| slowdown)
+        let latest = self.rules.iter().rfind(sets_own_slowdown);
+        let targeted = latest.filter(|rule| matches!(rule.from, NodeSelector::Only(_)));
+        targeted.and_then(|rule| rule.change.slowdown_percent).unwrap_or(NO_SLOWDOWN)
     }
 
-    /// Cached partition check, used at delivery time.
+    /// Like `is_partitioned`, but from the link's cached state. Used at delivery, since a partition
+    /// also stops the messages that were in flight when it began.
     pub fn blocks(&mut self, from: NodeId, to: NodeId) -> bool {
         !self.partitions.is_empty() && from != to && self.link(from, to).partitioned
     }
 
+    /// Decides whether and when a message of `bytes` that is sent at `now` arrives.
     pub fn transmit(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> LinkOutcome {
         if from == to {
             return LinkOutcome::Arrives(now + LOOPBACK_LATENCY);
         }
         let departure = match self.nics.get_mut(from.index()) {
-            Some(nic) if nic.rate > 0 => {
-                nic.busy_until = now.max(nic.busy_until) + Duration::for_transfer(bytes, nic.rate);
-                while nic.departures.front().is_some_and(|departed_at| *departed_at <= now) {
-                    nic.departures.pop_front();
-                }
-                nic.departures.push_back(nic.busy_until);
-                nic.peak_queue_len = nic.peak_queue_len.max(nic.departures.len() as u32);
-                nic.busy_until
-            }
+            Some(nic) if nic.rate > 0 => nic.send(now, bytes),
             _ => now,
         };
         let link = self.link(from, to);
@@ -427,6 +464,7 @@ impl Network {
         let transfer_time = Duration::for_transfer(bytes, bandwidth);
         link.busy_until = start + transfer_time.scaled(slowdown_percent);
         let mut due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown_percent);
+        // Unless it may be reordered, the message stays behind the earlier ones.
         if !link.rng.bernoulli(reorder_ppm) {
             due = due.max(link.last_due);
             link.last_due = due;
@@ -442,14 +480,15 @@ impl Network {
         LinkOutcome::Arrives(due)
     }
 
+    /// The link between two nodes, created if necessary.
     #[inline(always)]
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
         let entry = self.link_index.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
         let index = if entry > 0 { entry as usize - 1 } else { self.create_link(from, to) };
-        let (_, _, link) = &mut self.links.as_mut_slice()[index];
-        link
+        &mut self.links.as_mut_slice()[index]
     }
 
+    /// Returns the new link's index in `links`.
     #[cold]
     fn create_link(&mut self, from: NodeId, to: NodeId) -> usize {
         let row = &mut self.link_index[from.index()];
@@ -460,16 +499,19 @@ impl Network {
             *row = longer.into();
         }
         Rc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
+        // Only one of the two IDs is mixed, so that the opposite link gets a different stream.
         let stream_id =
             mix(self.rng_stream_ids[from.index()]).wrapping_add(self.rng_stream_ids[to.index()]);
         let link = Link {
+            from,
+            to,
             rng: Rng::derive(self.seed, mix(stream_id)),
             profile: self.profile(from, to),
             partitioned: self.is_partitioned(from, to),
             busy_until: Time::ZERO,
             last_due: Time::ZERO,
         };
-        self.links.push((from, to, link));
+        self.links.push(link);
         self.links.len() - 1
     }
 }

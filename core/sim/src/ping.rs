@@ -7,6 +7,7 @@ use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_base::{Duration, NodeId, Rng};
 
+/// A node that pings one neighbour and answers every ping with a pong.
 #[derive(Clone, Debug)]
 pub struct Ping {
     neighbour: NodeId,
@@ -15,6 +16,7 @@ pub struct Ping {
     pongs: u32,
 }
 
+/// The node to ping, and how often.
 #[derive(Clone, Copy, Debug)]
 pub struct PingConfig {
     pub neighbour: NodeId,

@@ -1,23 +1,61 @@
-//! The event queue: a 4-ary heap of packed `(time, sequence, slot)` keys over a slab.
+//! The event queue: a priority queue by due time, which every simulated event passes through.
+//!
+//! Items are large, so they stay in a slab while a 4-ary heap orders small keys. A key packs the
+//! due time, a sequence number and the item's slot into one integer. One comparison therefore
+//! orders two items by time and breaks a tie by insertion order, which keeps runs repeatable.
 //!
 //! Most new items are messages that are due within milliseconds, but most items in the queue at any
-//! moment are distant timeouts. Items due soon bypass the heap through a short sorted vector.
+//! moment are distant timeouts. A message that is due in 1 ms, for example, would climb past all of
+//! them to the top of the heap, only to be popped at once. Items due soon therefore go into a short
+//! sorted vector instead, and `pop` takes the earlier of the two fronts.
 //!
 //! Hot paths index slices because `Vec` indexing is not inlined in size-optimized builds.
 
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 
+/// From the top: 64 bits of due time, a 32-bit sequence number and a 32-bit index into the slab.
+type Key = u128;
+
+#[inline(always)]
+fn pack_key(due: Time, seq: u32, slot: u32) -> Key {
+    u128::from(due.0) << 64 | u128::from(seq) << 32 | u128::from(slot)
+}
+
+#[inline(always)]
+fn due_of(key: Key) -> Time {
+    Time((key >> 64) as u64)
+}
+
+#[inline(always)]
+fn slot_of(key: Key) -> u32 {
+    key as u32
+}
+
+/// A key with its position in the heap.
+#[derive(Clone, Copy)]
+struct HeapNode {
+    index: usize,
+    key: Key,
+}
+
+impl HeapNode {
+    #[inline(always)]
+    fn earlier(self, other: Self) -> Self {
+        if other.key < self.key { other } else { self }
+    }
+}
+
 /// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
 pub struct EventQueue<T> {
-    /// A key packs, from the top: 64 bits of due time, a 32-bit sequence number and a 32-bit index
-    /// into `slab`.
-    heap: Vec<u128>,
-    /// Keys due soon, which bypass the heap. Sorted in descending order.
-    near: Vec<u128>,
+    /// A min-heap in which each node has `ARITY` children.
+    heap: Vec<Key>,
+    /// Keys due soon, which bypass the heap. Sorted in descending order, so the earliest is last.
+    near: Vec<Key>,
     /// Items due before this time may go into `near`. They go to the heap if `near` is full.
     horizon: Time,
+    /// The items. `free_slots` lists the positions that are `None`.
     slab: Vec<Option<T>>,
     free_slots: Vec<u32>,
     next_seq: u32,
@@ -55,28 +93,32 @@ impl<T> EventQueue<T> {
     }
 
     fn insert_key(&mut self, due: Time, slot: u32) {
-        let key = u128::from(due.0) << 64 | u128::from(self.next_seq) << 32 | u128::from(slot);
+        let key = pack_key(due, self.next_seq, slot);
         self.next_seq = self.next_seq.wrapping_add(1);
         if due >= self.horizon || self.near.len() >= MAX_NEAR_KEYS {
             self.heap.push(key);
             return self.sift_up(self.heap.len() - 1);
         }
+        // One step of insertion sort. The new key goes before those with the same time, so that it
+        // is popped after them.
         let mut index = self.near.len();
         self.near.push(key);
         let near = self.near.as_mut_slice();
-        while index > 0 && (near[index - 1] >> 64) as u64 <= due.0 {
+        while index > 0 && due_of(near[index - 1]) <= due {
             near[index] = near[index - 1];
             index -= 1;
         }
         near[index] = key;
     }
 
+    /// The due time of the earliest item.
     #[must_use]
     pub fn next_due(&self) -> Option<Time> {
-        let time = |key: &u128| Time((key >> 64) as u64);
+        let time = |key: &Key| due_of(*key);
         Time::earlier(self.near.last().map(time), self.heap.first().map(time))
     }
 
+    /// Removes the earliest item, and returns it with its due time.
     #[inline]
     pub fn pop(&mut self) -> Option<(Time, T)> {
         let key = match (self.near.last(), self.heap.first()) {
@@ -89,32 +131,35 @@ impl<T> EventQueue<T> {
             }
             _ => self.near.pop()?,
         };
-        self.horizon = Time((key >> 64) as u64) + NEAR_WINDOW;
-        let slot = key as u32;
-        self.free_slots.push(slot);
-        let item = self.slab.as_mut_slice()[slot as usize].take()?;
-        Some((Time((key >> 64) as u64), item))
+        self.horizon = due_of(key) + NEAR_WINDOW;
+        self.take_item(key)
     }
 
+    /// Frees the slot of a key that has been removed, and returns its item with the due time.
+    #[inline(always)]
+    fn take_item(&mut self, key: Key) -> Option<(Time, T)> {
+        self.free_slots.push(slot_of(key));
+        let item = self.slab.as_mut_slice()[slot_of(key) as usize].take()?;
+        Some((due_of(key), item))
+    }
+
+    fn item(&self, key: Key) -> Option<(Time, &T)> {
+        let item = self.slab[slot_of(key) as usize].as_ref()?;
+        Some((due_of(key), item))
+    }
+
+    /// All items, in the order in which they would be popped.
     #[must_use]
     pub fn sorted(&self) -> Vec<(Time, &T)> {
         let mut keys = self.near.clone();
         keys.extend_from_slice(&self.heap);
         keys.sort_unstable();
-        keys.iter()
-            .filter_map(|key| {
-                let item = self.slab[*key as u32 as usize].as_ref()?;
-                Some((Time((key >> 64) as u64), item))
-            })
-            .collect()
+        keys.iter().filter_map(|key| self.item(*key)).collect()
     }
 
     /// Iterates in arbitrary order.
     pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
-        self.near.iter().chain(&self.heap).filter_map(|key| {
-            let item = self.slab[*key as u32 as usize].as_ref()?;
-            Some((Time((key >> 64) as u64), item))
-        })
+        self.near.iter().chain(&self.heap).filter_map(|key| self.item(*key))
     }
 
     /// Removes the earliest item that matches `predicate`.
@@ -123,17 +168,12 @@ impl<T> EventQueue<T> {
         mut predicate: impl FnMut(Time, &T) -> bool,
     ) -> Option<(Time, T)> {
         self.heap.append(&mut self.near);
-        // A sorted list is a heap.
+        // A sorted list is a valid heap, and remains one when any element is removed.
         self.heap.sort_unstable();
-        let index = self.heap.iter().position(|key| {
-            self.slab[*key as u32 as usize]
-                .as_ref()
-                .is_some_and(|item| predicate(Time((key >> 64) as u64), item))
-        })?;
+        let is_match = |key: &Key| self.item(*key).is_some_and(|(due, item)| predicate(due, item));
+        let index = self.heap.iter().position(is_match)?;
         let key = self.heap.remove(index);
-        self.free_slots.push(key as u32);
-        let item = self.slab[key as u32 as usize].take()?;
-        Some((Time((key >> 64) as u64), item))
+        self.take_item(key)
     }
 
     #[must_use]
@@ -161,7 +201,7 @@ impl<T> EventQueue<T> {
     }
 
     /// Replaces the root with `key` and restores the heap order.
-    fn sift_down(&mut self, key: u128) {
+    fn sift_down(&mut self, key: Key) {
         let heap = self.heap.as_mut_slice();
         let mut index = 0;
         let len = heap.len();
@@ -170,30 +210,30 @@ impl<T> EventQueue<T> {
             if first_child >= len {
                 break;
             }
-            let (min_child, min_key) = match heap.get(first_child..first_child + ARITY) {
+            let child = |offset: usize, key: Key| HeapNode { index: first_child + offset, key };
+            let earliest = match heap.get(first_child..first_child + ARITY) {
                 // A pairwise tournament compiles to branchless code.
                 Some(&[a, b, c, d]) => {
-                    let left = if b < a { (first_child + 1, b) } else { (first_child, a) };
-                    let right = if d < c { (first_child + 3, d) } else { (first_child + 2, c) };
-                    if right.1 < left.1 { right } else { left }
+                    let left = child(0, a).earlier(child(1, b));
+                    let right = child(2, c).earlier(child(3, d));
+                    left.earlier(right)
                 }
+                // The last parent may have fewer children.
                 _ => {
-                    let mut best = (first_child, heap[first_child]);
-                    let mut other = first_child + 1;
-                    while other < len {
-                        if heap[other] < best.1 {
-                            best = (other, heap[other]);
-                        }
-                        other += 1;
+                    let mut earliest = child(0, heap[first_child]);
+                    let mut offset = 1;
+                    while first_child + offset < len {
+                        earliest = earliest.earlier(child(offset, heap[first_child + offset]));
+                        offset += 1;
                     }
-                    best
+                    earliest
                 }
             };
-            if key <= min_key {
+            if key <= earliest.key {
                 break;
             }
-            heap[index] = min_key;
-            index = min_child;
+            heap[index] = earliest.key;
+            index = earliest.index;
         }
         heap[index] = key;
     }
@@ -234,12 +274,12 @@ mod tests {
             if rng.bernoulli(if number % 400 < 200 { 80 * PERCENT } else { 20 * PERCENT }) {
                 let due = now + Duration::millis(rng.below(16));
                 queue.push(due, number);
-                list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
+                list.insert(list.partition_point(|entry| *entry < (due, number)), (due, number));
             } else if number % 97 == 0 {
                 // Occasionally remove an arbitrary item instead of the earliest.
                 let index = list.iter().position(|(_, item)| item % 3 == 0);
                 assert_eq!(
-                    queue.remove_first(|_, it| it % 3 == 0),
+                    queue.remove_first(|_, item| item % 3 == 0),
                     index.map(|index| list.remove(index))
                 );
             } else {

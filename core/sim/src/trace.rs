@@ -1,7 +1,8 @@
-//! The trace: an ordered, causally linked record of a run.
+//! The trace: an ordered, causally linked record of a run. See the [crate's terms](crate#terms).
 //!
-//! Each node runs a `Machine`, a protocol state machine. The *trace hash* combines the digests of
-//! all events; comparing it between runs verifies determinism.
+//! Metrics, invariant checkers and the page all learn what happened from these events. Following
+//! the causes backward explains an event: for example, a `Sent` reply is caused by the `Delivered`
+//! request, which in turn is caused by the `Sent` event at the client.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -14,6 +15,7 @@ use shardlab_base::{NodeId, Time};
 /// The `cause` of events injected by the scenario.
 pub const NO_CAUSE: u32 = u32::MAX;
 
+/// Something that happened at one node, or at `NodeId::WORLD` if it concerns the whole network.
 #[derive(Clone, Debug)]
 pub struct Event<M: Machine> {
     /// Zero-based index in the trace.
@@ -26,6 +28,7 @@ pub struct Event<M: Machine> {
     pub kind: SimEventKind<M>,
 }
 
+/// What happened in an [`Event`].
 #[derive(Clone, Debug)]
 pub enum SimEventKind<M: Machine> {
     Sent {
@@ -60,6 +63,7 @@ pub enum SimEventKind<M: Machine> {
     Fault(Fault),
 }
 
+/// Why a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum LossReason {
@@ -182,7 +186,11 @@ tagged!(Fault {
     20 NodeCostChanged { before, after },
 });
 
+/// The position of an event's kind in the word that identifies it; see `digest`.
+const KIND_SHIFT: u32 = 60;
+
 impl<M: Machine> Event<M> {
+    /// This event's contribution to the trace hash.
     #[must_use]
     #[inline(always)]
     pub fn digest(&self) -> u64 {
@@ -190,7 +198,9 @@ impl<M: Machine> Event<M> {
     }
 }
 
-/// Hashes an event. The top four bits of the word after `hash_header` identify its kind.
+/// Hashes an event. The word after `hash_header` has a fixed number for the kind of event in its
+/// top four bits, and the kind's small fields below them. Changing this layout changes every trace
+/// hash.
 ///
 /// Takes the fields separately for speed: reading them back from an `Event` that was just written
 /// to memory would stall the CPU (failed store forwarding).
@@ -206,33 +216,36 @@ pub(crate) fn digest<M: Machine>(
         SimEventKind::Sent { to, bytes, message } => {
             return sent_digest(hasher, *to, *bytes, message);
         }
-        SimEventKind::Delivered { from } => hasher.write_u64(2 << 60 | u64::from(from.0)),
-        SimEventKind::Lost { reason } => hasher.write_u64(3 << 60 | *reason as u64),
+        SimEventKind::Delivered { from } => hasher.write_u64(2 << KIND_SHIFT | u64::from(from.0)),
+        SimEventKind::Lost { reason } => hasher.write_u64(3 << KIND_SHIFT | *reason as u64),
         SimEventKind::TimerFired(timer) => {
-            hasher.write_u64(4 << 60);
+            hasher.write_u64(4 << KIND_SHIFT);
             timer.digest(&mut hasher);
         }
-        SimEventKind::WriteCompleted { bytes } => hasher.write_u64(5 << 60 | u64::from(*bytes)),
+        SimEventKind::WriteCompleted { bytes } => {
+            hasher.write_u64(5 << KIND_SHIFT | u64::from(*bytes))
+        }
         SimEventKind::Requested { id, request } => {
-            hasher.write_u64(6 << 60 | u64::from(id.0));
+            hasher.write_u64(6 << KIND_SHIFT | u64::from(id.0));
             request.digest(&mut hasher);
         }
         SimEventKind::Replied { id, reply } => {
-            hasher.write_u64(7 << 60 | u64::from(id.0));
+            hasher.write_u64(7 << KIND_SHIFT | u64::from(id.0));
             reply.hash(&mut hasher);
         }
         SimEventKind::Traced(event) => {
-            hasher.write_u64(8 << 60);
+            hasher.write_u64(8 << KIND_SHIFT);
             event.digest(&mut hasher);
         }
         SimEventKind::Fault(fault) => {
-            hasher.write_u64(9 << 60);
+            hasher.write_u64(9 << KIND_SHIFT);
             fault.hash(&mut hasher);
         }
     }
     hasher.finish()
 }
 
+/// Starts a digest with the fields that every event has.
 #[inline(always)]
 pub(super) fn hash_header(at: Time, node: NodeId, cause: u32) -> StableHasher {
     let mut hasher = StableHasher::default();
@@ -249,13 +262,15 @@ pub(super) fn sent_digest(
     bytes: u32,
     message: &impl Digest,
 ) -> u64 {
-    hasher.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
+    hasher.write_u64(1 << KIND_SHIFT | u64::from(to.0) << 28 ^ u64::from(bytes));
     message.digest(&mut hasher);
     hasher.finish()
 }
 
+/// The events of a run, indexed by sequence number.
 #[derive(Clone, Debug)]
 pub struct Trace<M: Machine> {
+    /// Every chunk but the last holds exactly `CHUNK_LEN` events.
     chunks: Vec<Vec<Event<M>>>,
     len: u32,
 }
@@ -288,6 +303,7 @@ impl<M: Machine> Trace<M> {
         self.len += 1;
     }
 
+    /// Moves `events` to the end of the trace, in one copy if they fit into the last chunk.
     pub fn append(&mut self, events: &mut Vec<Event<M>>) {
         let contiguous = events.first().is_some_and(|first| first.seq == self.len);
         match self.chunks.last_mut() {
@@ -314,23 +330,28 @@ impl<M: Machine> Trace<M> {
         self.chunks.get(seq as usize / CHUNK_LEN)?.get(seq as usize % CHUNK_LEN)
     }
 
+    /// The events from sequence number `seq` on.
     pub fn since(&self, seq: u32) -> impl Iterator<Item = &Event<M>> {
         let skip = seq as usize % CHUNK_LEN;
         self.chunks.iter().skip(seq as usize / CHUNK_LEN).flatten().skip(skip)
     }
 
+    /// Keeps only the first `len` events.
     pub fn truncate(&mut self, len: u32) {
-        if len < self.len {
-            self.chunks.truncate((len as usize).div_ceil(CHUNK_LEN));
-            if let Some(chunk) =
-                self.chunks.last_mut().filter(|_| !len.is_multiple_of(CHUNK_LEN as u32))
-            {
-                chunk.truncate(len as usize % CHUNK_LEN);
-            }
-            self.len = len;
+        if len >= self.len {
+            return;
         }
+        self.chunks.truncate((len as usize).div_ceil(CHUNK_LEN));
+        let partial_chunk_len = len as usize % CHUNK_LEN;
+        if partial_chunk_len > 0
+            && let Some(chunk) = self.chunks.last_mut()
+        {
+            chunk.truncate(partial_chunk_len);
+        }
+        self.len = len;
     }
 
+    /// The number of events strictly before `time`, found by binary search.
     #[must_use]
     pub fn count_before(&self, time: Time) -> u32 {
         let (mut low, mut high) = (0, self.len);

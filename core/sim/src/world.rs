@@ -1,21 +1,24 @@
-//! The simulator's event loop.
+//! The simulator's event loop. See the [crate's terms](crate#terms).
 //!
-//! Each node runs a `Machine`, a state machine that answers inputs with `Effect`s. Effects that
-//! follow a write or a fence are deferred until the disk has acknowledged the writes before them.
-//! A `cause` is the sequence number of the trace event that led to another.
+//! [`World`] owns all nodes and a queue of scheduled events. A step pops the earliest event, moves
+//! true time forward to it and gives it to the node's machine as an input. The machine's effects
+//! are executed in order and schedule further events: a send becomes an arrival, for example. Only
+//! one machine runs at a time, and ties are broken by insertion order, so a seed determines the
+//! whole run.
 //!
-//! A *fence* is an effect that only waits for earlier writes. A node's `incarnation` changes when
-//! it crashes, which invalidates its scheduled timers and disk events. A write is *pending* until
-//! the disk acknowledges it. On a disk that lies about fsync, it is then *unsynced* until it is
-//! durable.
+//! A write or a fence defers the rest of a step's effects. Suppose that a node handles a request by
+//! persisting a value and replying. The reply is stored with the pending write, and is executed
+//! when the `WriteDone` event comes up. If the node crashes before that, the write and the reply
+//! are both lost. The event stays in the queue, but it names an old incarnation and is ignored.
 
 mod cpu;
 mod fault;
 mod slot;
 mod tamper;
 
+use super::NO_SLOWDOWN;
 use super::clock::Clock;
-use super::disk::{Disk, DiskProfile};
+use super::disk::{Disk, DiskProfile, TransferSize};
 use super::network::{LinkOutcome, LinkProfile, Network};
 use super::queue::EventQueue;
 use super::trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind};
@@ -26,17 +29,22 @@ pub use cpu::{CpuLoad, NodeCostChange};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId, WriteError};
 use shardlab_base::{Duration, NodeId, Rng, Time};
-use slot::{NodeSlot, PendingWrite, ScheduledEvent, TraceWriter};
+use slot::{
+    ActiveTimer, DelayedSync, NodeSlot, Outgoing, PendingWrite, ScheduledEvent, TraceWriter,
+    UnsyncedWrite,
+};
 
+/// Whether a node's process is running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum PowerState {
     Up = 0,
-    /// Timers and messages are buffered.
+    /// The node keeps its memory, and its timers and messages wait until it resumes.
     Paused = 1,
     Down = 2,
 }
 
+/// The envelope of a message that has been sent and has not yet arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InFlightMessage {
     /// Sequence number of the send event.
@@ -44,25 +52,28 @@ pub struct InFlightMessage {
     pub from: NodeId,
     pub to: NodeId,
     pub sent_at: Time,
+    /// The time at which the message will arrive.
     pub due: Time,
     pub bytes: u32,
 }
 
+/// What a scenario can do to one message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageFault {
     Drop,
     Delay(Duration),
     Duplicate,
 }
-// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 tagged!(MessageFault {
     0 Drop,
     1 Delay(payload),
     2 Duplicate,
 });
 
-/// A simulation. Methods append the events they produce to `out`.
+/// The nodes of a simulation with their network, disks and clocks. Methods append the trace events
+/// that they produce to `out`.
 #[derive(Clone, Debug)]
 pub struct World<M: Machine> {
     seed: u64,
@@ -72,7 +83,8 @@ pub struct World<M: Machine> {
     network: Network,
     trace: TraceWriter,
     next_request_id: u32,
-    /// The effects of the current input that are still to be executed.
+    /// The effects that are still to be executed. A machine appends them in order, and they are
+    /// then reversed so that `pop` yields the next.
     effects: Vec<Effect<M>>,
     /// Empty effect buffers, pooled for reuse.
     buffer_pool: Vec<Vec<Effect<M>>>,
@@ -121,7 +133,7 @@ impl<M: Machine> World<M> {
             timer_seq: 0,
             pause_backlog: Vec::new(),
             cpu: None,
-            slowdown_percent: 100,
+            slowdown_percent: NO_SLOWDOWN,
             last_write_error: None,
         });
         id
@@ -166,6 +178,7 @@ impl<M: Machine> World<M> {
         self.nodes.get_mut(node.index())?.machine.as_mut()
     }
 
+    /// The contents of the node's disk that would survive a crash.
     #[must_use]
     pub fn durable(&self, node: NodeId) -> Option<&M::Durable> {
         self.nodes.get(node.index()).map(|slot| &slot.durable)
@@ -191,12 +204,12 @@ impl<M: Machine> World<M> {
         self.nodes.get(node.index()).map_or_else(Clock::default, |slot| slot.clock)
     }
 
+    /// The number of writes that a crash could lose now, which are the pending and unsynced ones.
     #[must_use]
     pub fn non_durable_writes(&self, node: NodeId) -> usize {
-        self.nodes.get(node.index()).map_or(0, |slot| {
-            slot.pending_writes.iter().filter(|pending| pending.write.is_some()).count()
-                + slot.unsynced.len()
-        })
+        let Some(slot) = self.nodes.get(node.index()) else { return 0 };
+        let pending = slot.pending_writes.iter().filter(|pending| !pending.is_fence());
+        pending.count() + slot.unsynced.len()
     }
 
     /// The durable state plus acknowledged but unsynced writes; `None` if there are no such writes.
@@ -204,8 +217,8 @@ impl<M: Machine> World<M> {
     pub fn state_with_unsynced_writes(&self, node: NodeId) -> Option<M::Durable> {
         let slot = self.nodes.get(node.index()).filter(|slot| !slot.unsynced.is_empty())?;
         let mut durable = slot.durable.clone();
-        for (_, write) in &slot.unsynced {
-            M::apply_write(&mut durable, write.clone());
+        for unsynced in &slot.unsynced {
+            M::apply_write(&mut durable, unsynced.write.clone());
         }
         Some(durable)
     }
@@ -220,6 +233,7 @@ impl<M: Machine> World<M> {
         &self.network
     }
 
+    /// The envelope and the contents of each message on the network, in arbitrary order.
     pub fn in_flight(&self) -> impl Iterator<Item = (InFlightMessage, &M::Message)> {
         self.queue.iter().filter_map(|(due, scheduled)| as_in_flight_message(due, scheduled))
     }
@@ -262,29 +276,21 @@ impl<M: Machine> World<M> {
                     // CPU time is simulated for this node, so the message queues for processing.
                     self.enqueue_message(to, from, send_seq, message);
                 } else {
-                    let cause = self.trace.write(
-                        out,
-                        self.now,
-                        to,
-                        send_seq,
-                        SimEventKind::Delivered { from },
-                    );
+                    let delivered = SimEventKind::Delivered { from };
+                    let cause = self.trace.write(out, self.now, to, send_seq, delivered);
                     self.dispatch(to, cause, Input::Message { from, message }, out);
                 }
             }
             ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq } => {
                 // A cancelled or replaced timer stays queued, but its `timer_seq` is no longer in
                 // `slot.timers`, so it is ignored.
-                let index = slot.timers.iter().position(|(_, seq)| *seq == timer_seq);
-                if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
+                let index = slot.timers.iter().position(|active| active.timer_seq == timer_seq);
+                if slot.incarnation == incarnation
+                    && let Some(index) = index
+                {
                     slot.timers.swap_remove(index);
-                    let cause = self.trace.write(
-                        out,
-                        self.now,
-                        node,
-                        set_by_seq,
-                        SimEventKind::TimerFired(timer.clone()),
-                    );
+                    let fired = SimEventKind::TimerFired(timer.clone());
+                    let cause = self.trace.write(out, self.now, node, set_by_seq, fired);
                     self.dispatch(node, cause, Input::Timer(timer), out);
                 }
             }
@@ -373,8 +379,8 @@ impl<M: Machine> World<M> {
 
     /// Whether a node has just resumed with buffered requests, which a new one must not overtake.
     fn has_queued_request(&self, node: NodeId) -> bool {
-        let is_request = |it: &ScheduledEvent<M>| {
-            matches!(it, ScheduledEvent::Request { .. }) && it.node() == node
+        let is_request = |scheduled: &ScheduledEvent<M>| {
+            matches!(scheduled, ScheduledEvent::Request { .. }) && scheduled.node() == node
         };
         self.next_due() == Some(self.now)
             && self.queue.iter().any(|(_, scheduled)| is_request(scheduled))
@@ -385,6 +391,7 @@ impl<M: Machine> World<M> {
         self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Traced(event));
     }
 
+    /// Runs one step of the node's machine, if it has one, and executes the effects.
     #[inline]
     fn dispatch(&mut self, node: NodeId, cause: u32, input: Input<M>, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes.as_mut_slice()[node.index()];
@@ -407,15 +414,16 @@ impl<M: Machine> World<M> {
         let slot = &mut self.nodes[node.index()];
         slot.timer_seq = slot.timer_seq.wrapping_add(1);
         let timer_seq = slot.timer_seq;
-        match slot.timers.iter_mut().find(|(existing, _)| *existing == timer) {
-            Some((_, seq)) => *seq = timer_seq,
-            None => slot.timers.push((timer.clone(), timer_seq)),
+        match slot.timers.iter_mut().find(|active| active.timer == timer) {
+            Some(active) => active.timer_seq = timer_seq,
+            None => slot.timers.push(ActiveTimer { timer: timer.clone(), timer_seq }),
         }
         let incarnation = slot.incarnation;
         self.queue
             .push(due, ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq });
     }
 
+    /// Completes the node's oldest pending write or fence, and executes the effects behind it.
     fn complete_write(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes[node.index()];
         let Some(pending) = slot.pending_writes.pop_front() else { return };
@@ -427,7 +435,7 @@ impl<M: Machine> World<M> {
         if let Some(reason) = error {
             slot.last_write_error = Some(reason);
             // Every queued fence waits for this write too, so its effects must not run either.
-            for fence in slot.pending_writes.iter_mut().filter(|pending| pending.write.is_none()) {
+            for fence in slot.pending_writes.iter_mut().filter(|pending| pending.is_fence()) {
                 fence.deferred_effects.clear();
             }
             let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
@@ -441,12 +449,13 @@ impl<M: Machine> World<M> {
         slot.completed_writes = slot.completed_writes.wrapping_add(1);
         match delayed_sync {
             None => {
+                // The disk may have lied until recently. Those writes must be applied first.
                 sync(slot, ALL_WRITES);
                 M::apply_write(&mut slot.durable, write);
             }
             // This disk lies about fsync: it acknowledges the write before it is durable.
-            Some((write_seq, durable_at)) => {
-                slot.unsynced.push_back((write_seq, write));
+            Some(DelayedSync { write_seq, durable_at }) => {
+                slot.unsynced.push_back(UnsyncedWrite { write_seq, write });
                 let incarnation = slot.incarnation;
                 self.queue
                     .push(durable_at, ScheduledEvent::Synced { node, incarnation, write_seq });
@@ -465,6 +474,7 @@ impl<M: Machine> World<M> {
         mut deferred: Vec<Effect<M>>,
         out: &mut Vec<Event<M>>,
     ) {
+        // `effects` is empty between steps, so the swap leaves an empty buffer in `deferred`.
         core::mem::swap(&mut self.effects, &mut deferred);
         if self.buffer_pool.len() < MAX_POOLED_BUFFERS {
             self.buffer_pool.push(deferred);
@@ -484,48 +494,13 @@ impl<M: Machine> World<M> {
         self.execute_effects(node, cause, out);
     }
 
-    /// Drains `effects`, which is in reverse order.
+    /// Executes `effects`, which is in reverse order, until a write or fence defers the rest.
     fn execute_effects(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         while let Some(effect) = self.effects.pop() {
             match effect {
-                Effect::Send { to, message } => {
-                    let now = self.now;
-                    let size = M::message_bytes(&message);
-                    let bytes = size.min(u64::from(u32::MAX)) as u32;
-                    let send_seq =
-                        self.trace.write_sent(out, (now, node, cause), (to, bytes, &message));
-                    let exists = to.index() < self.nodes.len();
-                    let outcome = if exists {
-                        self.network.transmit(now, node, to, size)
-                    } else {
-                        LinkOutcome::Lost
-                    };
-                    let arrival = ScheduledEvent::Arrival {
-                        from: node,
-                        to,
-                        send_seq,
-                        sent_at: now,
-                        bytes,
-                        message,
-                    };
-                    match outcome {
-                        LinkOutcome::Arrives(due) => self.queue.push(due, arrival),
-                        LinkOutcome::Duplicated { original_at, duplicate_at } => {
-                            self.queue.push(original_at, arrival.clone());
-                            self.queue.push(duplicate_at, arrival);
-                        }
-                        LinkOutcome::Lost => {
-                            let reason = LossReason::Random;
-                            self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
-                        }
-                        LinkOutcome::Partitioned => {
-                            let reason = LossReason::Partitioned;
-                            self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
-                        }
-                    }
-                }
+                Effect::Send { to, message } => self.send(node, to, message, cause, out),
                 Effect::SetTimer { timer, after } => {
-                    // `after` is on the node's drifting clock; convert it to simulated time.
+                    // `after` is on the node's drifting clock; convert it to true time.
                     let due = self.now + self.nodes[node.index()].clock.true_duration(after);
                     self.set_timer(node, timer, due, cause);
                 }
@@ -536,91 +511,115 @@ impl<M: Machine> World<M> {
                     self.set_timer(node, timer, due, cause);
                 }
                 Effect::CancelTimer(timer) => {
-                    self.nodes[node.index()].timers.retain(|(existing, _)| *existing != timer);
+                    self.nodes[node.index()].timers.retain(|active| active.timer != timer);
                 }
-                Effect::Persist(write) => {
-                    let deferred_effects = self.take_remaining_effects();
-                    let slot = &mut self.nodes[node.index()];
-                    let bytes = M::write_bytes(&write);
-                    let bytes_and_seeks = (bytes, M::write_seeks(&write));
-                    let timing = slot.disk.write(
-                        self.now,
-                        bytes_and_seeks,
-                        slot.slowdown_percent,
-                        &mut slot.rng,
-                    );
-                    // Wrap at 2^31, so that no write's number equals the `ALL_WRITES` sentinel.
-                    slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
-                    let delayed_sync = slot
-                        .disk
-                        .profile
-                        .durability_lag
-                        .map(|_| (slot.write_seq, timing.durable_at));
-                    let error = slot.decide_write_error(bytes);
-                    let bytes = bytes.min(u64::from(u32::MAX)) as u32;
-                    let write = Some(write);
-                    slot.pending_writes.push_back(PendingWrite {
-                        write,
-                        deferred_effects,
-                        cause,
-                        bytes,
-                        delayed_sync,
-                        error,
-                    });
-                    let incarnation = slot.incarnation;
-                    self.queue
-                        .push(timing.acked_at, ScheduledEvent::WriteDone { node, incarnation });
-                    return;
-                }
+                Effect::Persist(write) => return self.begin_write(node, write, cause),
                 Effect::Fence => {
                     if !self.nodes[node.index()].pending_writes.is_empty() {
-                        let deferred_effects = self.take_remaining_effects();
-                        let slot = &mut self.nodes[node.index()];
-                        // The fence completes when the disk acknowledges its latest write.
-                        let (due, incarnation) = (slot.disk.acked_at(), slot.incarnation);
-                        let (write, delayed_sync, error) = (None, None, None);
-                        slot.pending_writes.push_back(PendingWrite {
-                            write,
-                            deferred_effects,
-                            cause,
-                            bytes: 0,
-                            delayed_sync,
-                            error,
-                        });
-                        self.queue.push(
-                            due.max(self.now),
-                            ScheduledEvent::WriteDone { node, incarnation },
-                        );
-                        return;
+                        return self.begin_fence(node, cause);
                     }
                 }
                 Effect::Reply { id, reply } => {
-                    self.trace.write(
-                        out,
-                        self.now,
-                        node,
-                        cause,
-                        SimEventKind::Replied { id, reply },
-                    );
+                    let replied = SimEventKind::Replied { id, reply };
+                    self.trace.write(out, self.now, node, cause, replied);
                 }
                 Effect::Trace(event) => {
                     self.trace.write(out, self.now, node, cause, SimEventKind::Traced(event));
                 }
                 Effect::Halt => {
                     self.effects.clear();
-                    self.halt(node, cause, out);
-                    return;
+                    return self.halt(node, cause, out);
                 }
             }
         }
+    }
+
+    /// Traces a send, and then schedules the message's arrival or traces its loss.
+    #[inline(always)]
+    fn send(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: M::Message,
+        cause: u32,
+        out: &mut Vec<Event<M>>,
+    ) {
+        let now = self.now;
+        let size = M::message_bytes(&message);
+        let bytes = size.min(u64::from(u32::MAX)) as u32;
+        let outgoing = Outgoing { to, bytes, message: &message };
+        let send_seq = self.trace.write_sent(out, now, from, cause, &outgoing);
+        let receiver_exists = to.index() < self.nodes.len();
+        let outcome = if receiver_exists {
+            self.network.transmit(now, from, to, size)
+        } else {
+            LinkOutcome::Lost
+        };
+        let arrival = ScheduledEvent::Arrival { from, to, send_seq, sent_at: now, bytes, message };
+        match outcome {
+            LinkOutcome::Arrives(due) => self.queue.push(due, arrival),
+            LinkOutcome::Duplicated { original_at, duplicate_at } => {
+                self.queue.push(original_at, arrival.clone());
+                self.queue.push(duplicate_at, arrival);
+            }
+            LinkOutcome::Lost => {
+                let reason = LossReason::Random;
+                self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
+            }
+            LinkOutcome::Partitioned => {
+                let reason = LossReason::Partitioned;
+                self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
+            }
+        }
+    }
+
+    /// Queues a write on the node's disk, and defers the remaining effects until it completes.
+    fn begin_write(&mut self, node: NodeId, write: M::Write, cause: u32) {
+        let deferred_effects = self.take_remaining_effects();
+        let slot = &mut self.nodes[node.index()];
+        let size = TransferSize { bytes: M::write_bytes(&write), seeks: M::write_seeks(&write) };
+        let timing = slot.disk.write(self.now, size, slot.slowdown_percent, &mut slot.rng);
+        // Wrap at 2^31, so that no write's number equals the `ALL_WRITES` sentinel.
+        slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
+        let fsync_lies = slot.disk.profile.durability_lag.is_some();
+        let delayed_sync = fsync_lies
+            .then_some(DelayedSync { write_seq: slot.write_seq, durable_at: timing.durable_at });
+        let error = slot.decide_write_error(size.bytes);
+        slot.pending_writes.push_back(PendingWrite {
+            write: Some(write),
+            deferred_effects,
+            cause,
+            bytes: size.bytes.min(u64::from(u32::MAX)) as u32,
+            delayed_sync,
+            error,
+        });
+        let incarnation = slot.incarnation;
+        self.queue.push(timing.acked_at, ScheduledEvent::WriteDone { node, incarnation });
+    }
+
+    /// Defers the remaining effects until the disk acknowledges the node's latest write.
+    fn begin_fence(&mut self, node: NodeId, cause: u32) {
+        let deferred_effects = self.take_remaining_effects();
+        let slot = &mut self.nodes[node.index()];
+        slot.pending_writes.push_back(PendingWrite {
+            write: None,
+            deferred_effects,
+            cause,
+            bytes: 0,
+            delayed_sync: None,
+            error: None,
+        });
+        let due = slot.disk.acked_at().max(self.now);
+        let incarnation = slot.incarnation;
+        self.queue.push(due, ScheduledEvent::WriteDone { node, incarnation });
     }
 }
 
 /// Makes acknowledged writes durable, up to and including `max_write_seq`.
 fn sync<M: Machine>(slot: &mut NodeSlot<M>, max_write_seq: u32) {
-    while slot.unsynced.front().is_some_and(|(write_seq, _)| *write_seq <= max_write_seq) {
-        if let Some((_, write)) = slot.unsynced.pop_front() {
-            M::apply_write(&mut slot.durable, write);
+    while slot.unsynced.front().is_some_and(|oldest| oldest.write_seq <= max_write_seq) {
+        if let Some(oldest) = slot.unsynced.pop_front() {
+            M::apply_write(&mut slot.durable, oldest.write);
         }
     }
 }

@@ -154,7 +154,7 @@ fn format_side(side: &NodeSelector, declared_names: &[String], nodes: &NodeTable
 /// Describes the links that a rule affects and its changes, as in `n1 to n2: no loss`.
 #[must_use]
 pub fn format_link_rule(rule: &LinkRule, names: SideNames<'_>, nodes: &NodeTable) -> String {
-    let (from, to) = names;
+    let SideNames { first: from, second: to } = names;
     let is_all = |side: &NodeSelector| match side {
         NodeSelector::AllExcept(excluded) => excluded.is_empty(),
         NodeSelector::Only(_) => false,
@@ -205,7 +205,7 @@ pub fn format_partition(
     names: SideNames<'_>,
     nodes: &NodeTable,
 ) -> String {
-    let (left, right) = names;
+    let SideNames { first: left, second: right } = names;
     let left = format_side(&partition.left, left, nodes);
     let right = format_side(&partition.right, right, nodes);
     if partition.one_way {

@@ -1,9 +1,18 @@
-//! CPU model: a single-server FIFO queue for each node that has a processing cost.
+//! The CPU model: a single-server FIFO queue for each node that has a processing cost. See the
+//! [crate's terms](crate#terms).
 //!
-//! A node's slowdown scales its CPU and disk times, but not its links.
+//! By default a node handles a message in no time, so it can never be overloaded. With a cost, the
+//! messages that arrive queue up, and each is delivered to the machine when its service time ends.
+//! For example, if a message costs 10 ms and three arrive together, they are delivered after 10, 20
+//! and 30 ms.
+//!
+//! Timers, disk completions and requests bypass the queue, so load delays a node's replies but not
+//! its heartbeats. A pause suspends the queue, and a crash drops it. A node's slowdown scales its
+//! CPU and disk times, but not its links.
 
 use super::slot::ScheduledEvent;
 use super::{PowerState, World};
+use crate::NO_SLOWDOWN;
 use crate::trace::{Event, Fault, LossReason, SimEventKind, Unhashed};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -25,6 +34,7 @@ pub struct NodeCostChange {
     pub slowdown_percent: Option<u32>,
 }
 
+/// The measured load and the configured costs of a node's CPU.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CpuLoad {
     /// Queue length, including the message in service.
@@ -46,14 +56,21 @@ struct QueuedMessage<M: Machine> {
     message: M::Message,
 }
 
-/// The message at the front of the queue is in service.
+/// A period in which the CPU works on one message. A pause cuts it short.
+#[derive(Clone, Copy, Debug)]
+struct ServiceInterval {
+    start: Time,
+    end: Time,
+}
+
+/// The messages that wait for a node's CPU. The one at the front is in service.
 #[derive(Clone, Debug)]
 pub(super) struct CpuQueue<M: Machine> {
     per_message: Duration,
     pub(super) per_entry: Duration,
     queue: VecDeque<QueuedMessage<M>>,
-    /// Start and end of the current service interval.
-    in_service: Option<(Time, Time)>,
+    /// `None` while the CPU is idle or the node is paused.
+    in_service: Option<ServiceInterval>,
     /// Service time left when the node was paused.
     remaining: Duration,
     /// Incremented when a service interval ends. A `CpuDone` event of an older generation belongs
@@ -91,7 +108,7 @@ impl<M: Machine> CpuQueue<M> {
 
     /// Ends the current service interval.
     fn stop(&mut self, now: Time) {
-        if let Some((start, end)) = self.in_service.take() {
+        if let Some(ServiceInterval { start, end }) = self.in_service.take() {
             self.busy_time = self.busy_time + now.since(start);
             self.remaining = end.since(now);
             self.generation = self.generation.wrapping_add(1);
@@ -105,7 +122,8 @@ impl<M: Machine> World<M> {
     pub fn cpu_load(&self, node: NodeId) -> Option<CpuLoad> {
         let cpu = self.nodes.get(node.index())?.cpu.as_deref()?;
         let queue_len = cpu.queue.len() as u32;
-        let elapsed = cpu.in_service.map_or(Duration::ZERO, |(start, _)| self.now.since(start));
+        let elapsed =
+            cpu.in_service.map_or(Duration::ZERO, |service| self.now.since(service.start));
         Some(CpuLoad {
             queue_len,
             peak_queue_len: cpu.peak_queue_len,
@@ -126,7 +144,7 @@ impl<M: Machine> World<M> {
     /// CPU and disk time multiplier in percent.
     #[must_use]
     pub fn slowdown_percent(&self, node: NodeId) -> u32 {
-        self.nodes.get(node.index()).map_or(100, |slot| slot.slowdown_percent)
+        self.nodes.get(node.index()).map_or(NO_SLOWDOWN, |slot| slot.slowdown_percent)
     }
 
     /// Changes a node's costs from its next message on.
@@ -134,29 +152,22 @@ impl<M: Machine> World<M> {
         if node.index() < self.nodes.len() {
             let before = self.severity(node);
             self.preset_costs(node, change);
-            self.record_fault(
-                node,
-                Fault::NodeCostChanged { before, after: self.severity(node) },
-                out,
-            );
+            let after = self.severity(node);
+            self.record_fault(node, Fault::NodeCostChanged { before, after }, out);
         }
     }
 
     /// Scores how slow the node is (higher is worse), so that the timeline can show a cost change
-    /// as a fault or a recovery. The score uses the cost of a one-entry message plus 100 µs, so
-    /// that a slowdown counts even if the node has no CPU cost. `Unhashed` keeps it out of the
-    /// trace hash that verifies determinism.
+    /// as a fault or a recovery.
     fn severity(&self, node: NodeId) -> Unhashed {
+        // Added to the cost of a one-entry message, so that a slowdown counts even if the node has
+        // no CPU cost.
+        const BASE_COST: Duration = Duration::micros(100);
         let slot = &self.nodes[node.index()];
         let cost =
             slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.per_message + cpu.per_entry);
-        // The third input, the rate of message faults, is a property of links, not of nodes.
-        let message_fault_ppm = 0;
-        Unhashed::severity(
-            (cost + Duration(100)).scaled(slot.slowdown_percent).0,
-            self.network.nic_rate(node),
-            message_fault_ppm,
-        )
+        let delay = (cost + BASE_COST).scaled(slot.slowdown_percent);
+        Unhashed::severity(delay.0, self.network.nic_rate(node), /* fault_ppm */ 0)
     }
 
     /// Like `set_costs`, but records no event; for initial configuration.
@@ -184,7 +195,7 @@ impl<M: Machine> World<M> {
         cpu.queue.push_back(QueuedMessage { from, send_seq, message });
         cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.queue.len() as u32);
         if cpu.in_service.is_none() {
-            self.start_processing(to, None);
+            self.start_processing(to, /* remaining */ None);
         }
     }
 
@@ -195,7 +206,7 @@ impl<M: Machine> World<M> {
         let Some(first) = cpu.queue.front() else { return };
         let end = self.now
             + remaining.unwrap_or_else(|| cpu.cost(&first.message).scaled(slot.slowdown_percent));
-        cpu.in_service = Some((self.now, end));
+        cpu.in_service = Some(ServiceInterval { start: self.now, end });
         if remaining.is_none() {
             cpu.busy_at_start = cpu.busy_time;
         }
@@ -217,12 +228,13 @@ impl<M: Machine> World<M> {
         }
         cpu.stop(now);
         let Some(QueuedMessage { from, send_seq, message }) = cpu.queue.pop_front() else { return };
-        cpu.last_processed =
-            Some((message.clone(), Duration(cpu.busy_time.0 - cpu.busy_at_start.0)));
+        let service_time = Duration(cpu.busy_time.0 - cpu.busy_at_start.0);
+        cpu.last_processed = Some((message.clone(), service_time));
         let cause = self.trace.write(out, now, node, send_seq, SimEventKind::Delivered { from });
         self.dispatch(node, cause, Input::Message { from, message }, out);
+        // The step may have halted the node.
         if self.power(node) == PowerState::Up {
-            self.start_processing(node, None);
+            self.start_processing(node, /* remaining */ None);
         }
     }
 
@@ -238,6 +250,7 @@ impl<M: Machine> World<M> {
         self.start_processing(node, remaining);
     }
 
+    /// Drops the queued messages of a node that has crashed, and traces them as lost.
     pub(super) fn clear_cpu_queue(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };

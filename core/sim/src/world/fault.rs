@@ -1,7 +1,8 @@
-//! Fault injection for nodes, disks, clocks and links.
+//! Fault injection for nodes, disks, clocks and links. See the [crate's terms](crate#terms).
 //!
-//! Methods append their trace events to `out`. A `cause` is the sequence number of the causing
-//! event, and a `slot` holds the simulator's state for one node.
+//! The runtime calls these methods for statements such as `crash n1`. Each changes the simulated
+//! environment and appends a trace event to `out`. No machine is told: a peer notices a crash, for
+//! example, only because replies stop coming.
 
 use super::slot::ScheduledEvent;
 use super::{PowerState, World};
@@ -31,6 +32,7 @@ impl<M: Machine> World<M> {
         self.power_off(node, cause, out);
     }
 
+    /// Destroys the node's memory, its timers and every write that is not durable.
     fn power_off(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let slot = &mut self.nodes[node.index()];
@@ -48,37 +50,28 @@ impl<M: Machine> World<M> {
         let tear_on_crash = core::mem::take(&mut slot.tear_on_crash);
         if !unsynced.is_empty() {
             let writes = unsynced.len() as u32;
-            self.trace.write(
-                out,
-                now,
-                node,
-                cause,
-                SimEventKind::Fault(Fault::UnsyncedWritesLost { writes }),
-            );
+            let fault = Fault::UnsyncedWritesLost { writes };
+            self.trace.write(out, now, node, cause, SimEventKind::Fault(fault));
         }
         if tear_on_crash {
-            let acknowledged = unsynced.into_iter().map(|(_, write)| write);
+            let acknowledged = unsynced.into_iter().map(|unsynced| unsynced.write);
             // Writes destined to fail leave nothing on disk. An entry without a `write` is a fence,
             // which only waits for earlier writes.
-            let in_flight = pending_io.into_iter().filter(|pending_io| pending_io.error.is_none());
-            let writes = acknowledged.chain(in_flight.filter_map(|pending_io| pending_io.write));
+            let in_flight = pending_io.into_iter().filter(|pending| pending.error.is_none());
+            let writes = acknowledged.chain(in_flight.filter_map(|pending| pending.write));
             self.tear_writes(node, cause, writes, out);
         }
         self.clear_cpu_queue(node, out);
         for pending in backlog {
             if let ScheduledEvent::Arrival { send_seq, .. } = pending {
-                self.trace.write(
-                    out,
-                    now,
-                    node,
-                    send_seq,
-                    SimEventKind::Lost { reason: LossReason::ReceiverDown },
-                );
+                let lost = SimEventKind::Lost { reason: LossReason::ReceiverDown };
+                self.trace.write(out, now, node, send_seq, lost);
             }
         }
     }
 
-    /// Loses, applies or tears each write independently at random.
+    /// Loses, applies or tears each write, independently and with equal probability. A torn write
+    /// of which nothing survives counts as lost.
     #[cold]
     pub(super) fn tear_writes(
         &mut self,
@@ -90,21 +83,19 @@ impl<M: Machine> World<M> {
         let slot = &mut self.nodes[node.index()];
         let (mut lost, mut applied, mut torn) = (0, 0, 0);
         for write in writes {
-            let partial_write = match slot.rng.below(3) {
-                0 => None,
+            match slot.rng.below(3) {
+                0 => lost += 1,
                 1 => {
                     applied += 1;
                     M::apply_write(&mut slot.durable, write);
-                    continue;
                 }
-                _ => M::tear_write(write, &mut slot.rng),
-            };
-            match partial_write {
-                None => lost += 1,
-                Some(partial_write) => {
-                    torn += 1;
-                    M::apply_write(&mut slot.durable, partial_write);
-                }
+                _ => match M::tear_write(write, &mut slot.rng) {
+                    None => lost += 1,
+                    Some(partial_write) => {
+                        torn += 1;
+                        M::apply_write(&mut slot.durable, partial_write);
+                    }
+                },
             }
         }
         if lost + applied + torn > 0 {
@@ -113,6 +104,7 @@ impl<M: Machine> World<M> {
         }
     }
 
+    /// Freezes a running node, as a long garbage collection would. Its clocks keep running.
     pub fn pause(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) == PowerState::Up {
             self.record_fault(node, Fault::Paused, out);
@@ -183,6 +175,7 @@ impl<M: Machine> World<M> {
         self.record_fault(node, Fault::ClockDrift { drift_ppm }, out);
     }
 
+    /// Replaces the disk's settings. Work that is already queued keeps its timing.
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         // `before` and `after` are severity scores (higher is worse), which tell readers of the
@@ -223,6 +216,7 @@ impl<M: Machine> World<M> {
         self.record_fault(NodeId::WORLD, Fault::Healed, out);
     }
 
+    /// Changes the settings of the links that `rule` selects.
     pub fn add_rule(&mut self, rule: LinkRule, out: &mut Vec<Event<M>>) {
         let index = Unhashed(self.network.add_rule(rule));
         self.record_fault(NodeId::WORLD, Fault::LinkRuleAdded { rule_index: index }, out);

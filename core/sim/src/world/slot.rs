@@ -1,6 +1,5 @@
-//! Per-node simulator state and scheduled events.
-//!
-//! A *lying fsync* is a disk fault: a write is acknowledged some time before it is durable.
+//! The private data types of `World`: scheduled events, the state of one node, and the writer of
+//! the trace. See the [crate's terms](crate#terms).
 
 use super::PowerState;
 use super::cpu::CpuQueue;
@@ -19,6 +18,7 @@ use shardlab_base::{NodeId, Rng, Time};
 #[derive(Clone, Debug)]
 #[repr(u32)]
 pub(super) enum ScheduledEvent<M: Machine> {
+    /// A message reaches its receiver.
     Arrival {
         to: NodeId,
         from: NodeId,
@@ -34,6 +34,7 @@ pub(super) enum ScheduledEvent<M: Machine> {
         set_by_seq: u32,
         timer: M::Timer,
     },
+    /// The node's oldest pending write or fence completes.
     WriteDone {
         node: NodeId,
         incarnation: u32,
@@ -44,11 +45,13 @@ pub(super) enum ScheduledEvent<M: Machine> {
         incarnation: u32,
         write_seq: u32,
     },
+    /// The CPU finishes the message at the front of its queue.
     CpuDone {
         node: NodeId,
         /// Makes the event stale if the CPU has been interrupted since it was scheduled.
         generation: u32,
     },
+    /// A request that had to wait because its node was paused.
     Request {
         node: NodeId,
         id: RequestId,
@@ -79,12 +82,41 @@ pub(super) struct PendingWrite<M: Machine> {
     /// Sequence number of the trace event that caused the write.
     pub(super) cause: u32,
     pub(super) bytes: u32,
-    /// With a lying fsync: the write's sequence number and the time it becomes durable.
-    pub(super) delayed_sync: Option<(u32, Time)>,
+    /// Present only with a lying fsync.
+    pub(super) delayed_sync: Option<DelayedSync>,
     /// Decided at submission and reported at completion.
     pub(super) error: Option<WriteError>,
 }
 
+impl<M: Machine> PendingWrite<M> {
+    pub(super) fn is_fence(&self) -> bool {
+        self.write.is_none()
+    }
+}
+
+/// When a write that will be acknowledged early really becomes durable.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DelayedSync {
+    pub(super) write_seq: u32,
+    pub(super) durable_at: Time,
+}
+
+/// A write that has been acknowledged but is not yet durable.
+#[derive(Clone, Debug)]
+pub(super) struct UnsyncedWrite<M: Machine> {
+    pub(super) write_seq: u32,
+    pub(super) write: M::Write,
+}
+
+/// A timer that has been set, and has neither fired nor been cancelled.
+#[derive(Clone, Debug)]
+pub(super) struct ActiveTimer<M: Machine> {
+    pub(super) timer: M::Timer,
+    /// Identifies the scheduled event of the timer's latest setting.
+    pub(super) timer_seq: u32,
+}
+
+/// Everything that the simulator keeps for one node, whether or not the node is running.
 #[derive(Clone, Debug)]
 pub(super) struct NodeSlot<M: Machine> {
     pub(super) config: M::Config,
@@ -98,15 +130,16 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) clock: Clock,
     pub(super) disk: Disk,
     pub(super) pending_writes: VecDeque<PendingWrite<M>>,
-    /// Acknowledged writes that are not yet durable, with their sequence numbers.
-    pub(super) unsynced: VecDeque<(u32, M::Write)>,
+    pub(super) unsynced: VecDeque<UnsyncedWrite<M>>,
+    /// The sequence number of the latest write.
     pub(super) write_seq: u32,
     /// Number of writes completed since the last boot.
     pub(super) completed_writes: u32,
     /// On the next crash, each write that is not yet durable is lost, applied or partly applied.
     pub(super) tear_on_crash: bool,
-    /// Active timers with their sequence numbers. A queued timer that is not listed is stale.
-    pub(super) timers: Vec<(M::Timer, u32)>,
+    /// A scheduled timer event that is not listed here is stale.
+    pub(super) timers: Vec<ActiveTimer<M>>,
+    /// The sequence number of the latest setting of any timer.
     pub(super) timer_seq: u32,
     /// Events that came due while the node was paused.
     pub(super) pause_backlog: Vec<ScheduledEvent<M>>,
@@ -120,20 +153,28 @@ pub(super) struct NodeSlot<M: Machine> {
 impl<M: Machine> NodeSlot<M> {
     /// Decides whether a new write fails. In-flight writes count against the capacity.
     pub(super) fn decide_write_error(&mut self, bytes: u64) -> Option<WriteError> {
-        let DiskProfile { capacity: size, failure_ppm, .. } = self.disk.profile;
-        if let Some(size) = size {
+        let DiskProfile { capacity, failure_ppm, .. } = self.disk.profile;
+        if let Some(capacity) = capacity {
             let pending: u64 =
                 self.pending_writes.iter().map(|pending| u64::from(pending.bytes)).sum();
-            let unsynced: u64 = self.unsynced.iter().map(|(_, write)| M::write_bytes(write)).sum();
+            let unsynced: u64 =
+                self.unsynced.iter().map(|unsynced| M::write_bytes(&unsynced.write)).sum();
             let used =
                 M::disk_bytes(&self.durable).saturating_add(pending).saturating_add(unsynced);
             // Empty writes succeed even on a full disk.
-            if bytes > 0 && used.saturating_add(bytes) > size {
+            if bytes > 0 && used.saturating_add(bytes) > capacity {
                 return Some(WriteError::Full);
             }
         }
         (failure_ppm > 0 && self.rng.bernoulli(failure_ppm)).then_some(WriteError::Failed)
     }
+}
+
+/// A message that is being sent, with its receiver and its size on the wire.
+pub(super) struct Outgoing<'m, Message> {
+    pub(super) to: NodeId,
+    pub(super) bytes: u32,
+    pub(super) message: &'m Message,
 }
 
 /// Assigns sequence numbers to events and maintains the trace hash.
@@ -144,6 +185,7 @@ pub(super) struct TraceWriter {
 }
 
 impl TraceWriter {
+    /// Appends an event to `out` and returns its sequence number.
     #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     pub(super) fn write<M: Machine>(
         &mut self,
@@ -164,9 +206,12 @@ impl TraceWriter {
     pub(super) fn write_sent<M: Machine>(
         &mut self,
         out: &mut Vec<Event<M>>,
-        (at, node, cause): (Time, NodeId, u32),
-        (to, bytes, message): (NodeId, u32, &M::Message),
+        at: Time,
+        node: NodeId,
+        cause: u32,
+        outgoing: &Outgoing<'_, M::Message>,
     ) -> u32 {
+        let Outgoing { to, bytes, message } = *outgoing;
         let digest = sent_digest(hash_header(at, node, cause), to, bytes, message);
         let seq = self.advance(digest);
         let message = M::summarize_for_trace(message, digest).unwrap_or_else(|| message.clone());

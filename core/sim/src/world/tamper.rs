@@ -1,7 +1,9 @@
-//! Faults that target a single in-flight message.
+//! Faults that target a single in-flight message, with which a scenario can force one particular
+//! interleaving. See the [crate's terms](crate#terms).
 //!
-//! A message is addressed by its link and its zero-based `index` in arrival order. The resulting
-//! trace events go to `out`, with the message's send event (`send_seq`) as their cause.
+//! A message is addressed by its link and its zero-based `index` in arrival order. Its arrival is
+//! taken out of the event queue and, unless it is dropped, put back. The resulting trace events go
+//! to `out`, with the message's send event (`send_seq`) as their cause.
 
 use super::slot::ScheduledEvent;
 use super::{MessageFault, World};
@@ -11,7 +13,8 @@ use shardlab_base::machine::Machine;
 use shardlab_base::{NodeId, Time};
 
 impl<M: Machine> World<M> {
-    /// Returns false if the message does not exist or `mutate` does not apply.
+    /// Replaces a message by the result of `mutate`. Returns false if the message does not exist or
+    /// `mutate` returns `None`.
     pub fn mutate_message(
         &mut self,
         from: NodeId,
@@ -20,27 +23,25 @@ impl<M: Machine> World<M> {
         mutate: impl Fn(&M::Message) -> Option<M::Message>,
         out: &mut Vec<Event<M>>,
     ) -> bool {
-        let Some((due, mut pending)) = self.remove_in_flight(from, to, index) else { return false };
+        let Some((due, mut scheduled)) = self.remove_in_flight(from, to, index) else {
+            return false;
+        };
         let mut mutated_seq = None;
-        if let ScheduledEvent::Arrival { message, send_seq, .. } = &mut pending
+        if let ScheduledEvent::Arrival { message, send_seq, .. } = &mut scheduled
             && let Some(mutated) = mutate(message)
         {
             *message = mutated;
             mutated_seq = Some(*send_seq);
         }
         if let Some(send_seq) = mutated_seq {
-            self.trace.write(
-                out,
-                self.now,
-                to,
-                send_seq,
-                SimEventKind::Fault(Fault::MessageMutated),
-            );
+            let kind = SimEventKind::Fault(Fault::MessageMutated);
+            self.trace.write(out, self.now, to, send_seq, kind);
         }
-        self.queue.push(due, pending);
+        self.queue.push(due, scheduled);
         mutated_seq.is_some()
     }
 
+    /// Takes a message's arrival out of the queue, and returns it with its due time.
     pub(super) fn remove_in_flight(
         &mut self,
         from: NodeId,
@@ -48,7 +49,7 @@ impl<M: Machine> World<M> {
         index: usize,
     ) -> Option<(Time, ScheduledEvent<M>)> {
         let mut seen = 0;
-        self.queue.remove_first(|_, pending| match pending {
+        self.queue.remove_first(|_, scheduled| match scheduled {
             ScheduledEvent::Arrival { from: sender, to: receiver, .. }
                 if (*sender, *receiver) == (from, to) =>
             {
@@ -59,7 +60,7 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// Returns false if there is no such message.
+    /// Drops, delays or duplicates a message. Returns false if there is no such message.
     pub fn inject_message_fault(
         &mut self,
         from: NodeId,
@@ -69,34 +70,24 @@ impl<M: Machine> World<M> {
         out: &mut Vec<Event<M>>,
     ) -> bool {
         let found = self.remove_in_flight(from, to, index);
-        let Some((due, pending)) = found else { return false };
-        let ScheduledEvent::Arrival { send_seq, .. } = &pending else { return false };
+        let Some((due, scheduled)) = found else { return false };
+        let ScheduledEvent::Arrival { send_seq, .. } = &scheduled else { return false };
         let send_seq = *send_seq;
         match fault {
             MessageFault::Drop => {
-                self.trace.write(
-                    out,
-                    self.now,
-                    to,
-                    send_seq,
-                    SimEventKind::Lost { reason: LossReason::Dropped },
-                );
+                let kind = SimEventKind::Lost { reason: LossReason::Dropped };
+                self.trace.write(out, self.now, to, send_seq, kind);
             }
             MessageFault::Delay(delay) => {
                 let kind = SimEventKind::Fault(Fault::MessageDelayed { delay_micros: delay.0 });
                 self.trace.write(out, self.now, to, send_seq, kind);
-                self.queue.push(due + delay, pending);
+                self.queue.push(due + delay, scheduled);
             }
             MessageFault::Duplicate => {
-                self.trace.write(
-                    out,
-                    self.now,
-                    to,
-                    send_seq,
-                    SimEventKind::Fault(Fault::MessageDuplicated),
-                );
-                self.queue.push(due, pending.clone());
-                self.queue.push(due, pending);
+                let kind = SimEventKind::Fault(Fault::MessageDuplicated);
+                self.trace.write(out, self.now, to, send_seq, kind);
+                self.queue.push(due, scheduled.clone());
+                self.queue.push(due, scheduled);
             }
         }
         true

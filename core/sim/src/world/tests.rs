@@ -243,7 +243,7 @@ fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Pin
 fn delivery_times_at_node_1(out: &[Event<Ping>]) -> Vec<Time> {
     let at_node_1 = out.iter().filter(|event| event.node == NodeId(1));
     at_node_1
-        .filter(|e| matches!(e.kind, SimEventKind::Delivered { .. }))
+        .filter(|event| matches!(event.kind, SimEventKind::Delivered { .. }))
         .map(|event| event.at)
         .collect()
 }
@@ -300,7 +300,9 @@ fn crash_clears_cpu_queue() {
     world.crash(NodeId(1), &mut out);
     let lost = out
         .iter()
-        .filter(|e| matches!(e.kind, SimEventKind::Lost { reason: LossReason::ReceiverDown }))
+        .filter(|event| {
+            matches!(event.kind, SimEventKind::Lost { reason: LossReason::ReceiverDown })
+        })
         .count();
     assert_eq!(lost as u32, queued);
     let load = world.cpu_load(NodeId(1)).unwrap_or_default();
