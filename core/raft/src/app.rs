@@ -1,8 +1,10 @@
 //! The replicated state machine.
 //!
-//! Raft orders opaque commands; an `App` interprets them. A `Replica` pairs a node with the
+//! Raft orders opaque commands, and an [`App`] interprets them. A [`Replica`] pairs a node with the
 //! application state: it applies committed entries, restores installed snapshots and compacts the
-//! log. The caller pulls results one at a time so that it can respond between them.
+//! log. After each input to the node, its owner calls `restore_from_snapshot`, then `apply_next`
+//! until that returns `None`, and finally `maybe_compact`. Results are pulled one at a time so that
+//! the owner can answer each command's client in between.
 //!
 //! Invariant: the state depends only on the log and the options, and each command is applied once.
 
@@ -13,11 +15,14 @@ use super::node::{Node, NodeContext};
 /// A deterministic state machine driven by committed commands. `Payload` declares its `Command` and
 /// `State` types.
 pub trait App: Payload {
+    /// The result of a command, for the client that proposed it.
     type Output: Clone + core::fmt::Debug;
     /// Must be identical on all replicas of a group.
     type Options: Clone + core::fmt::Debug + Default;
 
+    /// The state before the first log entry.
     fn initial_state() -> Self::State;
+    /// Executes the command of the entry at `index`. Must be deterministic.
     fn apply(
         state: &mut Self::State,
         index: Index,
@@ -28,6 +33,14 @@ pub trait App: Payload {
     fn snapshot_state(state: &Self::State, _: &Self::Options) -> Self::State {
         state.clone()
     }
+}
+
+/// A committed entry that has just been applied.
+#[derive(Clone, Debug)]
+pub struct AppliedEntry<Output> {
+    pub entry_id: EntryId,
+    /// `None` for a no-op or a membership change, which the application does not see.
+    pub output: Option<Output>,
 }
 
 /// A Raft node and its application state.
@@ -42,6 +55,8 @@ pub struct Replica<A: App> {
 }
 
 impl<A: App> Replica<A> {
+    /// `state` is the state before the first log entry. If the node has recovered a snapshot,
+    /// `restore_from_snapshot` replaces it.
     #[must_use]
     pub fn new(node: Node<A>, state: A::State, options: A::Options) -> Self {
         Self { node, state, options, applied: Index(0), snapshot_index: Index(0) }
@@ -82,8 +97,8 @@ impl<A: App> Replica<A> {
         true
     }
 
-    /// Applies the next committed entry. Returns its id and, for a command, its output.
-    pub fn apply_next(&mut self) -> Option<(EntryId, Option<A::Output>)> {
+    /// Applies the next committed entry, if there is one.
+    pub fn apply_next(&mut self) -> Option<AppliedEntry<A::Output>> {
         let (index, entry) = self.node.take_next_committed()?;
         self.applied = index;
         let output = match &entry.data {
@@ -92,7 +107,7 @@ impl<A: App> Replica<A> {
             }
             EntryData::Noop | EntryData::Members(_) => None,
         };
-        Some((EntryId::new(index, entry.term), output))
+        Some(AppliedEntry { entry_id: EntryId::new(index, entry.term), output })
     }
 
     /// Compacts a log larger than `max_log_bytes`, unless a follower is catching up from it.

@@ -1,5 +1,10 @@
-//! Planted bugs: known Raft implementation errors that a scenario can enable.
+//! Planted bugs: known errors of Raft implementations that a scenario can enable.
+//!
+//! Each is a switch in the real code rather than a separate copy of it. It lets a learner see why a
+//! rule of Raft is needed, and it shows that the checkers notice when the rule is broken.
+//! `invariants/planted_bugs.rs` has scripts that expose them.
 
+/// One deliberate error. The discriminant is its bit in [`Bugs`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Bug {

@@ -1,10 +1,12 @@
-//! A node's settings, as opposed to its Raft configuration (the membership).
+//! A node's settings, as opposed to its Raft configuration, which is called the membership here.
+//! See the [crate's terms](crate#terms).
 
 use super::bug::Bugs;
 use super::membership::Membership;
 use alloc::rc::Rc;
 use shardlab_base::Duration;
 
+/// The timeouts, optional features and flow-control limits of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Initial membership; empty for a node that joins later.
@@ -18,13 +20,13 @@ pub struct Config {
     /// not vote.
     pub check_quorum: bool,
     /// How long a leader may serve reads locally after sending a heartbeat that a quorum
-    /// acknowledged.
+    /// acknowledged. `None` disables leases.
     pub lease: Option<Duration>,
-    /// Limit per follower, which also applies to snapshot chunks.
+    /// The most unacknowledged appends, or snapshot chunks, that one follower may have.
     pub max_inflight_appends: u32,
-    /// Limit per follower.
+    /// The most unacknowledged bytes that one follower may have.
     pub max_inflight_bytes: u64,
-    /// Limit per append message. A single entry may exceed it.
+    /// The most bytes of entries in one append. A single entry may exceed it.
     pub max_append_bytes: u64,
     /// Proposals are rejected only once the uncommitted entries already exceed this size, so a
     /// single larger proposal can still commit.
@@ -56,6 +58,7 @@ impl Default for Config {
     }
 }
 
+/// A reason why `Config::validate` rejects the settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftConfigError {
     /// The minimum is zero or exceeds the maximum.
@@ -63,6 +66,7 @@ pub enum RaftConfigError {
     /// A follower would time out between two heartbeats.
     InvalidHeartbeatInterval,
     LeaseWithoutCheckQuorum,
+    /// The lease is not shorter than the minimum election timeout.
     LeaseTooLong,
     /// An in-flight limit or the snapshot chunk size is zero.
     ZeroWindow,

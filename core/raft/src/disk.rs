@@ -1,12 +1,16 @@
-//! Persistent state, writes and crash recovery.
+//! A node's persistent state, the writes that change it, and crash recovery. See the [crate's
+//! terms](crate#terms).
 //!
-//! The model assumes checksummed records and a separate end-of-log marker written after them. A bad
-//! record beyond the marker is a torn write, which was never acknowledged. A bad record before the
-//! marker is corruption, which may lose acknowledged data.
+//! The paper assumes that a disk keeps whatever was written, but a simulated disk can be damaged or
+//! erased. The model assumes checksummed records and a separate end-of-log marker written after
+//! them. A bad record beyond the marker is a torn write, which was never acknowledged and simply
+//! disappears. A bad record before the marker is corruption.
 //!
-//! A node must not count toward a quorum if it lost its vote, or entries that it may have
-//! acknowledged. It restarts under a new `ReplicaId` (the node's incarnation) and rejoins as a
-//! learner; see the `readmit` module. Corrupt entries covered by a snapshot are not a loss.
+//! Recovery discards the corrupt records and reports whether the node may have lost a promise,
+//! which is its vote or an acknowledged entry. Such a node takes a new replica id (see
+//! `readmit.rs`). For example, let the log hold entries 1 to 9, of which entry 6 is corrupt.
+//! Recovery keeps 1 to 5 and reports a loss. If a snapshot covers entry 6, it drops the covered
+//! entries and nothing is lost.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -29,9 +33,10 @@ pub struct HardState {
 /// Persistent state. The default is the empty, formatted disk of a founding member of the group.
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
-    /// `None` on an unformatted disk.
+    /// `None` on an unformatted disk, which may have replaced one that held data.
     pub replica: Option<ReplicaId>,
     pub hard_state: HardState,
+    /// The latest snapshot. The log may still hold some of the entries that it covers.
     pub snapshot: Option<Rc<Snapshot<P>>>,
     pub log: Log<P>,
     pub corruption: Corruption,
@@ -103,6 +108,7 @@ impl<P: Payload> Durable<P> {
         {
             disk.log.compact(snapshot_last.index);
         }
+        // A log cannot have holes, so it ends before the first corrupt entry that remains.
         if let Some(first_corrupt) =
             entries.into_iter().find(|index| disk.log.get(*index).is_some())
         {
@@ -171,6 +177,7 @@ impl<P: Payload> Durable<P> {
     }
 }
 
+/// An update of a node's [`Durable`] state. A write that carries `Some` hard state stores that too.
 #[derive(Clone, Debug)]
 pub enum Write<P: Payload> {
     HardState(HardState),
@@ -183,11 +190,14 @@ pub enum Write<P: Payload> {
     },
     /// Installs a snapshot from the leader.
     Install(Option<HardState>, Rc<Snapshot<P>>),
-    /// Stores a local snapshot and discards entries up to the index.
+    /// Stores a local snapshot and discards the entries up to the index, which may be lower than
+    /// the snapshot's so that slow followers can still be served from the log.
     Compact(Rc<Snapshot<P>>, Index),
     /// Replaces everything with the recovered state.
     Reset(Rc<Durable<P>>),
+    /// Stores the id that a running node has taken on learning that it lost data.
     SetReplicaId(ReplicaId),
+    /// The writes of one step, in order.
     Batch(Vec<Self>),
 }
 
@@ -219,6 +229,7 @@ impl<P: Payload> Write<P> {
         }
     }
 
+    /// Changes the disk. Overwriting a record also clears its corruption.
     pub fn apply(self, durable: &mut Durable<P>) {
         match self {
             Self::HardState(hard_state) => durable.set_hard_state(Some(hard_state)),
@@ -269,11 +280,10 @@ impl<P: Payload> Write<P> {
             }
             Self::Batch(writes) => {
                 let surviving = rng.below(writes.len().max(1) as u64) as usize;
-                let mut prefix: Vec<Self> = writes;
-                let interrupted_write =
-                    (surviving < prefix.len()).then(|| prefix.remove(surviving));
-                prefix.truncate(surviving);
-                prefix.extend(interrupted_write.and_then(|write| write.tear(rng)));
+                let mut writes = writes.into_iter();
+                let mut prefix: Vec<Self> = writes.by_ref().take(surviving).collect();
+                // The write that was interrupted may itself survive in part.
+                prefix.extend(writes.next().and_then(|write| write.tear(rng)));
                 (!prefix.is_empty()).then_some(Self::Batch(prefix))
             }
             Self::HardState(_)

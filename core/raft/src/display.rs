@@ -1,4 +1,5 @@
-//! Human-readable descriptions of messages, timers and trace events.
+//! Human-readable descriptions of Raft's messages, timers and trace events, which the labs show in
+//! the event log and on the timeline. See the [crate's terms](crate#terms).
 
 use super::entry::Payload;
 use super::entry_id::Index;
@@ -8,7 +9,7 @@ use super::node::Role;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::description::TimelineLane;
+use shardlab_base::description::{EventDescription, TimelineLane};
 use shardlab_base::{NodeId, NodeTable};
 
 fn format_nodes(ids: &[NodeId], nodes: &NodeTable) -> String {
@@ -16,6 +17,7 @@ fn format_nodes(ids: &[NodeId], nodes: &NodeTable) -> String {
     if names.is_empty() { String::from("none") } else { names.join(" ") }
 }
 
+/// Lists the members by name, as in `n1 n2 n4 (joint with n1 n2 n3), learners: n5`.
 #[must_use]
 pub fn format_membership(members: &Membership, nodes: &NodeTable) -> String {
     let mut text = format_nodes(&members.voters, nodes);
@@ -31,10 +33,11 @@ pub fn format_membership(members: &Membership, nodes: &NodeTable) -> String {
     text
 }
 
+/// One line that says what a message asks or reports.
 #[must_use]
-pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
-    let term = msg.term.0;
-    match &msg.body {
+pub fn describe_message<P: Payload>(message: &Message<P>) -> String {
+    let term = message.term.0;
+    match &message.body {
         Body::RequestVote { pre_vote: true, last, .. } => {
             format!("pre-vote request for term {term}, last entry {last}")
         }
@@ -64,7 +67,7 @@ pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
             format!("append rejected, logs may match up to {hint}, term {term}")
         }
         Body::DataLost => String::from("the receiver has lost entries that it acknowledged"),
-        // Heartbeat rounds count from 1. Round 0 only announces the commit index and gets no reply.
+        // Round 0 only announces the commit index.
         Body::Heartbeat { commit, round: 0, .. } => {
             format!("commit index {}, term {term}", commit.index.0)
         }
@@ -100,15 +103,12 @@ pub fn describe_timer(kind: Timer) -> &'static str {
     }
 }
 
-/// The timeline lane (a row of the UI's timeline), kind and description of a trace event. Notable
-/// events go in the `Protocol` lane; routine ones join messages and disk I/O in the `Network` lane.
+/// Describes a trace event. Notable events go in the timeline's `Protocol` lane, and routine ones
+/// join messages and disk I/O in the `Network` lane.
 #[must_use]
-pub fn describe_event<P: Payload>(
-    event: &RaftEvent<P>,
-    nodes: &NodeTable,
-) -> (TimelineLane, &'static str, String) {
+pub fn describe_event<P: Payload>(event: &RaftEvent<P>, nodes: &NodeTable) -> EventDescription {
     let name = |node: NodeId| nodes.name(node);
-    match event {
+    let (lane, kind, text) = match event {
         RaftEvent::RoleChanged { role, term, last } => {
             let lane = if *role == Role::Follower {
                 TimelineLane::Network
@@ -204,7 +204,8 @@ pub fn describe_event<P: Payload>(
             "sends-snapshot",
             format!("sends {} its snapshot at {last_included} ({bytes} B)", name(*to)),
         ),
-    }
+    };
+    EventDescription::new(lane, kind, text)
 }
 
 /// The keyword by which a scenario's `when` statement can react to this event, if any.

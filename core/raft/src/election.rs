@@ -1,7 +1,18 @@
-//! Leader election (Raft paper §5.2, §5.4.1) with pre-vote (Ongaro's dissertation §9.6).
+//! Leader election (paper §5.2, §5.4.1) with pre-vote (dissertation §9.6). See the [crate's
+//! terms](crate#terms).
 //!
-//! `write_state` collects the disk writes of a step, and `flush` issues them. Its deferred messages
-//! and trace events are released once those writes are durable.
+//! A follower that hears nothing from a leader for a random timeout becomes a candidate: it starts
+//! a new term and asks the voters for their votes. Each voter grants one vote per term, and only to
+//! a candidate whose log is at least as up to date as its own. Any two majorities share a voter, so
+//! a term has at most one leader, and that leader has every committed entry.
+//!
+//! A node that is cut off would raise its term at every timeout, and depose a healthy leader on its
+//! return. With pre-vote, it first asks whether the voters *would* elect it, which changes no term.
+//! For example, n3 is cut off from n1, the leader of term 2. Its pre-votes fail and it stays in
+//! term 2. After the partition heals, n2 still refuses, because it has recently heard from n1.
+//!
+//! Invariant: a vote is durable before it is sent or counted, even a candidate's vote for itself.
+//! Otherwise a node could crash, forget its vote, and vote again in the same term.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -10,6 +21,16 @@ use super::message::{Body, Message, RaftEvent, Timer};
 use super::node::{ElectionTimer, Node, NodeContext, Role};
 use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
+
+/// The kind of request with which a node asks for votes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ElectionKind {
+    /// Asks whether the node would win the next term, without starting that term.
+    PreVote,
+    Regular,
+    /// An election on the leader's orders, which voters honor although that leader is active.
+    Transfer,
+}
 
 impl<P: Payload> Node<P> {
     /// Starts an election if the deadline has passed and `can_campaign` allows it. A message from
@@ -31,8 +52,7 @@ impl<P: Payload> Node<P> {
         }
         self.reset_election_timer(ctx);
         if self.can_campaign() {
-            let forced = false;
-            self.start_election(self.config.pre_vote, forced, ctx);
+            self.start_election(self.first_election_kind(), ctx);
         } else {
             self.set_leader(None);
         }
@@ -46,26 +66,24 @@ impl<P: Payload> Node<P> {
         if self.role == Role::Leader || !self.can_campaign() {
             return;
         }
-        let lease_start = self.last_leader_contact.filter(|_| self.config.lease.is_some());
-        if let Some(last_contact) = lease_start.filter(|_| self.has_active_leader(ctx.now)) {
+        let lease_may_be_valid = self.config.lease.is_some() && self.has_active_leader(ctx.now);
+        if lease_may_be_valid && let Some(last_contact) = self.last_leader_contact {
             let min_timeout = self.config.min_election_timeout();
             self.election_timer = ElectionTimer { started_at: last_contact, timeout: min_timeout };
             ctx.set_timer(Timer::Election, Duration(min_timeout.0 - ctx.now.since(last_contact).0));
         } else {
             self.reset_election_timer(ctx);
-            let forced = false;
-            self.start_election(self.config.pre_vote, forced, ctx);
+            self.start_election(self.first_election_kind(), ctx);
             self.flush(ctx);
         }
     }
 
     /// Whether the node is a voter (promotable) and has applied all committed membership changes.
     fn can_campaign(&self) -> bool {
-        // `memberships` pairs each membership in the log with the index of its entry.
         let has_unapplied_membership = self
             .memberships
             .iter()
-            .any(|(index, _)| *index > self.applied && *index <= self.commit);
+            .any(|entry| entry.index > self.applied && entry.index <= self.commit);
         self.is_promotable() && !has_unapplied_membership
     }
 
@@ -74,57 +92,60 @@ impl<P: Payload> Node<P> {
     pub(super) fn on_timeout_now(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Follower && self.can_campaign() {
             self.reset_election_timer(ctx);
-            let (pre_vote, forced) = (false, true);
-            self.start_election(pre_vote, forced, ctx);
+            self.start_election(ElectionKind::Transfer, ctx);
         }
     }
 
-    /// `forced` marks a leadership transfer, which voters honor despite an active leader.
-    fn start_election(&mut self, pre_vote: bool, forced: bool, ctx: &mut NodeContext<'_, P>) {
+    /// How a node begins when it campaigns of its own accord.
+    fn first_election_kind(&self) -> ElectionKind {
+        if self.config.pre_vote { ElectionKind::PreVote } else { ElectionKind::Regular }
+    }
+
+    /// Becomes a candidate or pre-candidate, and asks the other voters for their votes.
+    fn start_election(&mut self, kind: ElectionKind, ctx: &mut NodeContext<'_, P>) {
         self.set_leader(None);
         self.votes.clear();
-        let last_entry = self.log.last();
+        let pre_vote = kind == ElectionKind::PreVote;
+        let forced = kind == ElectionKind::Transfer;
+        let last = self.log.last();
+        // A pre-vote only proposes the next term, whereas a candidate enters it.
+        let term = Term(self.term.0.saturating_add(1));
         if pre_vote {
             self.role = Role::PreCandidate;
             self.votes.push((self.id, true));
-            ctx.trace(RaftEvent::RoleChanged {
-                role: self.role,
-                term: self.term,
-                last: last_entry,
-            });
         } else {
-            self.role = Role::Candidate;
-            self.term = Term(self.term.0.saturating_add(1));
-            self.vote = Some(self.id);
-            // `safe_time` bounds the staleness of follower reads. It is a time on the old leader's
-            // clock, so it does not carry over into the new term.
-            self.safe_time = None;
-            self.mark_hard_state_dirty();
-            ctx.trace(RaftEvent::RoleChanged {
-                role: self.role,
-                term: self.term,
-                last: last_entry,
-            });
-            // The node's own vote counts only once the next write has made it durable. `replica`
-            // identifies the node's persistent state, and changes after data loss.
-            let (to, term, replica) = (self.id, self.term, self.replica);
-            self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
-            // `issued_seq` numbers disk writes. `count_own_vote` runs when the next one completes.
-            self.write_state.self_vote_seq = Some(self.write_state.issued_seq.wrapping_add(1));
+            self.become_candidate();
         }
-        let term = if pre_vote { Term(self.term.0.saturating_add(1)) } else { self.term };
+        ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
         let members = self.members().clone();
         for peer in members.all_nodes().filter(|node| *node != self.id && members.is_voter(*node)) {
-            let body = Body::RequestVote { pre_vote, last: last_entry, forced };
+            let body = Body::RequestVote { pre_vote, last, forced };
             let message = Message { term, ..self.message(peer, body) };
-            match pre_vote {
-                true => ctx.send(peer, message),
-                false => self.write_state.deferred_messages.push((peer, message)),
+            if pre_vote {
+                ctx.send(peer, message);
+            } else {
+                // The request waits until the new term and the vote are durable.
+                self.write_state.deferred_messages.push((peer, message));
             }
         }
         self.count_votes(ctx);
     }
 
+    /// Enters the next term and votes for this node.
+    fn become_candidate(&mut self) {
+        self.role = Role::Candidate;
+        self.term = Term(self.term.0.saturating_add(1));
+        self.vote = Some(self.id);
+        // The safe time was read from the old leader's clock, so it does not carry over.
+        self.safe_time = None;
+        self.mark_hard_state_dirty();
+        // The vote is traced and counted only once the next write has made it durable.
+        let (to, term, replica) = (self.id, self.term, self.replica);
+        self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
+        self.write_state.self_vote_seq = Some(self.write_state.next_seq());
+    }
+
+    /// Called when a candidate's vote for itself has become durable.
     pub(super) fn count_own_vote(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Candidate {
             self.votes.push((self.id, true));
@@ -132,6 +153,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Grants or denies a vote. For a real vote, `receive` has already adopted a higher `term`.
+    /// `forced` marks a leadership transfer.
     #[cold]
     pub(super) fn on_request_vote(
         &mut self,
@@ -148,9 +171,10 @@ impl<P: Payload> Node<P> {
         // checkers, lets a candidate with a stale log win.
         let up_to_date =
             candidate_last_entry >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
-        let can_vote = match pre_vote {
-            true => term > self.term,
-            false => self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none()),
+        let can_vote = if pre_vote {
+            term > self.term
+        } else {
+            self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none())
         };
         if !(no_active_leader && up_to_date && can_vote) {
             self.send(from, Body::Vote { pre_vote, granted: false }, ctx);
@@ -162,6 +186,7 @@ impl<P: Payload> Node<P> {
             ctx.send(from, Message { term, ..self.message(from, body) });
             return;
         }
+        // Having voted, give the candidate a full timeout to win.
         self.election_timer.started_at = ctx.now;
         if self.vote.is_none() {
             self.vote = Some(from);
@@ -192,6 +217,7 @@ impl<P: Payload> Node<P> {
         self.count_votes(ctx);
     }
 
+    /// Moves on from a pre-vote or an election once its outcome is certain.
     fn count_votes(&mut self, ctx: &mut NodeContext<'_, P>) {
         let votes = &self.votes;
         let vote_of = |node: NodeId| {
@@ -200,8 +226,7 @@ impl<P: Payload> Node<P> {
         match (self.tally(vote_of), self.role) {
             (VoteResult::Won, Role::PreCandidate) => {
                 self.reset_election_timer(ctx);
-                let (pre_vote, forced) = (false, false);
-                self.start_election(pre_vote, forced, ctx);
+                self.start_election(ElectionKind::Regular, ctx);
             }
             (VoteResult::Won, Role::Candidate) => self.become_leader(ctx),
             (VoteResult::Lost, Role::PreCandidate | Role::Candidate) => {

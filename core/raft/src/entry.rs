@@ -1,4 +1,8 @@
-//! Log entries and snapshots.
+//! Log entries and snapshots, which are generic over the application's [`Payload`].
+//!
+//! The simulator needs the size and the hash of every message that it delivers, and an entry is
+//! sent many times. Both types therefore compute their size and a *digest* of their contents once,
+//! when they are created.
 
 use super::entry_id::{EntryId, Term};
 use super::membership::Membership;
@@ -15,12 +19,15 @@ pub trait Payload: Clone + Debug + PartialEq + Eq + Hash + Default {
     type Command: Clone + Debug + PartialEq + Hash;
     type State: Clone + Debug;
 
+    /// The simulated size of a command, which determines network and disk times.
     fn command_bytes(command: &Self::Command) -> u64;
+    /// The simulated size of a snapshot of `state`.
     fn state_bytes(state: &Self::State) -> u64;
     /// Hash used to compare states.
     fn state_digest(state: &Self::State) -> u64;
 }
 
+/// A payload whose messages can be sent over a real network. Implemented automatically.
 pub trait SerializablePayload:
     Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>
 {
@@ -31,6 +38,7 @@ impl<P: Payload<Command: Serialize + DeserializeOwned, State: Serialize + Deseri
 {
 }
 
+/// The contents of a log entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: SerializablePayload")]
 pub enum EntryData<P: Payload> {
@@ -48,6 +56,7 @@ tagged!(EntryData<P> where P: Payload {
     2 Members(payload),
 });
 
+/// A log entry. Its index is its position in the log, and is not stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry<P: Payload> {
     pub term: Term,
@@ -111,6 +120,7 @@ impl<P: Payload> Hash for Entry<P> {
 #[serde(bound = "P: SerializablePayload")]
 pub struct Snapshot<P: Payload> {
     pub last_included: EntryId,
+    /// The membership in effect at `last_included`, whose entry the snapshot may replace.
     pub members: Rc<Membership>,
     pub state: P::State,
     bytes: u64,

@@ -1,4 +1,4 @@
-//! Terms, log indexes and entry ids.
+//! Terms, log indexes and entry ids, the coordinates by which nodes compare their logs.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,11 @@ impl Index {
     }
 }
 
-/// Ordered by term, then index: the log with the greater last id is more up to date (paper §5.4.1).
+/// Identifies a log entry. Only one leader writes in a term, so two logs with the same id hold the
+/// same entry. It is displayed as `index@term`.
+///
+/// Ids are ordered by term and then by index, so the log with the greater last id is the more up to
+/// date (paper §5.4.1).
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

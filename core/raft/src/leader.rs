@@ -1,13 +1,18 @@
-//! Log replication, commitment (paper §5.3, §5.4.2) and check-quorum on the leader.
+//! Log replication, commitment (paper §5.3, §5.4.2) and check-quorum on the leader. See the
+//! [crate's terms](crate#terms).
 //!
-//! Heartbeats are sent in numbered rounds, and a quorum of replies to a round confirms leadership
-//! for reads. Round 0 only announces the commit index and gets no reply.
+//! The leader appends a proposal to its log and sends it to the followers while it writes its own
+//! copy. For each follower it keeps a `Progress`, which says how much of the log that follower has
+//! stored and how much more may be sent. The highest index that a quorum has stored is committed.
+//! For example, if three voters have stored the log up to 9, 7 and 4, the commit index is 7.
 //!
-//! A `ReplicaId` identifies one incarnation of a node's data. A node that loses acknowledged
-//! entries takes a new id and goes through readmission: it is a learner until it has caught up.
-//! Until the membership lists the new id, `counts_toward_quorum` is false for that node.
+//! That rule holds only for an entry of the leader's own term. An older entry can be on a majority
+//! and still be overwritten, by a node whose last entry has a later term (Figure 8 of the paper).
+//! Older entries are therefore committed only indirectly, together with a newer one.
 //!
-//! `has_bug` tests for a planted bug: a deliberate mistake that the checkers must detect.
+//! Heartbeat rounds keep the followers from starting elections, and their replies prompt the leader
+//! to resend lost appends. With check-quorum, a leader that hears from no quorum for an election
+//! timeout steps down, so that its clients look for another.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -15,29 +20,33 @@ use super::entry::{Entry, EntryData, Payload};
 use super::entry_id::{EntryId, Index};
 use super::membership::ReplicaId;
 use super::message::{Body, RaftError, RaftEvent, Timer};
-use super::node::{LeaderState, Node, NodeContext, Role};
+use super::node::{CachedBatch, HeartbeatRound, LeaderState, Node, NodeContext, Role};
 use super::progress::{Progress, ProgressState};
 use super::quorum::{self, VoteResult};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
+/// Maximum number of unconfirmed heartbeat rounds whose start times are kept.
+const MAX_PENDING_ROUNDS: usize = 64;
+
 impl<P: Payload> Node<P> {
+    /// Sets up the state and the timers of a node that has just won an election.
     pub(super) fn init_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
         let next = self.log.last().index.next();
-        // `durable_index` describes this node's own disk and is updated in every role.
-        let durable_index = self.leader_state.durable_index;
-        let uncommitted =
+        // With no append to the local disk in flight, the whole log is durable.
+        let durable_index = if self.write_state.inflight_appends.is_empty() {
+            self.log.last().index
+        } else {
+            self.leader_state.durable_index
+        };
+        let uncommitted_bytes =
             self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
         self.leader_state = LeaderState {
+            durable_index,
             term_start_index: next,
-            uncommitted_bytes: uncommitted,
+            uncommitted_bytes,
             ..LeaderState::default()
-        };
-        // With no local disk append pending, the whole log is durable.
-        self.leader_state.durable_index = match self.write_state.inflight_appends.is_empty() {
-            true => self.log.last().index,
-            false => durable_index,
         };
         self.sync_progress(next);
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
@@ -51,9 +60,7 @@ impl<P: Payload> Node<P> {
         let members = self.members().clone();
         self.leader_state.progress.retain(|(node, _)| members.contains(*node));
         for node in members.all_nodes().filter(|node| *node != self.id) {
-            if let Err(position) =
-                self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
-            {
+            if let Err(position) = self.find_peer(node) {
                 let mut progress = Progress::new(members.replica_of(node), next);
                 // A new peer has had no chance to reply, so it passes the next quorum check.
                 progress.recently_active = true;
@@ -62,12 +69,21 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// The position of `node` in the progress list, which is called its `peer_index`, or else the
+    /// position at which it would be inserted.
+    fn find_peer(&self, node: NodeId) -> Result<usize, usize> {
+        self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
+    }
+
+    /// `None` unless this node leads and `node` is another member.
+    pub(super) fn progress_of(&self, node: NodeId) -> Option<&Progress<P>> {
+        let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
+        peer.map(|(_, progress)| progress)
+    }
+
     pub(super) fn progress_mut(&mut self, node: NodeId) -> Option<&mut Progress<P>> {
-        self.leader_state
-            .progress
-            .iter_mut()
-            .find(|(id, _)| *id == node)
-            .map(|(_, progress)| progress)
+        let peer = self.leader_state.progress.iter_mut().find(|(id, _)| *id == node);
+        peer.map(|(_, progress)| progress)
     }
 
     /// Appends and replicates all of `commands`, or none. Returns the id of the last entry.
@@ -93,6 +109,7 @@ impl<P: Payload> Node<P> {
         Ok(self.log.last())
     }
 
+    /// Appends entries in the current term, sends them to the followers and queues the local write.
     pub(super) fn append_as_leader(
         &mut self,
         payloads: Vec<EntryData<P>>,
@@ -105,6 +122,7 @@ impl<P: Payload> Node<P> {
             payloads.into_iter().map(|data| Entry::new(term, data)).collect();
         self.leader_state.uncommitted_bytes += entries.iter().map(Entry::bytes).sum::<u64>();
         self.append_in_memory(&entries);
+        // A membership takes effect as soon as it is appended.
         if self.membership_index() > after {
             self.trace_membership(ctx);
             self.sync_progress(after.next());
@@ -112,7 +130,8 @@ impl<P: Payload> Node<P> {
             self.confirm_leadership(ctx);
         }
         ctx.trace(RaftEvent::Appended { after, entries: entries.clone() });
-        self.leader_state.cached_batch = Some((after.next(), entries.clone()));
+        self.leader_state.cached_batch =
+            Some(CachedBatch { first_index: after.next(), entries: entries.clone() });
         // Replicate in parallel with the local write (dissertation §10.2.1).
         self.broadcast_appends(ctx);
         let hard_state = self.take_dirty_hard_state();
@@ -123,7 +142,7 @@ impl<P: Payload> Node<P> {
             self.leader_state.durable_index = last.index;
             self.maybe_commit(ctx);
         } else {
-            self.write_state.inflight_appends.push_back((write_seq, last));
+            self.write_state.track_append(write_seq, last);
         }
     }
 
@@ -134,9 +153,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn replicate_to(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        if let Ok(peer_index) =
-            self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
-        {
+        if let Ok(peer_index) = self.find_peer(node) {
             self.send_appends(peer_index, ctx);
         }
     }
@@ -152,6 +169,7 @@ impl<P: Payload> Node<P> {
             {
                 return;
             }
+            // If the next entry has been compacted, the peer needs a snapshot.
             let Some(term) = self.log.term(next.prev()).filter(|_| next > self.log.base().index)
             else {
                 self.send_snapshot(peer_index, ctx);
@@ -173,27 +191,33 @@ impl<P: Payload> Node<P> {
     /// The next batch to send. Followers at the same index share one allocation.
     fn entries_from(&mut self, from: Index) -> Rc<[Entry<P>]> {
         let last = self.log.last().index;
-        if let Some((start, entries)) = &self.leader_state.cached_batch
-            && *start == from
-            && from.0 + entries.len() as u64 == last.0 + 1
-            && (entries.len() == 1
-                || entries.iter().map(Entry::bytes).sum::<u64>() <= self.config.max_append_bytes)
-        {
-            return entries.clone();
+        if let Some(CachedBatch { first_index, entries }) = &self.leader_state.cached_batch {
+            let is_whole_tail = *first_index == from && from.0 + entries.len() as u64 == last.0 + 1;
+            let fits_one_message = || {
+                entries.len() == 1
+                    || entries.iter().map(Entry::bytes).sum::<u64>() <= self.config.max_append_bytes
+            };
+            if is_whole_tail && fits_one_message() {
+                return entries.clone();
+            }
         }
         let entries = self.log.slice(from, self.config.max_append_bytes);
-        self.leader_state.cached_batch = Some((from, entries.clone()));
+        self.leader_state.cached_batch =
+            Some(CachedBatch { first_index: from, entries: entries.clone() });
         entries
     }
 
     pub(super) fn start_heartbeat_round(&mut self, ctx: &mut NodeContext<'_, P>) {
         self.leader_state.round += 1;
         let round = self.leader_state.round;
-        self.leader_state.pending_rounds.push_back((round, ctx.now));
+        self.leader_state
+            .pending_rounds
+            .push_back(HeartbeatRound { number: round, sent_at: ctx.now });
         while self.leader_state.pending_rounds.len() > MAX_PENDING_ROUNDS {
             self.leader_state.pending_rounds.pop_front();
         }
         self.broadcast_heartbeat(round, ctx);
+        // A leader that is the only voter confirms the round by itself.
         self.confirm_leadership(ctx);
     }
 
@@ -211,11 +235,8 @@ impl<P: Payload> Node<P> {
     /// The last committed entry that the peer has acknowledged. Returns the zero id if the leader
     /// has compacted that entry and so no longer knows its term.
     fn commit_for_peer(&self, peer_index: usize) -> EntryId {
-        let matched = self
-            .leader_state
-            .progress
-            .get(peer_index)
-            .map_or(Index(0), |(_, progress)| progress.matched);
+        let peer = self.leader_state.progress.get(peer_index);
+        let matched = peer.map_or(Index(0), |(_, progress)| progress.matched);
         let index = self.commit.min(matched);
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
@@ -224,16 +245,12 @@ impl<P: Payload> Node<P> {
     /// round that a quorum confirmed. It tells the peer how stale its state can be. Zero if the
     /// peer lags, or the leader has not committed in its term yet.
     fn safe_time_for_peer(&self, peer_index: usize) -> Time {
-        let caught_up = self
-            .leader_state
-            .progress
-            .get(peer_index)
-            .is_some_and(|(_, progress)| progress.matched >= self.commit);
-        let confirmed_at = self
-            .leader_state
-            .confirmed_round_sent_at
-            .filter(|_| caught_up && self.has_committed_in_term());
-        confirmed_at.unwrap_or(Time::ZERO)
+        let peer = self.leader_state.progress.get(peer_index);
+        let caught_up = peer.is_some_and(|(_, progress)| progress.matched >= self.commit);
+        if !caught_up || !self.has_committed_in_term() {
+            return Time::ZERO;
+        }
+        self.leader_state.confirmed_round_sent_at.unwrap_or(Time::ZERO)
     }
 
     pub(super) fn on_heartbeat_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
@@ -245,6 +262,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Handles a follower's report that its log durably matches this one up to `upto`.
     pub(super) fn on_append_ack(
         &mut self,
         from: NodeId,
@@ -264,6 +282,7 @@ impl<P: Payload> Node<P> {
             self.maybe_commit(ctx);
         }
         self.advance_reconfiguration(ctx);
+        // The leader has stepped down if the commit completed its own removal.
         if self.role == Role::Leader {
             self.replicate_to(from, ctx);
             self.send_commit_to(from, ctx);
@@ -299,6 +318,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Counts the reply toward its round, and resends whatever a lagging follower may have missed.
+    /// `replica` is the follower's replica id.
     pub(super) fn on_heartbeat_reply(
         &mut self,
         from: NodeId,
@@ -311,7 +332,7 @@ impl<P: Payload> Node<P> {
         }
         // This resets the follower's progress if the reply announces a new replica id.
         self.observe_replica(from, replica, round, ctx);
-        if self.progress_mut(from).is_none_or(|progress| progress.replica != replica) {
+        if self.progress_of(from).is_none_or(|progress| progress.replica != replica) {
             return;
         }
         let (max_appends, max_bytes) =
@@ -325,11 +346,10 @@ impl<P: Payload> Node<P> {
             // reply can confirm a new read.
             self.confirm_by_client_token(from, round, ctx);
         }
-        // Ignore replies to rounds that have not started. The planted bug `ReusedReadContext` numbers
-        // rounds by client token instead of a counter, so it has to accept any round.
+        // Ignore replies to rounds that have not started. The planted bug numbers rounds by client
+        // token instead of a counter, so it has to accept any round.
         let valid_round = round <= self.leader_state.round || self.has_bug(Bug::ReusedReadContext);
         let Some(progress) = self.progress_mut(from) else { return };
-        // Common case: nothing to send.
         let caught_up =
             progress.matched >= last && matches!(progress.state, ProgressState::Replicate);
         if valid_round && round > progress.acked_heartbeat_round {
@@ -361,14 +381,11 @@ impl<P: Payload> Node<P> {
     /// The highest index that is durable on a quorum.
     fn quorum_index(&self) -> Index {
         let members = self.members();
-        let leader_state = &self.leader_state;
         let matched = |node: NodeId| {
             if node == self.id {
-                return leader_state.durable_index.0;
+                return self.leader_state.durable_index.0;
             }
-            let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
-            peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
-                .map_or(0, |(_, progress)| progress.matched.0)
+            self.counted_progress(node).map_or(0, |progress| progress.matched.0)
         };
         if self.has_bug(Bug::CountLearnersInQuorum) {
             return self.quorum_index_with_learners(matched);
@@ -376,12 +393,13 @@ impl<P: Payload> Node<P> {
         quorum::joint_majority_index(&members.voters, &members.outgoing, matched)
     }
 
-    /// Implements `Bug::CountLearnersInQuorum`: learners' copies count toward a majority of the voters.
+    /// Implements `Bug::CountLearnersInQuorum`: learners' copies count toward a majority of the
+    /// voters.
     #[cold]
     fn quorum_index_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
         let mut indexes: Vec<u64> = members.all_nodes().map(matched).collect();
-        indexes.sort_by(|a, b| b.cmp(a));
+        indexes.sort_by_key(|index| core::cmp::Reverse(*index));
         let needed = quorum::majority(members.voters.len());
         Index(indexes.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }
@@ -419,9 +437,7 @@ impl<P: Payload> Node<P> {
 
     /// Sends the commit index to a follower whose acknowledgement arrived after the commit.
     fn send_commit_to(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        if let Ok(peer_index) =
-            self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
-        {
+        if let Ok(peer_index) = self.find_peer(node) {
             self.send_commit_to_peer_index(peer_index, ctx);
         }
     }
@@ -444,12 +460,10 @@ impl<P: Payload> Node<P> {
         if self.role != Role::Leader {
             return;
         }
-        let progress = &self.leader_state.progress;
+        // The election tally serves as a quorum test, in which an active node votes yes.
         let is_active = |node: NodeId| {
-            let peer = progress.iter().find(|(id, _)| *id == node);
-            let is_active = peer.is_some_and(|(node, progress)| {
-                progress.recently_active && self.counts_toward_quorum(*node, progress)
-            });
+            let is_active =
+                self.counted_progress(node).is_some_and(|progress| progress.recently_active);
             Some(node == self.id || is_active)
         };
         if self.tally(is_active) != VoteResult::Won {
@@ -463,6 +477,3 @@ impl<P: Payload> Node<P> {
         ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());
     }
 }
-
-/// Maximum number of unconfirmed heartbeat rounds whose start times are kept.
-const MAX_PENDING_ROUNDS: usize = 64;

@@ -8,9 +8,10 @@
 //! An entry of the leader's term is committed once a majority stores it. Every later leader has
 //! that entry, because nodes vote only for logs at least as up to date as their own.
 //!
-//! Extensions: pre-vote, check-quorum, pipelined appends with flow control, chunked snapshots,
-//! joint consensus, learners, leadership transfer, ReadIndex and leases. New voters catch up as
-//! learners first (`reconfigure`).
+//! This crate adds pre-vote, check-quorum, pipelined appends with flow control, chunked snapshots,
+//! joint consensus, learners, leadership transfer, ReadIndex and leases. It does not forward
+//! proposals (clients are redirected), make concurrent membership changes, or repair single corrupt
+//! entries (recovery truncates the log there).
 //!
 //! **Durability.** Votes and acknowledgements are emitted after the write they depend on, and the
 //! runtime holds them until it is durable. A leader replicates before its own write completes, and
@@ -19,14 +20,30 @@
 //! **Clocks.** Only leases depend on clocks: drift must stay within the margin described at
 //! `Config::validate`.
 //!
-//! **Data loss.** Beyond the paper, a node that loses its vote or acknowledged entries takes a new
-//! replica id and rejoins through two membership changes (`readmit`).
+//! **Invariant:** nodes do no I/O and take time and randomness only from the context, so equal
+//! inputs produce equal effects.
 //!
-//! Not implemented: proposal forwarding (clients are redirected), concurrent membership changes,
-//! and repair of single corrupt entries (recovery truncates the log there).
+//! # Terms
 //!
-//! Invariant: nodes do no I/O and take time and randomness only from the context, so equal inputs
-//! produce equal effects.
+//! - A *group* is a set of nodes that share a log, and a [`Node`] is one member's Raft state
+//!   machine. A *step* is its handling of one input. An entry is written `7@2` for index 7 and term
+//!   2.
+//! - The *membership* is what the paper calls the configuration. It lists *voters*, and *learners*,
+//!   which receive the log but do not count toward a quorum. During *joint consensus*, a quorum
+//!   needs majorities of both the *incoming* (new) and the *outgoing* (old) voters.
+//! - The *hard state* is the term and the vote, which must survive a crash.
+//! - A *replica id* identifies one lifetime of a node's data. A node that loses its vote or
+//!   acknowledged entries takes a new id, and counts toward quorums again only after the leader has
+//!   *readmitted* it under that id. This goes beyond the paper; see `readmit.rs`.
+//! - A *heartbeat round* is one numbered broadcast of heartbeats. A quorum of replies to it proves
+//!   that the sender still led when it began. Round 0 is special: it only announces the commit
+//!   index and gets no reply.
+//! - A node's *safe time* is a time on the leader's clock as of which the node has every committed
+//!   entry. It bounds the staleness of a read from that node.
+//! - A *planted bug* is a deliberate error that a scenario can enable, to show that the checkers
+//!   detect it. Every test of `has_bug` belongs to one; see [`Bug`].
+//! - The *trace* records the events of a simulated run. The macro `tagged!` implements `Hash` with
+//!   fixed variant tags, so that the hash of a trace stays stable.
 //!
 //! # Example
 //!
@@ -74,7 +91,7 @@ mod reconfigure;
 mod snapshot;
 pub mod timing;
 
-pub use app::{App, Replica};
+pub use app::{App, AppliedEntry, Replica};
 pub use bug::Bug;
 pub use config::Config;
 pub use disk::{Durable, HardState, Write};

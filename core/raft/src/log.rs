@@ -1,4 +1,12 @@
-//! The Raft log.
+//! The Raft log: the entries that a node holds, addressed by index.
+//!
+//! Compaction discards a prefix, and the log remembers the id of the last discarded entry as its
+//! *base*. An append that follows that entry can then still be checked. For example, a log with
+//! base `5@2` and three entries holds indexes 6 to 8. It knows the terms of 5 to 8, and nothing of
+//! 4.
+//!
+//! Both a node and its simulated disk hold a `Log`, and checkpoints of the simulation clone them,
+//! so the storage is copy-on-write.
 
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index, Term};
@@ -81,6 +89,7 @@ impl<P: Payload> Log<P> {
         self.entries.is_empty()
     }
 
+    /// Converts a log index to an index into `entries`; `None` at or before the base.
     fn position(&self, index: Index) -> Option<usize> {
         index.0.checked_sub(self.base.index.0 + 1).map(|position| position as usize)
     }
@@ -102,11 +111,14 @@ impl<P: Payload> Log<P> {
         self.entries.get(self.position(index)?).map(|slot| slot.term)
     }
 
+    /// Whether this is the id of an entry or of the base.
     #[must_use]
     pub fn contains(&self, entry_id: EntryId) -> bool {
         self.term(entry_id.index) == Some(entry_id.term)
     }
 
+    /// The entries from `index` on, with their indexes. Starts after the base if `index` has been
+    /// compacted.
     pub fn iter_from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
         let start = index.max(self.base.index.next());
         let position = self.position(start).unwrap_or(0).min(self.entries.len());
@@ -126,21 +138,16 @@ impl<P: Payload> Log<P> {
             }
             count += 1;
         }
-        match (self.entries.get(position), self.entries.get(position + count.max(1) - 1)) {
-            // The range is exactly one batch: share it.
-            (Some(first), Some(last))
-                if (first.offset, first.batch.len()) == (0, count)
-                    && Rc::ptr_eq(&first.batch, &last.batch) =>
-            {
-                first.batch.clone()
-            }
-            _ => self
-                .entries
-                .iter_from(position)
-                .take(count)
-                .map(|slot| slot.entry().clone())
-                .collect(),
+        // If the range is exactly one batch, share it instead of copying its entries.
+        if let Some(first) = self.entries.get(position)
+            && let Some(last) = self.entries.get(position + count - 1)
+            && first.offset == 0
+            && first.batch.len() == count
+            && Rc::ptr_eq(&first.batch, &last.batch)
+        {
+            return first.batch.clone();
         }
+        self.entries.iter_from(position).take(count).map(|slot| slot.entry().clone()).collect()
     }
 
     pub fn append(&mut self, entries: &Rc<[Entry<P>]>) {
@@ -170,6 +177,7 @@ impl<P: Payload> Log<P> {
         self.base = EntryId::new(upto, term);
     }
 
+    /// Discards all entries, so that the next one follows `base`.
     pub fn reset(&mut self, base: EntryId) {
         *self = Self::with_base(base);
     }

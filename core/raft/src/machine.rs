@@ -1,5 +1,5 @@
 //! Runs a bare Raft node, with no application on top, as a simulator `Machine` for tests and
-//! benchmarks.
+//! benchmarks. The multi-group host reuses its request and reply types.
 
 use super::config::Config;
 use super::disk::{Durable, Write};
@@ -13,10 +13,12 @@ use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Input, Machine, RequestId};
 use shardlab_base::{NodeId, Rng};
 
+/// An operation that a caller asks of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<P: Payload> {
     /// Starts an election.
     Campaign,
+    /// Appends the commands to the leader's log, all or none.
     Propose(Vec<P::Command>),
     /// Requests the read index for a linearizable read.
     Read {
@@ -40,6 +42,7 @@ tagged!(Request<P> where P: Payload {
     4 TransferLeadership(payload),
 });
 
+/// The answer to a [`Request`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     /// Appended to the leader's log; may or may not commit.
@@ -60,7 +63,8 @@ tagged!(Reply {
 });
 
 impl<P: Payload> Node<P> {
-    /// Read results arrive later through `take_completed_read`, keyed by `id`.
+    /// Starts an operation. The result of a read arrives later through `take_completed_read`, under
+    /// `id`.
     pub(super) fn handle_request(
         &mut self,
         id: RequestId,

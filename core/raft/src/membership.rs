@@ -1,4 +1,15 @@
-//! Cluster membership: single-server changes and joint consensus (Ongaro's thesis, chapter 4).
+//! The membership of a group, and the rules for changing it (dissertation, chapter 4). See the
+//! [crate's terms](crate#terms).
+//!
+//! Nodes adopt a new membership at different moments, so the old and the new one must not have
+//! disjoint majorities. That holds if they differ by one voter, which `simple_change` allows. A
+//! larger change goes through joint consensus: `enter_joint` keeps the old voters as `outgoing`, so
+//! that each decision needs a majority of both sets, and `leave_joint` later drops them.
+//!
+//! For example, a direct change from `{a, b, c}` to `{c, d, e}` would let `a` and `b` elect one
+//! leader while `d` and `e` elect another. In the joint membership, neither pair is a quorum.
+//!
+//! These functions only compute the next membership. `reconfigure.rs` decides when to append it.
 
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -45,11 +56,13 @@ pub struct Membership {
     pub learners_next: Vec<NodeId>,
     /// The leader ends joint consensus on its own as soon as this membership commits.
     pub auto_leave: bool,
+    /// The nodes whose replica id is not `ReplicaId::FIRST`.
     pub readmitted: Vec<ReadmittedReplica>,
     /// Stored in the log so that the next leader can complete the change.
     pub target: Option<TargetMembership>,
 }
 
+/// A change to one node's place in the group. The node need not be a member yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipChange {
     MakeVoter(NodeId),
@@ -67,6 +80,7 @@ tagged!(MembershipChange {
     3 Readmit(node, replica),
 });
 
+/// Why a change cannot be applied to a membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum MembershipError {
@@ -152,10 +166,9 @@ impl Membership {
                     remove_node(&mut self.voters, node);
                     // A demoted voter stays in the outgoing quorum until joint consensus ends.
                     let is_outgoing = self.outgoing.contains(&node);
-                    insert_sorted(
-                        if is_outgoing { &mut self.learners_next } else { &mut self.learners },
-                        node,
-                    );
+                    let learners =
+                        if is_outgoing { &mut self.learners_next } else { &mut self.learners };
+                    insert_sorted(learners, node);
                 }
                 MembershipChange::Remove(node) => {
                     remove_node(&mut self.voters, node);
@@ -166,18 +179,14 @@ impl Membership {
                     self.clear_pending_promotion(node);
                 }
                 MembershipChange::Readmit(node, replica) => {
-                    let was_pending =
-                        self.readmitted.iter().any(|old| old.node == node && old.pending_promotion);
-                    let was_voter = was_pending || self.voters.contains(&node);
+                    let was_voter = self.awaits_promotion(node) || self.voters.contains(&node);
                     remove_node(&mut self.voters, node);
                     insert_sorted(&mut self.learners, node);
-                    self.readmitted.retain(|old| old.node != node);
-                    self.readmitted.push(ReadmittedReplica {
+                    self.set_replica(ReadmittedReplica {
                         node,
                         replica,
                         pending_promotion: was_voter,
                     });
-                    self.readmitted.sort();
                 }
             }
         }
@@ -214,7 +223,7 @@ impl Membership {
     #[must_use]
     pub fn is_pending_voter(&self, node: NodeId) -> bool {
         let target = self.target.as_ref();
-        !self.voters.contains(&node) && target.is_some_and(|it| it.voters.contains(&node))
+        !self.voters.contains(&node) && target.is_some_and(|target| target.voters.contains(&node))
     }
 
     /// Replaces the replica id of a voter that is only in the incoming half of a joint membership;
@@ -228,10 +237,20 @@ impl Membership {
             return None;
         }
         let mut next = self.clone();
-        next.readmitted.retain(|old| old.node != node);
-        next.readmitted.push(ReadmittedReplica { node, replica, pending_promotion: false });
-        next.readmitted.sort();
+        next.set_replica(ReadmittedReplica { node, replica, pending_promotion: false });
         Some(next)
+    }
+
+    /// Lists a node under a new replica id, in place of any earlier one.
+    fn set_replica(&mut self, readmitted: ReadmittedReplica) {
+        self.readmitted.retain(|old| old.node != readmitted.node);
+        self.readmitted.push(readmitted);
+        self.readmitted.sort();
+    }
+
+    /// Whether `node` is a readmitted voter that is still catching up as a learner.
+    fn awaits_promotion(&self, node: NodeId) -> bool {
+        self.readmitted.iter().any(|member| member.node == node && member.pending_promotion)
     }
 
     /// An explicit change overrides automatic promotion.
@@ -241,6 +260,7 @@ impl Membership {
         }
     }
 
+    /// The replica id under which `node` counts toward quorums.
     #[must_use]
     pub fn replica_of(&self, node: NodeId) -> ReplicaId {
         let readmitted = self.readmitted.iter().find(|readmitted| readmitted.node == node);
@@ -320,13 +340,10 @@ impl Membership {
                 changes.push(MembershipChange::MakeVoter(node));
             }
         }
-        // A readmitted learner needs an explicit change to cancel its promotion.
-        let pending_promotion = |node: &NodeId| {
-            self.readmitted.iter().any(|member| member.node == *node && member.pending_promotion)
-        };
         for node in learners {
-            if (!self.learners.contains(node) || pending_promotion(node)) && !voters.contains(node)
-            {
+            // A readmitted learner needs an explicit change to cancel its promotion.
+            let needs_change = !self.learners.contains(node) || self.awaits_promotion(*node);
+            if needs_change && !voters.contains(node) {
                 changes.push(MembershipChange::MakeLearner(*node));
             }
         }

@@ -1,9 +1,5 @@
-//! Messages, timers, errors and trace events of a node.
-//!
-//! A *replica id* identifies one incarnation of a node's disk. A node that loses data takes a new
-//! id, and counts toward quorums again only after the leader has *readmitted* it under that id.
-//!
-//! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
+//! The vocabulary of a Raft node: the messages that it exchanges, its timers, the errors that it
+//! returns and the events that it records in the trace. See the [crate's terms](crate#terms).
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -16,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, NodeId, Time};
 
+/// A message between two nodes of a group. The network supplies their addresses.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 #[serde(bound = "P: SerializablePayload")]
 pub struct Message<P: Payload> {
@@ -31,11 +28,15 @@ pub struct Message<P: Payload> {
     pub body: Body<P>,
 }
 
+/// The contents of a message. Unlike the paper's RPCs, a request and its reply are separate one-way
+/// messages, so each reply carries enough to be understood on its own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: SerializablePayload")]
 #[repr(u32)]
 pub enum Body<P: Payload> {
+    /// A candidate asks for a vote.
     RequestVote {
+        /// The sender only asks whether it would get the vote, and has not entered the term.
         pre_vote: bool,
         /// The candidate's last entry.
         last: EntryId,
@@ -49,6 +50,7 @@ pub enum Body<P: Payload> {
     },
     /// The paper's `AppendEntries`.
     Append {
+        /// The entry before `entries`, which the follower must already have.
         prev: EntryId,
         entries: Rc<[Entry<P>]>,
         /// The leader's commit index.
@@ -77,8 +79,7 @@ pub enum Body<P: Payload> {
         commit: EntryId,
         /// Echoed in the reply, so that the leader can count a quorum. Zero requests no reply.
         round: u64,
-        /// For bounded-staleness reads: a follower whose log contains the entry `commit` is up to
-        /// date as of this time on the leader's clock. Zero if unknown.
+        /// The safe time of a follower whose log contains the entry `commit`; zero if unknown.
         timestamp: Time,
     },
     HeartbeatReply {
@@ -132,6 +133,7 @@ tagged!(Body<P> where P: Payload {
     12 ReadIndexReply { id, index },
 });
 
+/// The simulated size of a message without entries or snapshot data.
 const HEADER_BYTES: u64 = 32;
 
 impl<P: Payload> Message<P> {
@@ -149,6 +151,7 @@ impl<P: Payload> Message<P> {
         HEADER_BYTES + self.payload_bytes()
     }
 
+    /// The size of the entries or the snapshot chunk that the message carries.
     #[must_use]
     pub fn payload_bytes(&self) -> u64 {
         match &self.body {
@@ -158,6 +161,7 @@ impl<P: Payload> Message<P> {
         }
     }
 
+    /// A short label for diagrams, such as `vote request`.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         MessageKind::of(&self.body).label()
@@ -170,10 +174,14 @@ impl<P: Payload> Message<P> {
     }
 }
 
+/// The timers of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
+    /// The election timeout may have passed.
     Election,
+    /// The leader's next heartbeat round is due.
     Heartbeat,
+    /// The leader must check that it has recently heard from a quorum.
     CheckQuorum,
     /// Leadership transfer timeout.
     Transfer,
@@ -214,7 +222,8 @@ tagged!(RaftError {
     5 IneligibleTransferTarget,
 });
 
-/// Trace events of a node.
+/// What a node records in the trace. The invariant checker reconstructs every log from these
+/// events.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RaftEvent<P: Payload> {
     /// The role or the term changed.
@@ -236,6 +245,7 @@ pub enum RaftEvent<P: Payload> {
         after: Index,
         entries: Rc<[Entry<P>]>,
     },
+    /// The entries after this index were discarded, because they conflict with the leader's.
     Truncated {
         after: Index,
     },
@@ -256,6 +266,7 @@ pub enum RaftEvent<P: Payload> {
         /// The last surviving entry.
         last: EntryId,
     },
+    /// The leader has detected that a follower lost acknowledged data.
     FollowerLostData {
         node: NodeId,
         /// The follower's match index before the loss.
@@ -271,6 +282,7 @@ pub enum RaftEvent<P: Payload> {
         index: Index,
         members: Rc<Membership>,
     },
+    /// The leader has begun to transfer its leadership.
     Transferring {
         to: NodeId,
     },

@@ -1,9 +1,12 @@
-//! Classifies messages for display.
+//! Classifies messages for display. The trace of a multi-group host keeps only a message's kind, so
+//! that it can be labelled and drawn without storing its contents.
 
 use super::entry::Payload;
 use super::message::Body;
 use shardlab_base::MessageClass;
 
+/// The variant of a `Body` without its fields. It also tells apart the cases that look different to
+/// a user, such as a granted and a denied vote.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum MessageKind {
     RequestPreVote,

@@ -1,7 +1,15 @@
-//! Raft node state and message dispatch.
+//! The state of a Raft node, its startup, and the dispatch of its inputs. See the [crate's
+//! terms](crate#terms).
 //!
-//! Handlers queue disk writes with `queue_write`, and `flush` issues them at the end of a step.
-//! Each `Bug` is a planted bug that a scenario can enable to test the invariant checkers.
+//! [`Node::receive`] first compares the message's term with the node's own. A higher term makes the
+//! node a follower in that term, and a lower one marks the message as stale. For example, a leader
+//! of term 3 that gets a rejection from term 4 steps down before it looks at the contents. The
+//! message then goes to its handler, in `election.rs`, `leader.rs`, `follower.rs`, `snapshot.rs` or
+//! `read.rs`. Handlers only queue their disk writes, and `flush` issues them at the end of the
+//! step.
+//!
+//! The node does not call the application. Its owner pulls committed entries, snapshots and
+//! completed reads with the `take_` methods.
 
 mod accessors;
 mod persistence;
@@ -10,7 +18,7 @@ mod role;
 use super::bug::Bug;
 use super::config::Config;
 use super::disk::{Durable, Recovered, Write};
-use super::entry::{Entry, Payload, Snapshot};
+use super::entry::{Entry, EntryData, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
 use super::log::Log;
 use super::membership::{Membership, ReplicaId};
@@ -22,15 +30,18 @@ use super::snapshot::IncomingSnapshot;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 pub(super) use persistence::WriteState;
 use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
 use smallvec::SmallVec;
 
+/// A node's part in the current term. A learner is always a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Role {
     Follower = 0,
+    /// The node is running a pre-vote, and has not raised its term.
     PreCandidate = 1,
     Candidate = 2,
     Leader = 3,
@@ -59,7 +70,29 @@ pub(super) struct ElectionTimer {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Transfer {
     pub to: NodeId,
+    /// The target has caught up and has been told to start its election.
     pub timeout_now_sent: bool,
+}
+
+/// A membership with the log index from which it applies.
+#[derive(Clone, Debug)]
+pub(super) struct MembershipEntry {
+    pub index: Index,
+    pub members: Rc<Membership>,
+}
+
+/// A heartbeat round that the leader has started.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct HeartbeatRound {
+    pub number: u64,
+    pub sent_at: Time,
+}
+
+/// Consecutive log entries, in the form in which an append carries them.
+#[derive(Clone, Debug)]
+pub(super) struct CachedBatch<P: Payload> {
+    pub first_index: Index,
+    pub entries: Rc<[Entry<P>]>,
 }
 
 /// One member of a Raft group.
@@ -69,11 +102,11 @@ pub(super) struct Transfer {
 #[repr(C)]
 pub struct Node<P: Payload> {
     pub(super) id: NodeId,
-    /// Identifies this node's persistent state. A node that loses data takes a new replica id, so
-    /// that it is not credited with its earlier votes and acknowledgements.
+    /// Changes when the node loses data, so that it is not credited with its earlier promises.
     pub(super) replica: ReplicaId,
     pub(super) term: Term,
     pub(super) role: Role,
+    /// The leader of the current term, if known.
     pub(super) leader: Option<NodeId>,
     pub(super) config: Rc<Config>,
     /// When a leader was last heard from, on the local clock.
@@ -85,8 +118,9 @@ pub struct Node<P: Payload> {
     pub(super) applied: Index,
     /// A snapshot that the application has yet to restore.
     pub(super) unapplied_snapshot: Option<Rc<Snapshot<P>>>,
-    /// Memberships by log index, oldest first. The last one is in effect.
-    pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
+    /// The memberships in the log, oldest first, and the one that precedes them. Never empty. The
+    /// last is in effect, and the others are kept because truncating the log can bring them back.
+    pub(super) memberships: SmallVec<[MembershipEntry; 1]>,
     pub(super) log: Log<P>,
     pub(super) write_state: WriteState<P>,
     /// Used only while leading, except for `durable_index`, which is updated in every role.
@@ -99,19 +133,24 @@ pub struct Node<P: Payload> {
     pub(super) incoming_snapshot: Option<IncomingSnapshot>,
 }
 
+/// What a node keeps track of while it leads.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
+    /// A map from each other member to its progress, sorted by node.
     pub progress: Vec<(NodeId, Progress<P>)>,
     /// The last index known to be on this node's own disk; an installed snapshot counts at once.
     /// Updated in every role and kept on stepping down. It is 0 after a restart.
     pub durable_index: Index,
     /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
+    /// The size of the entries after the commit index, which `Config::max_uncommitted_bytes`
+    /// limits.
     pub uncommitted_bytes: u64,
-    /// Heartbeat rounds (numbered broadcasts) that no quorum has acknowledged, with send times.
-    pub pending_rounds: VecDeque<(u64, Time)>,
+    /// The heartbeat rounds that no quorum has acknowledged yet, oldest first.
+    pub pending_rounds: VecDeque<HeartbeatRound>,
     /// Number of the latest heartbeat round.
     pub round: u64,
+    /// The end of the lease, on the local clock.
     pub lease_until: Option<Time>,
     /// Send time of the latest round acknowledged by a quorum.
     pub confirmed_round_sent_at: Option<Time>,
@@ -119,8 +158,8 @@ pub(super) struct LeaderState<P: Payload> {
     /// expire, and the message may arrive late, so leases are unsafe for the rest of the term.
     pub lease_revoked: bool,
     pub transfer: Option<Transfer>,
-    /// The first index and entries of the last batch sent, reused for followers at that index.
-    pub cached_batch: Option<(Index, Rc<[Entry<P>]>)>,
+    /// The last batch sent, which is reused for other followers at the same index.
+    pub cached_batch: Option<CachedBatch<P>>,
 }
 
 impl<P: Payload> Default for LeaderState<P> {
@@ -141,6 +180,7 @@ impl<P: Payload> Default for LeaderState<P> {
     }
 }
 
+/// Supplies a node with the time and random numbers, and collects its effects.
 pub(super) type NodeContext<'a, P> = Context<'a, Node<P>>;
 
 impl<P: Payload> Node<P> {
@@ -156,11 +196,14 @@ impl<P: Payload> Node<P> {
             if data_lost { super::readmit::new_replica_id(stored_id, ctx.rng) } else { stored_id };
         let id_changed = durable.replica.replace(replica) != Some(replica);
         let base_membership = match &durable.snapshot {
-            Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
-            None => (Index(0), config.initial_members.clone()),
+            Some(snapshot) => MembershipEntry {
+                index: snapshot.last_included.index,
+                members: snapshot.members.clone(),
+            },
+            None => MembershipEntry { index: Index(0), members: config.initial_members.clone() },
         };
-        let (snapshot_index, _) = base_membership;
-        let log = durable.log.clone();
+        // The commit index is not persisted. Only the snapshot is known to be committed.
+        let snapshot_index = base_membership.index;
         let mut node = Self {
             id: ctx.id,
             replica,
@@ -169,9 +212,9 @@ impl<P: Payload> Node<P> {
             vote: durable.hard_state.vote,
             role: Role::Follower,
             leader: None,
-            log,
+            log: durable.log.clone(),
             snapshot: durable.snapshot.clone(),
-            memberships: SmallVec::from([base_membership.clone()]),
+            memberships: SmallVec::from([base_membership]),
             commit: snapshot_index,
             applied: snapshot_index,
             votes: Vec::new(),
@@ -184,9 +227,7 @@ impl<P: Payload> Node<P> {
             reads: PendingReads::new(ctx.rng),
             safe_time: None,
         };
-        let changes: Vec<_> =
-            node.log.iter_from(snapshot_index.next()).filter_map(as_membership_change).collect();
-        node.memberships.extend(changes);
+        node.load_memberships_from(snapshot_index.next());
         // A leader's lease may rest on a heartbeat that this node acknowledged before the crash.
         // Pretending to have just heard from it withholds votes until that lease has expired.
         node.last_leader_contact =
@@ -214,7 +255,8 @@ impl<P: Payload> Node<P> {
         self.applied < self.commit || self.unapplied_snapshot.is_some()
     }
 
-    /// Returns the next committed entry and marks it applied.
+    /// Returns the next committed entry with its index, and marks it applied. Returns `None` while
+    /// a snapshot is waiting to be restored.
     pub fn take_next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
         if self.applied >= self.commit || self.unapplied_snapshot.is_some() {
             return None;
@@ -230,7 +272,8 @@ impl<P: Payload> Node<P> {
         self.unapplied_snapshot.take()
     }
 
-    /// Pops a completed read: its id and read index.
+    /// Pops a completed read: its id, and either the index to apply before serving it or the reason
+    /// why it failed.
     pub fn take_completed_read(&mut self) -> Option<(u64, Result<Index, RaftError>)> {
         self.reads.completed.pop_front()
     }
@@ -242,10 +285,10 @@ impl<P: Payload> Node<P> {
             return;
         };
         let entry_id = EntryId::new(upto, term);
-        let members = match self.has_bug(Bug::ForgetMembers) {
-            // Planted bug: the snapshot records the initial membership.
-            true => self.config.initial_members.clone(),
-            false => self.members_at(upto),
+        let members = if self.has_bug(Bug::ForgetMembers) {
+            self.config.initial_members.clone()
+        } else {
+            self.members_at(upto)
         };
         let snapshot = Rc::new(Snapshot::new(entry_id, members, state));
         // Retain some entries for slow followers.
@@ -262,22 +305,23 @@ impl<P: Payload> Node<P> {
 
     /// Drops the memberships superseded as of `upto`.
     pub(super) fn compact_memberships(&mut self, upto: Index) {
-        let first_retained =
-            self.memberships.partition_point(|(from, _)| *from <= upto).saturating_sub(1);
+        let first_retained = self.membership_position(upto);
         self.memberships.drain(..first_retained);
     }
 
+    /// Handles a message from another node of the group.
     pub fn receive(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
         // `replica` is the sender's replica id, and `to` is the one it believes this node has.
         let Message { term, replica, to, ref body } = *message;
         let is_sender_replica_current = self.is_from_current_replica(from, replica, body);
         // Adopt a higher term even if the sender's replica id is not the expected one. Otherwise
         // the sender would keep rejecting this node's messages for their stale term.
-        if term > self.term {
-            if !self.on_higher_term(from, term, body, ctx) {
-                return;
-            }
-        } else if term < self.term && !self.on_stale_term(from, body, ctx) {
+        let should_handle = match term.cmp(&self.term) {
+            Ordering::Greater => self.on_higher_term(from, term, body, ctx),
+            Ordering::Less => self.on_stale_term(from, body, ctx),
+            Ordering::Equal => true,
+        };
+        if !should_handle {
             return;
         }
         let addresses_current_replica = to == self.replica;
@@ -300,9 +344,8 @@ impl<P: Payload> Node<P> {
                 self.on_leader_contact(from, ctx);
                 self.reply_to_heartbeat(from, round, ctx);
             }
-            // `DataLost` is the leader's notice that this node has lost acknowledged entries.
+            // These were meant for the old replica, which had a different log.
             Body::DataLost | Body::TimeoutNow if !addresses_current_replica => {}
-            // `prev_acked` says that this node once acknowledged `prev`, so lacking it proves loss.
             Body::Append { prev, ref entries, commit, prev_acked } => {
                 self.on_leader_contact(from, ctx);
                 self.on_append(from, prev, entries, commit, prev_acked, ctx);
@@ -311,9 +354,9 @@ impl<P: Payload> Node<P> {
                 self.on_leader_contact(from, ctx);
                 self.on_heartbeat(from, commit, round, timestamp, ctx);
             }
-            Body::InstallSnapshot { last_included: entry_id, offset, bytes, ref snapshot } => {
+            Body::InstallSnapshot { last_included, offset, bytes, ref snapshot } => {
                 self.on_leader_contact(from, ctx);
-                self.on_snapshot_chunk(from, entry_id, offset, bytes, snapshot.clone(), ctx);
+                self.on_snapshot_chunk(from, last_included, offset, bytes, snapshot.clone(), ctx);
             }
             Body::Appended { upto } => self.on_append_ack(from, upto, ctx),
             Body::Rejected { prev, hint, prev_acked } => {
@@ -342,7 +385,8 @@ impl<P: Payload> Node<P> {
         self.flush(ctx);
     }
 
-    /// Returns whether to process the message further.
+    /// Adopts the term of a message if the rules allow it, and returns whether to handle the
+    /// message.
     #[cold]
     fn on_higher_term(
         &mut self,
@@ -365,13 +409,13 @@ impl<P: Payload> Node<P> {
                 true
             }
             _ => {
-                self.become_follower(term, None, ctx);
+                self.become_follower(term, /* leader */ None, ctx);
                 true
             }
         }
     }
 
-    /// Returns whether to process the message further.
+    /// Rejects a message from an earlier term, and returns whether to handle it nevertheless.
     #[cold]
     fn on_stale_term(
         &mut self,
@@ -388,11 +432,8 @@ impl<P: Payload> Node<P> {
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
                 // Only the reply's term matters; `prev` and `prev_acked` are placeholders.
-                self.send(
-                    from,
-                    Body::Rejected { prev: Index(u64::MAX), hint, prev_acked: false },
-                    ctx,
-                );
+                let rejection = Body::Rejected { prev: Index(u64::MAX), hint, prev_acked: false };
+                self.send(from, rejection, ctx);
                 false
             }
             Body::RequestVote { pre_vote, .. } => {
@@ -403,7 +444,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Whether leader stickiness currently forbids voting (Ongaro's dissertation, §4.2.3).
+    /// Whether this node has heard from a leader so recently that it refuses to vote, which is
+    /// known as leader stickiness (dissertation §4.2.3).
     pub(super) fn has_active_leader(&self, now: Time) -> bool {
         if !self.config.check_quorum {
             return false;
@@ -415,16 +457,25 @@ impl<P: Payload> Node<P> {
             })
     }
 
+    /// Extends the log, without a disk write. A membership among the entries takes effect at once.
     pub(super) fn append_in_memory(&mut self, entries: &Rc<[Entry<P>]>) {
         let previous_last = self.log.last().index;
         self.log.append(entries);
-        if entries.iter().any(|entry| matches!(entry.data, super::entry::EntryData::Members(_))) {
-            let changes: Vec<_> =
-                self.log.iter_from(previous_last.next()).filter_map(as_membership_change).collect();
-            self.memberships.extend(changes);
+        if entries.iter().any(|entry| matches!(entry.data, EntryData::Members(_))) {
+            self.load_memberships_from(previous_last.next());
         }
     }
 
+    /// Adds the membership changes that the log holds from index `first` on to `memberships`.
+    fn load_memberships_from(&mut self, first: Index) {
+        for (index, entry) in self.log.iter_from(first) {
+            if let EntryData::Members(members) = &entry.data {
+                self.memberships.push(MembershipEntry { index, members: members.clone() });
+            }
+        }
+    }
+
+    /// Discards the entries after index `after` from memory, along with their memberships.
     pub(super) fn truncate(&mut self, after: Index, ctx: &mut NodeContext<'_, P>) {
         if self.log.last().index <= after {
             return;
@@ -434,7 +485,7 @@ impl<P: Payload> Node<P> {
         self.leader_state.durable_index = self.leader_state.durable_index.min(after);
         // In-flight writes of truncated entries must not count as durable, even if the same entries
         // are appended again.
-        self.write_state.inflight_appends.retain(|(_, entry_id)| entry_id.index <= after);
+        self.write_state.inflight_appends.retain(|append| append.last.index <= after);
         while self.memberships.len() > 1 && self.membership_index() > after {
             self.memberships.pop();
         }
@@ -449,14 +500,5 @@ impl<P: Payload> Node<P> {
 
     pub(super) fn ensure_leader(&self) -> Result<(), RaftError> {
         if self.role == Role::Leader { Ok(()) } else { Err(RaftError::NotLeader(self.leader)) }
-    }
-}
-
-fn as_membership_change<P: Payload>(
-    (index, entry): (Index, &Entry<P>),
-) -> Option<(Index, Rc<Membership>)> {
-    match &entry.data {
-        super::entry::EntryData::Members(members) => Some((index, members.clone())),
-        super::entry::EntryData::Noop | super::entry::EntryData::Command(_) => None,
     }
 }

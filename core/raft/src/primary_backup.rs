@@ -20,7 +20,7 @@
 //! **Invariant:** a primary starts only when its whole log has been applied, so its initial state
 //! includes every write that any earlier primary has acknowledged.
 
-use crate::{App, Config, Durable, Index, Node, RaftError, Replica, Role, Term};
+use crate::{App, AppliedEntry, Config, Durable, Index, Node, RaftError, Replica, Role, Term};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -146,7 +146,7 @@ impl<A: App, M: RaftProcess<A>, P> PrimaryBackup<A, M, P> {
     pub fn apply_committed(&mut self, mut on_inherited: impl FnMut(Index, A::Output)) {
         let is_leader = self.replica.node().role() == Role::Leader;
         self.replica.restore_from_snapshot();
-        while let Some((entry_id, output)) = self.replica.apply_next() {
+        while let Some(AppliedEntry { entry_id, output }) = self.replica.apply_next() {
             if let Some(output) = output
                 && is_leader
                 && self.primary.is_none()

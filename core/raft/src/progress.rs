@@ -1,4 +1,15 @@
-//! Per-follower replication progress and flow control, like etcd's `tracker.Progress`.
+//! The leader's record of one follower, with flow control, like etcd's `tracker.Progress`. See the
+//! [crate's terms](crate#terms).
+//!
+//! A new leader does not know where a follower's log stops matching its own, and a long pipeline of
+//! appends from the wrong place would be wasted. It therefore *probes* with one append at a time,
+//! and moves back after each rejection. Once an append is accepted, it *replicates*: it sends
+//! entries without waiting for replies, up to a limit on what is unacknowledged. If the follower
+//! needs entries that have been compacted, it gets a snapshot first.
+//!
+//! For example, the leader probes after index 9, and the follower answers that its log ends at 4.
+//! The next probe follows index 4 and succeeds, and from then on appends are pipelined. If one of
+//! them is lost, the follower rejects the next, and the leader returns to probing.
 
 use super::entry::{Payload, Snapshot};
 use super::entry_id::Index;
@@ -9,6 +20,7 @@ use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, Time};
 
+/// How the leader is currently sending its log to a follower.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ProgressState<P: Payload> {
     /// The match point is unknown: one append at a time.
@@ -22,6 +34,22 @@ pub enum ProgressState<P: Payload> {
     Snapshot { snapshot: Rc<Snapshot<P>>, window: Box<SendWindow> },
 }
 
+/// One attempt of a follower to reach the end of the leader's log (dissertation §4.2.1).
+#[derive(Clone, Copy, Debug)]
+struct CatchUpRound {
+    /// The leader's last index when the round began.
+    target: Index,
+    started_at: Time,
+}
+
+/// An append that the follower has not acknowledged.
+#[derive(Clone, Copy, Debug)]
+struct UnackedAppend {
+    last_index: Index,
+    bytes: u64,
+}
+
+/// What the leader knows of one follower's log and responsiveness.
 #[derive(Clone, Debug)]
 pub struct Progress<P: Payload> {
     /// The paper's `matchIndex`; durable on the follower.
@@ -33,8 +61,8 @@ pub struct Progress<P: Payload> {
     pub recently_active: bool,
     /// When the follower last responded, on the leader's clock.
     pub last_contact: Option<Time>,
-    /// The current catch-up round: the index that the follower must reach, and when it began.
-    catch_up_round: Option<(Index, Time)>,
+    /// `None` until the first acknowledgement.
+    catch_up_round: Option<CatchUpRound>,
     /// The last catch-up round finished within an election timeout.
     last_catch_up_was_timely: bool,
     /// The leader numbers its heartbeat broadcasts; this is the last that the follower
@@ -42,7 +70,7 @@ pub struct Progress<P: Payload> {
     pub acked_heartbeat_round: u64,
     /// The highest commit index sent to the follower.
     pub sent_commit: Index,
-    /// Identifies the follower's persistent state. A follower that loses data takes a new id.
+    /// The follower's replica id as last heard, which the membership may not list yet.
     pub replica: ReplicaId,
     /// The leader's heartbeat round when `replica` was first seen.
     pub first_seen_heartbeat_round: u64,
@@ -51,8 +79,8 @@ pub struct Progress<P: Payload> {
     /// A snapshot was sent, and no compaction has since found the follower caught up or left it
     /// behind.
     pub(super) snapshot_sent: bool,
-    /// Unacknowledged appends: last index and size in bytes.
-    inflight: VecDeque<(Index, u64)>,
+    /// Oldest first. Used only in the `Replicate` state.
+    inflight: VecDeque<UnackedAppend>,
     inflight_bytes: u64,
 }
 
@@ -104,10 +132,11 @@ impl<P: Payload> Progress<P> {
         now: Time,
         election_timeout: Duration,
     ) {
-        if self.catch_up_round.is_none_or(|(end, _)| self.matched >= end) {
-            self.last_catch_up_was_timely =
-                self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= election_timeout);
-            self.catch_up_round = Some((leader_last_index, now));
+        if self.catch_up_round.is_none_or(|round| self.matched >= round.target) {
+            self.last_catch_up_was_timely = self
+                .catch_up_round
+                .is_some_and(|round| now.since(round.started_at) <= election_timeout);
+            self.catch_up_round = Some(CatchUpRound { target: leader_last_index, started_at: now });
         }
     }
 
@@ -115,13 +144,14 @@ impl<P: Payload> Progress<P> {
     /// few entries or finishes catch-up rounds within `election_timeout`.
     #[must_use]
     pub fn is_caught_up(&self, commit: Index, now: Time, election_timeout: Duration) -> bool {
-        let is_recent =
-            |time: Option<Time>| time.is_some_and(|it| now.since(it) <= election_timeout);
-        let keeping_pace =
-            self.last_catch_up_was_timely && is_recent(self.catch_up_round.map(|(_, since)| since));
+        let is_recent = |time: Time| now.since(time) <= election_timeout;
+        let keeping_pace = self.last_catch_up_was_timely
+            && self.catch_up_round.is_some_and(|round| is_recent(round.started_at));
         let within_max_lag =
             self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
-        !self.data_lost && is_recent(self.last_contact) && (within_max_lag || keeping_pace)
+        !self.data_lost
+            && self.last_contact.is_some_and(is_recent)
+            && (within_max_lag || keeping_pace)
     }
 
     /// The index after which the follower needs the leader's log.
@@ -132,6 +162,7 @@ impl<P: Payload> Progress<P> {
         }
     }
 
+    /// Forgets everything that the follower has acknowledged, and pauses replication to it.
     pub fn mark_data_lost(&mut self) {
         let (replica, next, round) = (self.replica, self.next, self.first_seen_heartbeat_round);
         *self =
@@ -143,6 +174,7 @@ impl<P: Payload> Progress<P> {
         self.inflight.len()
     }
 
+    /// Whether flow control forbids sending another append.
     #[must_use]
     pub fn is_paused(&self, max_appends: u32, max_bytes: u64) -> bool {
         match self.state {
@@ -159,7 +191,7 @@ impl<P: Payload> Progress<P> {
             ProgressState::Probe { paused } => *paused = true,
             ProgressState::Replicate => {
                 self.next = upto.next();
-                self.inflight.push_back((upto, bytes));
+                self.inflight.push_back(UnackedAppend { last_index: upto, bytes });
                 self.inflight_bytes += bytes;
             }
             ProgressState::Snapshot { .. } => {}
@@ -171,38 +203,44 @@ impl<P: Payload> Progress<P> {
         self.inflight_bytes = 0;
     }
 
+    /// Abandons the appends in flight, and probes from `next` or after the match index, whichever
+    /// is later.
     pub fn become_probe(&mut self, next: Index) {
         self.clear_inflight();
         self.state = ProgressState::Probe { paused: false };
         self.next = next.max(self.matched.next());
     }
 
-    /// Returns whether the match index advanced.
+    fn become_replicate(&mut self) {
+        self.clear_inflight();
+        self.state = ProgressState::Replicate;
+        self.next = self.matched.next();
+    }
+
+    fn release_oldest_inflight(&mut self) {
+        if let Some(append) = self.inflight.pop_front() {
+            self.inflight_bytes -= append.bytes;
+        }
+    }
+
+    /// Records that the follower's log matches up to `upto`, and returns whether that is news.
     pub fn on_ack(&mut self, upto: Index) -> bool {
         if self.data_lost {
             return false;
         }
-        while self.inflight.front().is_some_and(|(last, _)| *last <= upto) {
-            if let Some((_, bytes)) = self.inflight.pop_front() {
-                self.inflight_bytes -= bytes;
-            }
+        while self.inflight.front().is_some_and(|append| append.last_index <= upto) {
+            self.release_oldest_inflight();
         }
         let advanced = upto > self.matched;
         self.matched = self.matched.max(upto);
         self.next = self.next.max(upto.next());
         match &self.state {
-            ProgressState::Probe { .. } => {
-                self.clear_inflight();
-                self.next = self.matched.next();
-                self.state = ProgressState::Replicate;
-            }
+            ProgressState::Probe { .. } => self.become_replicate(),
             // The follower has every entry that the snapshot covers, so it no longer needs it.
             ProgressState::Snapshot { snapshot, .. }
                 if self.matched >= snapshot.last_included.index =>
             {
-                self.clear_inflight();
-                self.next = self.matched.next();
-                self.state = ProgressState::Replicate;
+                self.become_replicate();
             }
             ProgressState::Replicate | ProgressState::Snapshot { .. } => {}
         }
@@ -214,6 +252,7 @@ impl<P: Payload> Progress<P> {
     pub fn on_reject(&mut self, prev_log_index: Index, hint: Index) -> bool {
         match self.state {
             ProgressState::Replicate => {
+                // The follower has since acknowledged that entry.
                 if prev_log_index <= self.matched {
                     return false;
                 }
@@ -221,6 +260,7 @@ impl<P: Payload> Progress<P> {
                 true
             }
             ProgressState::Probe { .. } => {
+                // The rejection does not answer the latest probe.
                 if self.next.prev() != prev_log_index {
                     return false;
                 }
@@ -246,11 +286,7 @@ impl<P: Payload> Progress<P> {
                 self.on_ack(leader_last_index);
             }
             ProgressState::Probe { paused } => *paused = false,
-            ProgressState::Replicate if is_window_full => {
-                if let Some((_, bytes)) = self.inflight.pop_front() {
-                    self.inflight_bytes -= bytes;
-                }
-            }
+            ProgressState::Replicate if is_window_full => self.release_oldest_inflight(),
             ProgressState::Replicate | ProgressState::Snapshot { .. } => {}
         }
     }

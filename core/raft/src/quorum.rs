@@ -1,10 +1,17 @@
-//! Majority and joint quorum arithmetic.
+//! Majority and joint quorum arithmetic. See the [crate's terms](crate#terms).
 //!
-//! The two halves of a joint quorum are the new (`incoming`) and old (`outgoing`) voter sets.
+//! Raft asks two questions of a set of voters: whether a majority has said yes, and what the
+//! highest value is that a majority has reached. The first decides elections, and the second gives
+//! the commit index. For example, five voters that have stored the log up to 9, 9, 7, 4 and 2 have
+//! a majority at 7.
+//!
+//! A joint quorum needs a majority of both its halves, so it takes the lower of their two values.
+//! Outside joint consensus the outgoing half is empty, and an empty set never objects.
 
 use super::entry_id::Index;
 use shardlab_base::NodeId;
 
+/// The state of a vote. It is lost as soon as the missing answers could no longer make a majority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteResult {
     Won,
@@ -12,12 +19,14 @@ pub enum VoteResult {
     Pending,
 }
 
+/// The size of the smallest majority of `voters` nodes.
 #[must_use]
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// An empty voter set always wins.
+/// Counts the votes. `vote` returns `None` for a voter that has not answered. An empty set of
+/// voters always wins.
 pub fn tally(voters: &[NodeId], vote: impl Fn(NodeId) -> Option<bool>) -> VoteResult {
     if voters.is_empty() {
         return VoteResult::Won;
@@ -65,7 +74,7 @@ pub fn majority_value(voters: &[NodeId], value_of: impl Fn(NodeId) -> u64) -> u6
     best
 }
 
-/// Both halves must win.
+/// Like [`tally`], but both halves must win.
 pub fn joint_tally(
     incoming: &[NodeId],
     outgoing: &[NodeId],

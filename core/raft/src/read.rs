@@ -1,11 +1,20 @@
-//! Linearizable reads without log entries: ReadIndex and leases (Ongaro's thesis, §6.4).
+//! Linearizable reads without a log entry: ReadIndex and leases (dissertation §6.4). See the
+//! [crate's terms](crate#terms).
 //!
-//! The leader records its commit index and confirms its leadership with a later heartbeat round.
-//! The read may be served once that index is applied. Followers request the index from the leader.
+//! A leader cannot simply answer from its own state, because it may have been replaced without
+//! knowing it. So it notes its commit index, confirms with a new heartbeat round that a quorum
+//! still follows it, and lets the read be served once that *read index* has been applied. A
+//! follower can serve a read too, after asking the leader for the read index.
 //!
-//! Two planted bugs can be enabled to test the checkers. `Bug::EarlyRead` serves reads before the
-//! leader has committed in its term. `Bug::ReusedReadContext` tags heartbeats with a caller's token (the
-//! client ID) instead of a fresh round number, so old acknowledgements confirm new reads.
+//! For example, if n1 is cut off and n2 is elected, n1's heartbeats reach no quorum. Its reads then
+//! wait and fail, instead of returning a value that n2 has since overwritten.
+//!
+//! A *lease* saves the heartbeat round by trusting clocks. A follower that acknowledges a round
+//! refuses to vote for an election timeout, so for a somewhat shorter time no other leader can
+//! exist.
+//!
+//! Invariant: a new leader serves no read until it has committed an entry of its own term, since
+//! its commit index may lag until then.
 
 use super::bug::Bug;
 use super::entry::Payload;
@@ -17,16 +26,25 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
+/// A follower fails its oldest forwarded read rather than wait for more replies than this.
+const MAX_FORWARDED_READS: usize = 1_024;
+/// While this many heartbeat rounds are unconfirmed, a read does not start another.
+const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
+/// Placeholder round of a read under `Bug::ReusedReadContext`, which no heartbeat round confirms.
+const CONFIRMED_BY_TOKEN: u64 = u64::MAX;
+
 /// A read id and the index to apply before serving the read. The error `NotLeader(None)` gives no
 /// hint of who the leader is.
 pub(super) type ReadResult = (u64, Result<Index, RaftError>);
 
+/// Who is waiting for a read index: the leader's own caller, or a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReadOrigin {
     Local { read_id: u64 },
     Remote { follower: NodeId, message_id: u64 },
 }
 
+/// A read for which the leader has yet to confirm its leadership.
 #[derive(Clone, Copy, Debug)]
 struct PendingRead {
     origin: ReadOrigin,
@@ -37,19 +55,33 @@ struct PendingRead {
     client_token: u64,
 }
 
+/// A read for which a follower has asked the leader.
+#[derive(Clone, Copy, Debug)]
+struct ForwardedRead {
+    message_id: u64,
+    read_id: u64,
+}
+
+/// For `Bug::ReusedReadContext`: a node's reply to a heartbeat that carried a client's token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct TokenAck {
+    client_token: u64,
+    node: NodeId,
+}
+
+/// The reads of one node, from their request until the caller takes their result.
 #[derive(Clone, Debug)]
 pub(super) struct PendingReads {
     /// Reads that this node, as leader, has yet to confirm.
     pending: VecDeque<PendingRead>,
-    /// Reads forwarded to the leader: message id and read id.
-    forwarded: Vec<(u64, u64)>,
+    /// Oldest first, except that a reply moves the newest into the gap that it leaves.
+    forwarded: Vec<ForwardedRead>,
     pub completed: VecDeque<ReadResult>,
     /// Random high bits of message ids, so that replies from before a restart are ignored.
     incarnation: u64,
     /// Counter that supplies the low bits of message ids.
     last_seq: u64,
-    /// For `Bug::ReusedReadContext`: client tokens and the nodes that acknowledged them.
-    token_acks: Vec<(u64, NodeId)>,
+    token_acks: Vec<TokenAck>,
 }
 
 impl PendingReads {
@@ -68,12 +100,15 @@ impl PendingReads {
         self.pending.len() + self.forwarded.len()
     }
 
+    /// Fails the reads that were forwarded to a leader that is no longer followed.
     pub(super) fn fail_forwarded(&mut self) {
-        for (_, read_id) in self.forwarded.drain(..) {
+        for ForwardedRead { read_id, .. } in self.forwarded.drain(..) {
             self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
         }
     }
 
+    /// Fails the unconfirmed reads of a leader that steps down. Followers are not told, because
+    /// they fail their own reads when their leader changes.
     pub(super) fn fail_pending(&mut self) {
         self.token_acks.clear();
         for pending in self.pending.drain(..) {
@@ -85,9 +120,9 @@ impl PendingReads {
 }
 
 impl<P: Payload> Node<P> {
-    /// Requests a read index, which `next_read` returns under `read_id`. With `allow_lease_read`, a
-    /// leader skips the heartbeat round if its lease is valid and it has committed in its term.
-    /// Only `Bug::ReusedReadContext` uses `client_token`.
+    /// Requests a read index, which `take_completed_read` returns under `read_id`. With
+    /// `allow_lease_read`, a leader skips the heartbeat round if its lease is valid and it has
+    /// committed in its term. Only `Bug::ReusedReadContext` uses `client_token`.
     pub fn request_read_index(
         &mut self,
         read_id: u64,
@@ -106,10 +141,10 @@ impl<P: Payload> Node<P> {
             self.reads.last_seq += 1;
             let id = self.reads.incarnation | self.reads.last_seq;
             if self.reads.forwarded.len() >= MAX_FORWARDED_READS {
-                let (_, oldest) = self.reads.forwarded.remove(0);
-                self.reads.completed.push_back((oldest, Err(RaftError::BacklogFull)));
+                let oldest = self.reads.forwarded.remove(0);
+                self.reads.completed.push_back((oldest.read_id, Err(RaftError::BacklogFull)));
             }
-            self.reads.forwarded.push((id, read_id));
+            self.reads.forwarded.push(ForwardedRead { message_id: id, read_id });
             self.send(leader, Body::ReadIndex { id }, ctx);
         } else {
             self.reads.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
@@ -126,17 +161,15 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn on_read_index_reply(&mut self, id: u64, index: Option<Index>) {
-        let Some(position) =
-            self.reads.forwarded.iter().position(|(forwarded, _)| *forwarded == id)
-        else {
-            return;
-        };
-        let (_, read_id) = self.reads.forwarded.swap_remove(position);
+        let position = self.reads.forwarded.iter().position(|read| read.message_id == id);
+        let Some(position) = position else { return };
+        let read_id = self.reads.forwarded.swap_remove(position).read_id;
         let result = index.ok_or(RaftError::NotLeader(None));
         self.reads.completed.push_back((read_id, result));
     }
 
-    /// Until this holds, the leader's commit index may trail its predecessor's.
+    /// Whether the leader has committed an entry of its own term. Until then, its commit index may
+    /// trail its predecessor's.
     pub(super) fn has_committed_in_term(&self) -> bool {
         self.commit >= self.leader_state.term_start_index || self.has_bug(Bug::EarlyRead)
     }
@@ -153,6 +186,8 @@ impl<P: Payload> Node<P> {
             return;
         }
         if self.has_bug(Bug::ReusedReadContext) {
+            // The planted bug labels the heartbeats with the client's token instead of a fresh
+            // round number, so replies to an earlier read of that client confirm this one.
             pending.round = Some(CONFIRMED_BY_TOKEN);
             self.reads.pending.push_back(pending);
             // A heartbeat with round 0 would request no reply.
@@ -194,42 +229,21 @@ impl<P: Payload> Node<P> {
         if self.leader_state.pending_rounds.is_empty() && self.reads.pending.is_empty() {
             return;
         }
-        let members = self.members();
-        let leader_state = &self.leader_state;
-        let acked_round = |node: NodeId| {
-            if node == self.id {
-                return leader_state.round;
-            }
-            let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
-            // A follower does not count if it lost its data or is not the listed replica.
-            peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
-                .map_or(0, |(_, progress)| progress.acked_heartbeat_round)
-        };
-        // The highest round acknowledged by a quorum, computed like a commit index. During joint
-        // consensus, that includes a majority of the old (`outgoing`) voters.
-        let confirmed_round =
-            quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0;
-        while let Some((_, sent_at)) =
-            self.leader_state.pending_rounds.front().filter(|(round, _)| *round <= confirmed_round)
-        {
-            let until = self.config.lease.map(|lease| *sent_at + lease);
-            self.leader_state.lease_until = self.leader_state.lease_until.max(until);
-            self.leader_state.confirmed_round_sent_at =
-                self.leader_state.confirmed_round_sent_at.max(Some(*sent_at));
-            self.leader_state.pending_rounds.pop_front();
-        }
+        let confirmed_round = self.confirmed_round();
+        self.retire_rounds(confirmed_round);
         let is_confirmed =
             |pending: &PendingRead| pending.round.is_some_and(|round| round <= confirmed_round);
         if self.reads.pending.iter().any(is_confirmed) {
-            let mut remaining = VecDeque::new();
             for pending in core::mem::take(&mut self.reads.pending) {
-                match is_confirmed(&pending) {
-                    true => self.complete_read(pending, ctx),
-                    false => remaining.push_back(pending),
+                if is_confirmed(&pending) {
+                    self.complete_read(pending, ctx);
+                } else {
+                    self.reads.pending.push_back(pending);
                 }
             }
-            self.reads.pending = remaining;
         }
+        // Reads that found too many rounds in flight get a round of their own once those have
+        // ended.
         let latest_round = self.leader_state.round;
         let awaits_future_round = |pending: &PendingRead| {
             pending.round.is_some_and(|round| round > latest_round && round != CONFIRMED_BY_TOKEN)
@@ -240,20 +254,45 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// The highest heartbeat round that a quorum has acknowledged, computed like a commit index.
+    fn confirmed_round(&self) -> u64 {
+        let acked_round = |node: NodeId| {
+            if node == self.id {
+                return self.leader_state.round;
+            }
+            self.counted_progress(node).map_or(0, |progress| progress.acked_heartbeat_round)
+        };
+        let members = self.members();
+        quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0
+    }
+
+    /// Removes the pending rounds up to `confirmed_round`, and extends the lease. The lease counts
+    /// from the sending of a round, because no follower can have received it earlier.
+    fn retire_rounds(&mut self, confirmed_round: u64) {
+        let state = &mut self.leader_state;
+        while let Some(round) =
+            state.pending_rounds.pop_front_if(|round| round.number <= confirmed_round)
+        {
+            let lease_end = self.config.lease.map(|lease| round.sent_at + lease);
+            state.lease_until = state.lease_until.max(lease_end);
+            state.confirmed_round_sent_at = state.confirmed_round_sent_at.max(Some(round.sent_at));
+        }
+    }
+
     fn complete_read(&mut self, pending: PendingRead, ctx: &mut NodeContext<'_, P>) {
         match pending.origin {
             ReadOrigin::Local { read_id } => {
                 self.reads.completed.push_back((read_id, Ok(pending.index)));
             }
-            ReadOrigin::Remote { follower: node, message_id: id } => {
+            ReadOrigin::Remote { follower, message_id: id } => {
                 let index = Some(pending.index);
-                self.send(node, Body::ReadIndexReply { id, index }, ctx);
+                self.send(follower, Body::ReadIndexReply { id, index }, ctx);
             }
         }
     }
 
-    /// Implements `Bug::ReusedReadContext`: any past acknowledgement of a token counts for every read with
-    /// that token.
+    /// Implements `Bug::ReusedReadContext`: any past acknowledgement of a token counts for every
+    /// read with that token.
     #[cold]
     pub(super) fn confirm_by_client_token(
         &mut self,
@@ -261,31 +300,23 @@ impl<P: Payload> Node<P> {
         client_token: u64,
         ctx: &mut NodeContext<'_, P>,
     ) {
-        let token_acks = &mut self.reads.token_acks;
-        if !token_acks.contains(&(client_token, from)) {
-            token_acks.push((client_token, from));
+        let ack = TokenAck { client_token, node: from };
+        if !self.reads.token_acks.contains(&ack) {
+            self.reads.token_acks.push(ack);
         }
-        let token_acks = core::mem::take(&mut self.reads.token_acks);
+        let is_confirmed = |pending: &PendingRead| {
+            let client_token = pending.client_token.max(1);
+            let has_acked = |node: NodeId| {
+                let ack = TokenAck { client_token, node };
+                Some(node == self.id || self.reads.token_acks.contains(&ack))
+            };
+            pending.round.is_some() && self.tally(has_acked) == VoteResult::Won
+        };
         let (confirmed_reads, remaining): (Vec<PendingRead>, Vec<PendingRead>) =
-            self.reads.pending.iter().copied().partition(|pending| {
-                let acked = |node| {
-                    Some(
-                        node == self.id
-                            || token_acks.contains(&(pending.client_token.max(1), node)),
-                    )
-                };
-                pending.round.is_some() && self.tally(acked) == VoteResult::Won
-            });
-        self.reads.token_acks = token_acks;
+            self.reads.pending.iter().copied().partition(is_confirmed);
         self.reads.pending = remaining.into();
         for pending in confirmed_reads {
             self.complete_read(pending, ctx);
         }
     }
 }
-
-const MAX_FORWARDED_READS: usize = 1_024;
-
-const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
-/// Placeholder round of a read under `Bug::ReusedReadContext`, which no heartbeat round confirms.
-const CONFIRMED_BY_TOKEN: u64 = u64::MAX;

@@ -1,11 +1,11 @@
-//! Detects nodes that lost acknowledged data and readmits them under a new replica id.
+//! Readmits a node that lost acknowledged data, under a new replica id. See the [crate's
+//! terms](crate#terms).
 //!
-//! A *replica id* identifies one incarnation of a node's data. It is `ReplicaId::FIRST` until the
-//! node loses data and picks a new one. The leader then demotes the node to a learner, through a
-//! membership change that the other voters commit, and promotes it once it has caught up.
-//!
-//! Invariant: quorums count only replicas that still hold what they acknowledged. If too few
-//! remain, the group is unavailable.
+//! Raft's safety rests on nodes keeping their promises. Suppose that n1 and n2 store an entry and
+//! commit it, and n2 then loses its disk. If n2 simply carried on, it could elect n3, which never
+//! had the entry. A node that loses data therefore takes a new replica id, which the membership
+//! does not list, so that no quorum counts it. The leader makes it a learner under the new id,
+//! through a membership change that the other voters commit, and promotes it once it has caught up.
 //!
 //! A node detects a blank or corrupt disk at startup. The leader detects a disk that silently lost
 //! synced writes when a follower rejects an entry that it acknowledged in this term. A delayed
@@ -13,12 +13,12 @@
 //! `prev_acked`, set if the follower had already acknowledged the entry preceding the appended
 //! ones, and a rejection echoes that flag.
 //!
-//! Messages can outlive replicas, so each carries the sender's and the recipient's replica id. If a
-//! message is addressed to a node's old id, the node answers only if it is a heartbeat, whose reply
-//! announces the new id. The node writes and sends nothing else until its new id is durable.
+//! Messages can outlive replicas, so each carries the sender's and the recipient's replica id. A
+//! node that is addressed by its old id denies votes and ignores entries. It answers heartbeats,
+//! because the reply announces the new id. It writes and sends nothing until that id is durable.
 //!
-//! The planted bug `Amnesia` disables readmission, so a node that lost data still counts in
-//! quorums.
+//! Invariant: quorums count only replicas that still hold what they acknowledged. If too few
+//! remain, the group is unavailable.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -47,12 +47,18 @@ impl<P: Payload> Node<P> {
         self.members().replica_of(self.id) != self.replica
     }
 
+    /// Whether `replica` is the id under which the membership knows `node`.
     pub(super) fn is_listed_replica(&self, node: NodeId, replica: ReplicaId) -> bool {
         self.members().replica_of(node) == replica || self.has_bug(Bug::Amnesia)
     }
 
     pub(super) fn counts_toward_quorum(&self, node: NodeId, progress: &Progress<P>) -> bool {
         !progress.data_lost && self.is_listed_replica(node, progress.replica)
+    }
+
+    /// The progress of a follower, unless it is excluded from quorums for having lost data.
+    pub(super) fn counted_progress(&self, node: NodeId) -> Option<&Progress<P>> {
+        self.progress_of(node).filter(|progress| self.counts_toward_quorum(node, progress))
     }
 
     /// Filters out replies from superseded replicas. Heartbeat replies always pass, because they
@@ -65,8 +71,7 @@ impl<P: Payload> Node<P> {
     ) -> bool {
         match body {
             Body::Appended { .. } | Body::Rejected { .. } | Body::SnapshotAck { .. } => {
-                let peer = self.leader_state.progress.iter().find(|(node, _)| *node == from);
-                peer.is_none_or(|(_, progress)| progress.replica == replica)
+                self.progress_of(from).is_none_or(|progress| progress.replica == replica)
             }
             Body::Vote { .. } => self.is_listed_replica(from, replica),
             _ => true,
@@ -100,6 +105,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Stops counting a follower that has lost acknowledged entries, and tells it so.
     pub(super) fn on_follower_data_loss(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let Some(progress) = self.progress_mut(node) else { return };
         if progress.data_lost {
@@ -113,7 +119,7 @@ impl<P: Payload> Node<P> {
 
     /// Repeated on every heartbeat reply until the node responds with a new replica id.
     pub(super) fn notify_data_loss(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        if self.progress_mut(node).is_some_and(|progress| progress.data_lost) {
+        if self.progress_of(node).is_some_and(|progress| progress.data_lost) {
             self.send(node, Body::DataLost, ctx);
         }
     }
@@ -154,7 +160,7 @@ impl<P: Payload> Node<P> {
         let updated_members = self.leader_state.progress.iter().find_map(|(node, progress)| {
             let replaced =
                 progress.replica != members.replica_of(*node) && progress.recently_active;
-            replaced.then(|| members.with_incoming_replica(*node, progress.replica)).flatten()
+            if replaced { members.with_incoming_replica(*node, progress.replica) } else { None }
         });
         if let Some(next) = updated_members {
             self.append_members(next, ctx);
@@ -169,10 +175,10 @@ impl<P: Payload> Node<P> {
         }
         let members = self.members();
         // `Readmit` is the demotion: it lists the node as a learner under its new replica id.
-        let readmit = self.leader_state.progress.iter().find_map(|(node, progress)| {
-            (progress.replica != members.replica_of(*node))
-                .then_some(MembershipChange::Readmit(*node, progress.replica))
-        });
+        let mut peers = self.leader_state.progress.iter();
+        let unlisted = peers.find(|(node, progress)| progress.replica != members.replica_of(*node));
+        let readmit =
+            unlisted.map(|(node, progress)| MembershipChange::Readmit(*node, progress.replica));
         let now = ctx.now;
         let promote = || {
             let mut pending = members.readmitted.iter().filter(|member| member.pending_promotion);

@@ -1,10 +1,17 @@
-//! Membership changes (Ongaro's dissertation, chapter 4) and leadership transfer (§3.10).
+//! The leader's side of membership changes (dissertation, chapter 4) and of leadership transfer
+//! (§3.10). See the [crate's terms](crate#terms).
 //!
-//! While new voters catch up as learners, `Membership::target` records the requested membership.
-//! `membership_index` is the log index of the latest membership, which may be uncommitted.
+//! A membership is a log entry that takes effect when it is appended, and the leader appends the
+//! next only after the last has committed. A new voter with an empty log would stall commits, so it
+//! first catches up as a learner, while `Membership::target` records the goal.
 //!
-//! `Bug::SkipJointConsensus` is a planted bug that tests the checkers: it switches directly to the
-//! new voters, whose majority may not overlap the old one.
+//! For example, replacing `c` by `d` in `{a, b, c}` takes three entries. The first adds `d` as a
+//! learner. When `d` has caught up, the second enters joint consensus between `{a, b, c}` and
+//! `{a, b, d}`. When that has committed, the third leaves only `{a, b, d}`.
+//!
+//! To transfer its leadership, a leader refuses new proposals, brings the target's log up to date
+//! and sends it `TimeoutNow`, on which the target starts an election at once. The leader gives up
+//! if it still leads after an election timeout.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -23,7 +30,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Sets the voters and learners, using joint consensus if more than one voter changes. New
-    /// voters first catch up as learners.
+    /// voters first catch up as learners. Returns the index of the entry that begins the change.
     ///
     /// # Errors
     ///
@@ -41,6 +48,7 @@ impl<P: Payload> Node<P> {
             return self.reconfigure_now(voters, learners, ctx);
         }
         let next = current.with_target(voters, learners).map_err(RaftError::InvalidMembership)?;
+        // A repeated request needs no new entry.
         if next == **current {
             return Ok(self.membership_index());
         }
@@ -67,13 +75,13 @@ impl<P: Payload> Node<P> {
         let new_voters = target.voters.iter().filter(|node| members.is_pending_voter(**node));
         // Require an acknowledgement of the entry that recorded the target. Older acknowledgements
         // do not prove that the node still has its log: its replica may have been deleted since.
-        let has_target_entry = |node: NodeId| {
-            let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
-            peer.is_some_and(|(_, progress)| progress.matched >= self.membership_index())
+        let is_ready = |node: NodeId| {
+            let has_target_entry = self
+                .progress_of(node)
+                .is_some_and(|progress| progress.matched >= self.membership_index());
+            has_target_entry && self.is_caught_up(node, ctx.now)
         };
-        let ready = new_voters
-            .copied()
-            .all(|node| has_target_entry(node) && self.is_caught_up(node, ctx.now));
+        let ready = new_voters.copied().all(is_ready);
         if ready && self.ensure_can_reconfigure().is_ok() {
             let target = target.clone();
             // The target was validated when it was requested.
@@ -86,8 +94,7 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn is_caught_up(&self, node: NodeId, now: Time) -> bool {
         let (commit, timeout) = (self.commit, self.config.min_election_timeout());
-        let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
-        peer.is_some_and(|(_, progress)| {
+        self.progress_of(node).is_some_and(|progress| {
             progress.replica == self.members().replica_of(node)
                 && progress.is_caught_up(commit, now, timeout)
         })
@@ -109,6 +116,7 @@ impl<P: Payload> Node<P> {
         self.change_from(&current, changes, auto_leave, ctx)
     }
 
+    /// Applies `changes` to `current` and appends the result, which is joint if it has to be.
     fn change_from(
         &mut self,
         current: &Membership,
@@ -118,6 +126,8 @@ impl<P: Payload> Node<P> {
     ) -> Result<Index, RaftError> {
         self.ensure_can_reconfigure()?;
         let next = match current.simple_change(changes) {
+            // The planted bug switches directly to the new voters, whose majorities need not
+            // overlap with the old ones.
             Err(MembershipError::RequiresJoint) if self.has_bug(Bug::SkipJointConsensus) => {
                 current
                     .enter_joint(changes, /* auto_leave */ false)
@@ -156,6 +166,7 @@ impl<P: Payload> Node<P> {
         Ok(())
     }
 
+    /// Appends a membership entry and returns its index.
     pub(super) fn append_members(
         &mut self,
         next: Membership,
@@ -201,9 +212,7 @@ impl<P: Payload> Node<P> {
             return Ok(());
         }
         // A voter that lost its disk does not count toward quorums, and must not lead either.
-        let eligible = |progress: &Progress<P>| self.counts_toward_quorum(to, progress);
-        let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
-        if !self.members().is_voter(to) || !peer.is_some_and(|(_, progress)| eligible(progress)) {
+        if !self.members().is_voter(to) || self.counted_progress(to).is_none() {
             return Err(RaftError::IneligibleTransferTarget);
         }
         if self.leader_state.transfer.is_some_and(|transfer| transfer.to == to) {
@@ -217,14 +226,15 @@ impl<P: Payload> Node<P> {
         Ok(())
     }
 
+    /// Tells `node` to start its election, if it is the target of a transfer and has caught up.
     pub(super) fn maybe_send_timeout_now(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
         let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else {
             return;
         };
         let has_whole_log =
-            |progress: &mut Progress<P>| !progress.data_lost && progress.matched >= last;
-        if to != node || !self.progress_mut(to).is_some_and(has_whole_log) {
+            |progress: &Progress<P>| !progress.data_lost && progress.matched >= last;
+        if to != node || !self.progress_of(to).is_some_and(has_whole_log) {
             return;
         }
         self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: true });

@@ -1,6 +1,15 @@
-//! Chunked snapshot transfer (Raft paper §7), with a window of chunks in flight.
+//! Sends a snapshot to a follower that needs entries which the leader has compacted (paper §7). See
+//! the [crate's terms](crate#terms).
 //!
-//! Chunks carry only a size, to model the transfer. The snapshot itself is attached to the last.
+//! A snapshot can be large, so it travels in chunks, and `SendWindow` decides how many are in
+//! flight. The follower accepts them only in order, and answers each with the length of the prefix
+//! that it has. On the last chunk it replaces its log by the snapshot, and acknowledges that as it
+//! would an append. In the simulation a chunk carries only its size, and the whole snapshot is
+//! attached to the last.
+//!
+//! Writes continue during a transfer. Suppose that a follower is receiving the snapshot at index
+//! 100, and the leader compacts its log up to 200. The follower would then need a second snapshot,
+//! and perhaps a third. The leader therefore keeps the entries after 100 for it, within limits.
 
 mod window;
 
@@ -8,7 +17,7 @@ use super::disk::Write;
 use super::entry::{Payload, Snapshot};
 use super::entry_id::{EntryId, Index};
 use super::message::{Body, RaftEvent};
-use super::node::{Node, NodeContext};
+use super::node::{MembershipEntry, Node, NodeContext};
 use super::progress::{Progress, ProgressState};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -19,6 +28,7 @@ pub use window::SendWindow;
 /// maximum election timeout.
 const MAX_SILENCE_PERCENT: u32 = 1_000;
 
+/// How much of a snapshot a follower has received. It is not persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IncomingSnapshot {
     pub last_included: EntryId,
@@ -31,6 +41,7 @@ impl<P: Payload> Node<P> {
         self.incoming_snapshot
     }
 
+    /// Begins a transfer to the peer at this position in the progress list.
     #[cold]
     pub(super) fn send_snapshot(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
@@ -70,6 +81,7 @@ impl<P: Payload> Node<P> {
     /// Lowers `base`, the last entry that a compaction would discard, so that snapshot receivers
     /// can continue from the log. A receiver that needs over `max_catch_up_bytes` is left behind.
     pub(super) fn retain_log_for_catch_up(&mut self, base: Index, now: Time) -> Index {
+        // A follower that has moved past `base` needs no more protection.
         for (_, progress) in &mut self.leader_state.progress {
             progress.snapshot_sent &= progress.next <= base;
         }
@@ -79,6 +91,7 @@ impl<P: Payload> Node<P> {
         };
         let resume_points = self.snapshot_receivers(now).map(Progress::resume_index);
         let retained_base = resume_points.filter(can_retain_after).fold(base, Index::min);
+        // Nor does one that is being left behind, because it will need a new snapshot anyway.
         for (_, progress) in &mut self.leader_state.progress {
             progress.snapshot_sent &= progress.resume_index() >= retained_base;
         }
@@ -87,7 +100,8 @@ impl<P: Payload> Node<P> {
 
     /// Beyond this much log, a new snapshot is the cheaper way to catch up.
     fn max_catch_up_bytes(&self) -> u64 {
-        self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes())
+        self.config.max_inflight_bytes
+            + self.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes())
     }
 
     /// The responsive followers that are receiving a snapshot or the entries after it.
@@ -96,9 +110,11 @@ impl<P: Payload> Node<P> {
         // behind one chunk for longer than a timeout.
         let (_, max_election_timeout) = self.config.election_timeout;
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
-        self.leader_state.progress.iter().map(|(_, progress)| progress).filter(move |progress| {
-            progress.snapshot_sent
-                && progress.last_contact.is_some_and(|at| now.since(at) <= max_silence)
+        let followers = self.leader_state.progress.iter().map(|(_, progress)| progress);
+        followers.filter(move |progress| {
+            let is_responsive =
+                progress.last_contact.is_some_and(|contact| now.since(contact) <= max_silence);
+            progress.snapshot_sent && is_responsive
         })
     }
 
@@ -119,6 +135,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Resends the chunks in flight if they have timed out. Called on a heartbeat reply, which
+    /// shows that the follower is reachable.
     pub(super) fn retry_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let config = self.config.clone();
         let Some(progress) = self.progress_mut(node) else { return };
@@ -128,6 +146,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Handles the reply to the chunk at `chunk_offset`. The follower has the first `received`
+    /// bytes.
     #[cold]
     pub(super) fn on_snapshot_ack(
         &mut self,
@@ -148,6 +168,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Handles a chunk on the follower. `attached_snapshot` is present only in the last one.
     #[cold]
     pub(super) fn on_snapshot_chunk(
         &mut self,
@@ -158,6 +179,7 @@ impl<P: Payload> Node<P> {
         attached_snapshot: Option<Rc<Snapshot<P>>>,
         ctx: &mut NodeContext<'_, P>,
     ) {
+        // The snapshot is outdated, so tell the leader to continue from the log.
         if last_included.index <= self.commit {
             self.incoming_snapshot = None;
             self.acknowledge(from, self.commit, ctx);
@@ -202,13 +224,12 @@ impl<P: Payload> Node<P> {
         chunk_offset: u64,
         ctx: &mut NodeContext<'_, P>,
     ) {
-        self.send(
-            to,
-            Body::SnapshotAck { index: last_included.index, offset: received, chunk_offset },
-            ctx,
-        );
+        let ack = Body::SnapshotAck { index: last_included.index, offset: received, chunk_offset };
+        self.send(to, ack, ctx);
     }
 
+    /// Replaces the follower's log and membership by the snapshot, and acknowledges it once it is
+    /// durable.
     fn install_snapshot(
         &mut self,
         from: NodeId,
@@ -223,7 +244,8 @@ impl<P: Payload> Node<P> {
         self.write_state.inflight_appends.clear();
         // `durable_index` describes this node's own disk in every role, not only as leader.
         self.leader_state.durable_index = last_included.index;
-        self.memberships = [(last_included.index, snapshot.members.clone())].into();
+        let members = snapshot.members.clone();
+        self.memberships = [MembershipEntry { index: last_included.index, members }].into();
         self.trace_membership(ctx);
         // `applied` advances at once; the application later restores `unapplied_snapshot`.
         self.commit = last_included.index;

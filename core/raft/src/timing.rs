@@ -1,4 +1,8 @@
 //! The scenario options `election` and `heartbeat`, with defaults that suit the network.
+//!
+//! A timeout that is fine within a data center causes constant elections between continents, so the
+//! options that a scenario omits are derived from the round-trip time. For example, a round trip of
+//! 200 ms gives a heartbeat every 200 ms and an election timeout between 1 and 2 s.
 
 use super::config::Config;
 use alloc::format;
@@ -12,6 +16,7 @@ const HEARTBEATS_PER_TIMEOUT: u64 = 5;
 /// Timing as a scenario states it. `config` derives the options that are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimingOptions {
+    /// The minimum and the maximum, as in `Config::election_timeout`.
     pub election_timeout: Option<(Duration, Duration)>,
     pub heartbeat_interval: Option<Duration>,
 }
@@ -55,7 +60,7 @@ impl TimingOptions {
     }
 }
 
-/// Parses `150ms..300ms`.
+/// Parses `150ms..300ms` into the minimum and the maximum.
 ///
 /// # Errors
 ///

@@ -97,7 +97,7 @@ pub fn request(request: &Request) -> String {
 pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
     // Routine events go to the `Network` lane, which the event log hides by default.
     let (lane, kind, text) = match event {
-        ReplicaEvent::Raft(event) => raft::display::describe_event(event, nodes),
+        ReplicaEvent::Raft(event) => return raft::display::describe_event(event, nodes),
         ReplicaEvent::Applied { index, is_duplicate, .. } => {
             let text = match is_duplicate {
                 true => format!("skips entry {}: duplicate command", index.0),

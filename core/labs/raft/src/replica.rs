@@ -366,9 +366,9 @@ impl Replica {
             let (index, digest) = (self.applied(), self.store().content_checksum());
             ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });
         }
-        while let Some((entry_id, applied)) = self.state_machine.apply_next() {
-            if let Some(applied) = applied {
-                self.on_applied(entry_id, &applied, ctx);
+        while let Some(entry) = self.state_machine.apply_next() {
+            if let Some(applied) = entry.output {
+                self.on_applied(entry.entry_id, &applied, ctx);
             }
         }
         self.fail_superseded_proposals(ctx);

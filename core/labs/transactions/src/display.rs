@@ -210,10 +210,7 @@ fn event_kind(outcome: &StepOutcome) -> &'static str {
 #[must_use]
 pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
     match event {
-        DatabaseEvent::Raft(event) => {
-            let (lane, kind, text) = raft::display::describe_event(event, nodes);
-            EventDescription::new(lane, kind, text)
-        }
+        DatabaseEvent::Raft(event) => raft::display::describe_event(event, nodes),
         DatabaseEvent::Opened(rows) => {
             let contents = match rows.len() {
                 0 => String::from("no rows"),

@@ -1,6 +1,5 @@
-//! Read-only accessors of `Node`.
-//!
-//! `Node::memberships` holds (log index, membership) pairs in log order.
+//! Read-only accessors of `Node`, for the labs that embed a node, their views and the checkers. See
+//! the [crate's terms](crate#terms).
 
 use super::{Node, Role};
 use crate::bug::Bug;
@@ -24,12 +23,13 @@ impl<P: Payload> Node<P> {
         self.term
     }
 
+    /// The candidate for which this node has voted in the current term.
     #[must_use]
     pub fn vote(&self) -> Option<NodeId> {
         self.vote
     }
 
-    /// Identifies the node's persistent state. A node that loses data takes a new ID.
+    /// The id of this node's data, which changes when it loses some.
     #[must_use]
     pub fn replica_id(&self) -> ReplicaId {
         self.replica
@@ -42,7 +42,7 @@ impl<P: Payload> Node<P> {
         self.write_state.barrier_seq.is_some()
     }
 
-    /// `time` is on the local clock.
+    /// Whether a leader has been heard from after `time`, which is on the local clock.
     #[must_use]
     pub fn has_leader_contact_since(&self, time: Time) -> bool {
         self.last_leader_contact.is_some_and(|last_contact| last_contact > time)
@@ -78,20 +78,25 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn members(&self) -> &Rc<Membership> {
         // `memberships` is never empty.
-        &self.memberships[self.memberships.len() - 1].1
+        &self.memberships[self.memberships.len() - 1].members
     }
 
     /// The log index at which the latest membership took effect.
     #[must_use]
     pub fn membership_index(&self) -> Index {
-        self.memberships[self.memberships.len() - 1].0
+        self.memberships[self.memberships.len() - 1].index
     }
 
+    /// The membership that was in effect when the log ended at `index`.
     #[must_use]
     pub fn members_at(&self, index: Index) -> Rc<Membership> {
-        let position =
-            self.memberships.partition_point(|(from, _)| *from <= index).saturating_sub(1);
-        self.memberships[position].1.clone()
+        self.memberships[self.membership_position(index)].members.clone()
+    }
+
+    /// The position in `memberships` of the one that applies at `index`, or of the oldest if
+    /// `index` precedes them all.
+    pub(super) fn membership_position(&self, index: Index) -> usize {
+        self.memberships.partition_point(|entry| entry.index <= index).saturating_sub(1)
     }
 
     /// Responses in the current election: the voter and whether it granted its vote.
@@ -100,20 +105,21 @@ impl<P: Payload> Node<P> {
         &self.votes
     }
 
-    /// The leader's replication state for each peer.
+    /// A map from each peer to its replication state, sorted by node. Empty unless this node leads.
     #[must_use]
     pub fn progress(&self) -> &[(NodeId, Progress<P>)] {
         &self.leader_state.progress
     }
 
-    /// On the local clock. `None` for leaders and nodes that cannot campaign.
+    /// When the election timeout expires, on the local clock. `None` for leaders and nodes that
+    /// cannot campaign.
     #[must_use]
     pub fn election_deadline(&self) -> Option<Time> {
         (self.role != Role::Leader && self.is_promotable())
             .then(|| self.election_timer.started_at + self.election_timer.timeout)
     }
 
-    /// On the local clock.
+    /// When the current election timeout began, on the local clock.
     #[must_use]
     pub fn election_timer_start(&self) -> Time {
         self.election_timer.started_at
@@ -127,6 +133,7 @@ impl<P: Payload> Node<P> {
             .filter(|_| self.role == Role::Leader && !self.leader_state.lease_revoked)
     }
 
+    /// The target of the leadership transfer in progress, if any.
     #[must_use]
     pub fn transferee(&self) -> Option<NodeId> {
         self.leader_state.transfer.map(|transfer| transfer.to)
@@ -148,10 +155,10 @@ impl<P: Payload> Node<P> {
     /// might have the only up-to-date log.
     #[must_use]
     pub fn is_promotable(&self) -> bool {
-        let committed = self.memberships.partition_point(|(from, _)| *from <= self.commit);
-        let mut possible_memberships = self.memberships[committed.saturating_sub(1)..].iter();
-        possible_memberships.any(|(_, members)| {
-            members.is_voter(self.id) && members.replica_of(self.id) == self.replica
+        // The committed membership may yet be followed by any of the uncommitted ones.
+        let possible_memberships = &self.memberships[self.membership_position(self.commit)..];
+        possible_memberships.iter().any(|entry| {
+            entry.members.is_voter(self.id) && entry.members.replica_of(self.id) == self.replica
         })
     }
 

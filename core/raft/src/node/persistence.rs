@@ -1,9 +1,16 @@
-//! Write batching, and deferral of messages until the state they depend on is durable.
+//! Batches a node's disk writes, and holds back each message until the state that it promises is
+//! durable. See the [crate's terms](crate#terms).
 //!
-//! The context holds back every effect that follows `persist` or `fence` until the writes are
-//! durable. A *replica id* identifies a node's disk contents and changes when it loses data.
-//! The *hard state* is the term and vote. Write sequence numbers wrap around, so they are compared
-//! by the sign of their difference.
+//! A vote or an acknowledgement must survive a crash, but making every message wait for the disk
+//! would delay heartbeats too. Handlers therefore queue their writes, and defer only the messages
+//! that depend on a write. At the end of the step, `flush` issues the queued writes as one numbered
+//! batch, followed by the deferred messages. The context holds back whatever follows a write until
+//! that write is durable, and a `Timer::Stored` tells the node when it is.
+//!
+//! For example, a follower appends entry 8 in batch 5 and defers its acknowledgement. If a
+//! duplicate of the append arrives meanwhile, there is nothing new to write, but the second
+//! acknowledgement must wait too. It is sent behind a *fence*, an effect that waits for all writes
+//! in flight. The reply to a heartbeat promises nothing about the log, and leaves at once.
 
 use super::{Node, NodeContext, Role};
 use crate::bug::Bug;
@@ -15,11 +22,35 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
+/// Whether write `seq` was issued no later than write `other`. Sequence numbers wrap around, so
+/// they are compared by the sign of their difference.
+#[inline(always)]
+fn is_at_or_before(seq: u32, other: u32) -> bool {
+    seq.wrapping_sub(other) as i32 <= 0
+}
+
+/// An append to the local disk that has not completed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct InflightAppend {
+    pub write_seq: u32,
+    /// The entry up to which the log is durable once the write completes.
+    pub last: EntryId,
+}
+
+/// A write that changes the log and has not completed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct InflightLogChange {
+    pub write_seq: u32,
+    /// Entries before this index can be acknowledged without waiting for the write.
+    pub first_modified: Index,
+}
+
 /// Queued and in-flight writes, and the effects that wait for them.
 // For cache locality, the fields that a heartbeat touches come first.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(crate) struct WriteState<P: Payload> {
+    /// The term or the vote has changed, and no queued write carries the change yet.
     pub hard_state_dirty: bool,
     /// Set between `begin_batch` and `end_batch`.
     pub batching: bool,
@@ -31,16 +62,16 @@ pub(crate) struct WriteState<P: Payload> {
     pub durable_seq: u32,
     /// Queued for the next flush.
     pub writes: Vec<Write<P>>,
-    /// Sent once the queued and in-flight writes are durable.
+    /// Messages with their receivers, sent once the queued and in-flight writes are durable.
     pub deferred_messages: Vec<(NodeId, Message<P>)>,
     /// Trace events to emit after the queued writes.
     pub deferred_events: Vec<RaftEvent<P>>,
     /// Sequence number of a write that must complete before another is issued.
     pub barrier_seq: Option<u32>,
-    /// In-flight appends: sequence number and last entry.
-    pub inflight_appends: VecDeque<(u32, EntryId)>,
-    /// In-flight log writes: sequence number and first modified index.
-    pub inflight_log_changes: VecDeque<(u32, Index)>,
+    /// Oldest first. Their completion advances `LeaderState::durable_index`.
+    pub inflight_appends: VecDeque<InflightAppend>,
+    /// Oldest first. They determine which acknowledgements must be deferred.
+    pub inflight_log_changes: VecDeque<InflightLogChange>,
     /// The write that persists a candidate's own vote.
     pub self_vote_seq: Option<u32>,
 }
@@ -65,6 +96,33 @@ impl<P: Payload> Default for WriteState<P> {
 }
 
 impl<P: Payload> WriteState<P> {
+    /// The sequence number that the next flush will give to the queued writes.
+    pub(crate) fn next_seq(&self) -> u32 {
+        self.issued_seq.wrapping_add(1)
+    }
+
+    /// Notes that the log is durable up to `last` once write `write_seq` completes.
+    pub(crate) fn track_append(&mut self, write_seq: u32, last: EntryId) {
+        self.inflight_appends.push_back(InflightAppend { write_seq, last });
+    }
+
+    /// Forgets the writes up to `write_seq`, and returns the last entry that they appended.
+    fn complete_up_to(&mut self, write_seq: u32) -> Option<EntryId> {
+        self.durable_seq = write_seq;
+        self.barrier_seq = self.barrier_seq.filter(|barrier| *barrier != write_seq);
+        let is_durable = |seq: u32| is_at_or_before(seq, write_seq);
+        while self.inflight_log_changes.front().is_some_and(|change| is_durable(change.write_seq)) {
+            self.inflight_log_changes.pop_front();
+        }
+        let mut last_durable = None;
+        while let Some(append) =
+            self.inflight_appends.pop_front_if(|append| is_durable(append.write_seq))
+        {
+            last_durable = Some(append.last);
+        }
+        last_durable
+    }
+
     fn has_nothing_to_flush(&self) -> bool {
         !self.hard_state_dirty
             && self.writes.is_empty()
@@ -85,7 +143,7 @@ impl<P: Payload> Node<P> {
         if !core::mem::take(&mut self.write_state.hard_state_dirty) {
             return None;
         }
-        self.write_state.hard_state_seq = self.write_state.issued_seq.wrapping_add(1);
+        self.write_state.hard_state_seq = self.write_state.next_seq();
         Some(self.hard_state())
     }
 
@@ -101,7 +159,7 @@ impl<P: Payload> Node<P> {
     /// Whether a crash would revert the term, vote or replica id.
     fn is_hard_state_pending(&self) -> bool {
         self.write_state.hard_state_dirty
-            || self.write_state.hard_state_seq.wrapping_sub(self.write_state.durable_seq) as i32 > 0
+            || !is_at_or_before(self.write_state.hard_state_seq, self.write_state.durable_seq)
     }
 
     pub(crate) fn mark_hard_state_dirty(&mut self) {
@@ -110,9 +168,10 @@ impl<P: Payload> Node<P> {
 
     /// Queues a write and returns the sequence number of its batch.
     pub(crate) fn queue_write(&mut self, write: Write<P>) -> u32 {
-        let write_seq = self.write_state.issued_seq.wrapping_add(1);
-        if let Some(from) = write.first_modified_index() {
-            self.write_state.inflight_log_changes.push_back((write_seq, from));
+        let write_seq = self.write_state.next_seq();
+        if let Some(first_modified) = write.first_modified_index() {
+            let change = InflightLogChange { write_seq, first_modified };
+            self.write_state.inflight_log_changes.push_back(change);
         }
         self.write_state.writes.push(write);
         write_seq
@@ -128,8 +187,10 @@ impl<P: Payload> Node<P> {
     /// Acknowledges the log through `upto`, immediately if that prefix and the hard state are
     /// already durable.
     pub(crate) fn acknowledge(&mut self, to: NodeId, upto: Index, ctx: &mut NodeContext<'_, P>) {
-        let defer = self.write_state.inflight_log_changes.iter().any(|(_, from)| *from <= upto);
-        self.send_or_defer(defer || self.is_hard_state_pending(), to, Body::Appended { upto }, ctx);
+        let changes = &self.write_state.inflight_log_changes;
+        let is_prefix_pending = changes.iter().any(|change| change.first_modified <= upto);
+        let defer = is_prefix_pending || self.is_hard_state_pending();
+        self.send_or_defer(defer, to, Body::Appended { upto }, ctx);
     }
 
     #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
@@ -148,10 +209,13 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Adds the term and both replica ids to `body`. A leader may know a newer id of the receiver
+    /// than the membership lists.
     pub(crate) fn message(&self, to: NodeId, body: Body<P>) -> Message<P> {
-        let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
-        let to_replica =
-            peer.map_or_else(|| self.members().replica_of(to), |(_, progress)| progress.replica);
+        let to_replica = match self.progress_of(to) {
+            Some(progress) => progress.replica,
+            None => self.members().replica_of(to),
+        };
         Message { term: self.term, replica: self.replica, to: to_replica, body }
     }
 
@@ -173,10 +237,12 @@ impl<P: Payload> Node<P> {
     /// could reach the disk between them.
     #[inline]
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
-        if !(self.write_state.batching
-            || self.write_state.has_nothing_to_flush()
-            || self.write_state.barrier_seq == Some(self.write_state.issued_seq))
-        {
+        let state = &self.write_state;
+        if state.batching || state.has_nothing_to_flush() {
+            return;
+        }
+        let is_barrier_in_flight = state.barrier_seq == Some(state.issued_seq);
+        if !is_barrier_in_flight {
             self.flush_pending(ctx);
         }
     }
@@ -192,7 +258,7 @@ impl<P: Payload> Node<P> {
             _ => Some(Write::Batch(core::mem::take(&mut self.write_state.writes))),
         };
         if let Some(write) = write {
-            self.write_state.issued_seq = self.write_state.issued_seq.wrapping_add(1);
+            self.write_state.issued_seq = self.write_state.next_seq();
             ctx.persist(write);
             // The timer is held back by the write, so it fires when the write is durable.
             ctx.set_timer(Timer::Stored(self.write_state.issued_seq), Duration::ZERO);
@@ -209,28 +275,10 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Handles `Timer::Stored`. A leader may now count its own copy of new entries, and a candidate
+    /// its own vote.
     pub(crate) fn on_write_completed(&mut self, write_seq: u32, ctx: &mut NodeContext<'_, P>) {
-        self.write_state.durable_seq = write_seq;
-        self.write_state.barrier_seq =
-            self.write_state.barrier_seq.filter(|barrier| *barrier != write_seq);
-        let mut last_durable = None;
-        while self
-            .write_state
-            .inflight_appends
-            .front()
-            .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
-        {
-            last_durable =
-                self.write_state.inflight_appends.pop_front().map(|(_, entry_id)| entry_id);
-        }
-        while self
-            .write_state
-            .inflight_log_changes
-            .front()
-            .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
-        {
-            self.write_state.inflight_log_changes.pop_front();
-        }
+        let last_durable = self.write_state.complete_up_to(write_seq);
         // The entry may have been truncated from the log while its write was in flight.
         if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {
             // `durable_index` describes this node's own disk in every role, not only as leader.

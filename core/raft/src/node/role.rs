@@ -1,4 +1,6 @@
-//! Role transitions.
+//! The transitions to the follower role, which a node in any role makes when it learns of a later
+//! term or of a leader. `election.rs` has the transitions in the other direction. See the [crate's
+//! terms](crate#terms).
 
 use super::{ElectionTimer, LeaderState, Node, NodeContext, Role};
 use crate::entry::Payload;
@@ -7,6 +9,8 @@ use crate::message::{RaftEvent, Timer};
 use shardlab_base::{Duration, NodeId};
 
 impl<P: Payload> Node<P> {
+    /// Starts a new timeout. It is random, so that nodes rarely campaign together and split the
+    /// vote.
     pub(crate) fn reset_election_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
         let (low, high) = self.config.election_timeout;
         let timeout = Duration(ctx.rng.between(low.0, high.0));
@@ -14,6 +18,7 @@ impl<P: Payload> Node<P> {
         ctx.set_timer(Timer::Election, timeout);
     }
 
+    /// Becomes a follower in `term`, which is the current term or a later one.
     #[cold]
     pub(crate) fn become_follower(
         &mut self,
@@ -28,8 +33,7 @@ impl<P: Payload> Node<P> {
             self.term = term;
             self.vote = None;
             self.mark_hard_state_dirty();
-            // `safe_time` is the time as of which this node has every committed entry. It was read
-            // from the previous leader's clock, so it does not carry over to the new term.
+            // The safe time was read from the previous leader's clock, so it does not carry over.
             self.safe_time = None;
             // The previous leader will not finish its snapshot transfer.
             self.incoming_snapshot = None;
@@ -71,12 +75,11 @@ impl<P: Payload> Node<P> {
         ctx.cancel_timer(Timer::Transfer);
     }
 
+    /// Notes a message from the leader of the current term, which postpones the next election.
     pub(super) fn on_leader_contact(&mut self, leader: NodeId, ctx: &mut NodeContext<'_, P>) {
-        if self.role == Role::Leader {
-            // Only a planted bug allows two leaders in a term. Step down; the checker reports the
-            // violation.
-            self.become_follower(self.term, Some(leader), ctx);
-        } else if self.role != Role::Follower {
+        // A candidate has lost the election. A leader can get here only if its term has two
+        // leaders, as with a planted bug; it steps down, and the checker reports the violation.
+        if self.role != Role::Follower {
             self.become_follower(self.term, Some(leader), ctx);
         }
         self.set_leader(Some(leader));
