@@ -355,11 +355,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             }
         }
         // Handle the newly applied entries. Each may give its group's leader new duties.
-        while let Some((group, entry_id, result)) = self.host.take_applied() {
+        while let Some(applied) = self.host.take_applied() {
+            let group = applied.group;
             if self.local_leader(group).is_some() && !to_reconcile.contains(&group) {
                 to_reconcile.push_back(group);
             }
-            self.on_entry_applied(group, entry_id, result, ctx);
+            self.on_entry_applied(group, applied.entry_id, applied.output, ctx);
         }
         self.fail_superseded(ctx);
         self.complete_reads(ctx);

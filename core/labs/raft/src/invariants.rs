@@ -346,11 +346,11 @@ impl Invariant<Process> for RaftKvInvariant {
 
     fn vacuous_reason(self, input: RaftCheckInput<'_>) -> Option<&'static str> {
         let coverage = input.monitor.checker.coverage();
-        let (reason_if_unexercised, exercised) = match self {
-            Self::Agreement => ("no entry was committed", coverage.commits > 0),
-            Self::Single(invariant) => invariant.vacuity_check(&coverage),
+        let reason = match self {
+            Self::Agreement => (coverage.commits == 0).then_some("no entry was committed"),
+            Self::Single(invariant) => invariant.untested_reason(&coverage),
         };
-        (!exercised && self.holds(input)).then_some(reason_if_unexercised)
+        reason.filter(|_| self.holds(input))
     }
 
     fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {

@@ -1,4 +1,5 @@
-//! Persistent state of a host: a node whose replicas of several Raft groups share one disk.
+//! The persistent state of a host, whose replicas share one disk, and the batched writes that
+//! change it. See the [module's terms](super#terms).
 
 use super::GroupId;
 use crate::entry::{NODE_ID_BYTES, Payload};
@@ -14,13 +15,16 @@ pub struct Tombstone {
     pub replica: ReplicaId,
 }
 
+/// One replica's part of the disk.
 #[derive(Clone, Debug)]
 pub struct GroupStorage<P: Payload> {
-    /// Initial membership of a group created at run time.
+    /// The initial membership of a group that was created at run time. `None` for one that is
+    /// listed in the host's configuration.
     pub members: Option<Rc<Membership>>,
     pub disk: RaftDurable<P>,
 }
 
+/// Everything on a host's disk.
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
     /// The disk was erased, so an absent group may have existed before.
@@ -70,13 +74,28 @@ impl<P: Payload> Durable<P> {
     }
 }
 
+/// One group's part of a batched write.
 #[derive(Clone, Debug)]
 pub enum GroupWrite<P: Payload> {
     Raft(RaftWrite<P>),
+    /// Stores an empty replica with its initial membership and id, and removes any tombstone.
     Create(Rc<Membership>, ReplicaId),
+    /// Replaces the replica by a tombstone.
     Destroy(Tombstone),
     /// Applies to the whole disk, so its group id in `Write::parts` is ignored.
     SetDiskId(u64),
+}
+
+impl<P: Payload> GroupWrite<P> {
+    fn bytes(&self) -> u64 {
+        match self {
+            Self::Raft(write) => write.bytes(),
+            Self::Create(members, _) => {
+                ID_RECORD_BYTES + NODE_ID_BYTES * members.all_nodes().count() as u64
+            }
+            Self::Destroy(_) | Self::SetDiskId(_) => ID_RECORD_BYTES,
+        }
+    }
 }
 
 /// An ordered batch of the groups' writes.
@@ -85,6 +104,7 @@ pub struct Write<P: Payload> {
     pub parts: Vec<(GroupId, GroupWrite<P>)>,
 }
 
+/// Simulated size of the group id that labels each part of a write.
 const PART_HEADER_BYTES: u64 = 4;
 /// Simulated size of a record that holds a replica id or a disk id.
 const ID_RECORD_BYTES: u64 = 8;
@@ -92,17 +112,7 @@ const ID_RECORD_BYTES: u64 = 8;
 impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let part_bytes = |(_, change): &(GroupId, GroupWrite<P>)| {
-            PART_HEADER_BYTES
-                + match change {
-                    GroupWrite::Raft(write) => write.bytes(),
-                    GroupWrite::Create(members, _) => {
-                        ID_RECORD_BYTES + NODE_ID_BYTES * members.all_nodes().count() as u64
-                    }
-                    GroupWrite::Destroy(_) | GroupWrite::SetDiskId(_) => ID_RECORD_BYTES,
-                }
-        };
-        self.parts.iter().map(part_bytes).sum()
+        self.parts.iter().map(|(_, change)| PART_HEADER_BYTES + change.bytes()).sum()
     }
 
     pub fn apply(self, durable: &mut Durable<P>) {
@@ -117,6 +127,7 @@ impl<P: Payload> Write<P> {
                     if let Some(storage) = durable.groups.get_mut(&group) {
                         write.apply(&mut storage.disk);
                     } else {
+                        // This is the first write of a configured group, which has no `Create`.
                         let mut disk = durable.initial_group_state();
                         write.apply(&mut disk);
                         durable.groups.insert(group, GroupStorage { members: None, disk });

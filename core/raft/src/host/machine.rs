@@ -1,14 +1,13 @@
-//! The simulator's `Machine` interface for `Host`, which runs replicas of many Raft groups on one
-//! server. A `member` is the local replica of a group, and its `node` is its Raft state machine.
+//! The simulator's `Machine` interface for `Host`. See the [module's terms](super#terms).
 //!
-//! An idle group *quiesces* (stops its heartbeats) until a request or message *wakes* it; hosts
-//! then detect failures by per-host *liveness* heartbeats. An `Envelope` batches the messages of
-//! all groups for one peer. A *tombstone* records a replica that was destroyed on this host.
+//! A step hands its input to the groups that it concerns: each item of an envelope to its group, a
+//! tick to every group with an expired timer, and a completed write to every group that had a part
+//! in it. Their effects accumulate in the outbox, which `finish_step` flushes.
 //!
-//! The `outbox` collects all groups' messages and disk writes into batches. `Timer::Stored` is not
-//! a timeout: it signals that a write is durable. `Timer` is the host's timer type, and
-//! `crate::Timer` that of a single group.
+//! `Timer` here is the host's timer type, and `crate::Timer` is that of a single group.
 
+use super::outbox::NodeWriteId;
+use super::timer_queue::ScheduledTimer;
 use super::{
     App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
     HostEvent, Reply, Request, Timer, WakeReason, Write,
@@ -89,7 +88,7 @@ impl<A: App> Host<A> {
             match item {
                 GroupMessage::Raft(message) => self.on_message(from, *group, message, ctx),
                 GroupMessage::Quiesce { term, to, last } => {
-                    self.on_quiesce(from, *group, (*term, *to, *last), ctx);
+                    self.on_quiesce(from, *group, *term, *to, *last, ctx);
                 }
                 GroupMessage::CheckQuiesced(term) => self.on_check_quiesced(from, *group, *term),
                 GroupMessage::Unquiesce(term) => self.on_unquiesce(from, *group, *term, ctx),
@@ -117,10 +116,10 @@ impl<A: App> Host<A> {
             self.outbox.send(from, group, reply, after_write);
             return;
         }
-        let quiesced = self.replica(group).filter(|member| member.quiesced);
+        let quiesced = self.replica(group).filter(|hosted| hosted.quiesced);
         let is_quiesced = quiesced.is_some();
         // A reply that was still in flight when the group quiesced must not wake it again.
-        if quiesced.is_some_and(|member| member.node().is_redundant_reply(from, message)) {
+        if quiesced.is_some_and(|hosted| hosted.node().is_redundant_reply(from, message)) {
             return;
         }
         if matches!(message.body, Body::ReadIndex { .. }) {
@@ -145,18 +144,18 @@ impl<A: App> Host<A> {
     ) {
         self.wake(group, WakeReason::Message, ctx);
         self.step_group(group, ctx, |node, node_ctx| {
-            let peer = node.progress().iter().find(|(id, _)| *id == from);
-            if peer.is_some_and(|(_, progress)| progress.replica == replica) {
+            if node.progress_of(from).is_some_and(|progress| progress.replica == replica) {
                 node.on_follower_data_loss(from, node_ctx);
             }
         });
     }
 
+    /// Handles the host's timer by firing every group's timer that is due.
     #[inline(never)]
     fn on_tick(&mut self, ctx: &mut HostContext<'_, A>) {
         self.timers.on_fired();
         self.check_liveness(ctx);
-        while let Some((group, timer)) = self.timers.pop_expired() {
+        while let Some(ScheduledTimer { group, timer, .. }) = self.timers.pop_expired() {
             if timer == crate::Timer::Heartbeat && self.try_quiesce(group, ctx) {
                 continue;
             }
@@ -164,10 +163,13 @@ impl<A: App> Host<A> {
         }
     }
 
+    /// Tells each node whose write was part of the batch that it is durable.
     fn on_stored(&mut self, batch_seq: u32, ctx: &mut HostContext<'_, A>) {
-        while let Some((group, generation, write_seq)) = self.outbox.pop_completed(batch_seq) {
+        while let Some(NodeWriteId { group, generation, write_seq }) =
+            self.outbox.pop_completed(batch_seq)
+        {
             // Ignore writes of an earlier, destroyed replica of the same group.
-            if self.replicas.get(&group).is_some_and(|member| member.generation == generation) {
+            if self.replicas.get(&group).is_some_and(|hosted| hosted.generation == generation) {
                 let timer = crate::Timer::Stored(write_seq);
                 self.step_group(group, ctx, |node, node_ctx| node.on_timer(timer, node_ctx));
             }
@@ -213,9 +215,9 @@ impl<A: App> Host<A> {
     ) -> Option<Reply> {
         self.wake(group, WakeReason::Request, ctx);
         let is_read = matches!(request, RaftRequest::Read { .. });
-        match self
-            .step_group(group, ctx, |node, node_ctx| node.handle_request(id, request, node_ctx))
-        {
+        let reply = self
+            .step_group(group, ctx, |node, node_ctx| node.handle_request(id, request, node_ctx));
+        match reply {
             None => Some(Reply::UnknownGroup),
             Some(RaftReply::Accepted) if is_read => None,
             Some(reply) => Some(Reply::Group(reply)),

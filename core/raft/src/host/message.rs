@@ -1,7 +1,5 @@
-//! Messages, timers, requests and trace events of a host: a node that runs replicas of many Raft
-//! groups. An idle group *quiesces*, which stops its heartbeats until it is woken.
-//!
-//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
+//! The vocabulary of a host: the envelopes that it exchanges with its peers, its timers, the
+//! requests that it accepts and the events that it traces. See the [module's terms](super#terms).
 
 use super::GroupId;
 use crate::entry::Payload;
@@ -20,7 +18,9 @@ use smallvec::SmallVec;
 pub struct Envelope<P: Payload> {
     /// Changes whenever the sender restarts.
     pub incarnation: u64,
+    /// Present once per tick, if the two hosts share a quiesced group.
     pub liveness: Option<LivenessHeartbeat>,
+    /// In the order in which they were sent.
     pub items: SmallVec<[(GroupId, GroupMessage<P>); 1]>,
 }
 
@@ -32,6 +32,7 @@ pub struct LivenessHeartbeat {
     pub quiesced_digest: u64,
 }
 
+/// An item of an envelope, which concerns one group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: SerializablePayload")]
 pub enum GroupMessage<P: Payload> {
@@ -39,6 +40,7 @@ pub enum GroupMessage<P: Payload> {
     /// The leader is quiescing. A follower whose log ends at `last` does the same.
     Quiesce {
         term: Term,
+        /// The follower's replica id, as the leader knows it.
         to: ReplicaId,
         /// The last entry, which is committed.
         last: EntryId,
@@ -67,6 +69,7 @@ const ITEM_HEADER_BYTES: u64 = 24;
 const CONTROL_ITEM_BYTES: u64 = 8;
 
 impl<P: Payload> Envelope<P> {
+    /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let item_bytes = |(_, message): &(GroupId, GroupMessage<P>)| match message {
@@ -79,6 +82,7 @@ impl<P: Payload> Envelope<P> {
         HEADER_BYTES + self.items.iter().map(item_bytes).sum::<u64>()
     }
 
+    /// The number of log entries in all items, each of which costs the receiver CPU time.
     #[must_use]
     pub fn entry_count(&self) -> u64 {
         let entry_count = |(_, message): &(GroupId, GroupMessage<P>)| match message {
@@ -89,6 +93,7 @@ impl<P: Payload> Envelope<P> {
     }
 }
 
+/// The timers of a host. Those of its groups are multiplexed onto `Tick`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The earliest deadline of any group has passed.
@@ -105,12 +110,15 @@ tagged!(Timer {
     2 Stored(payload),
 });
 
+/// An operation that a caller asks of a host.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<P: Payload> {
+    /// Passes a request to the local replica of a group.
     Group(GroupId, RaftRequest<P>),
     /// Creates a replica of a group with these initial voters. A host whose disk was wiped gives it
     /// a fresh replica id, because a replica on the lost disk may already have voted.
     Create(GroupId, Vec<NodeId>),
+    /// Deletes the local replica of a group, and leaves a tombstone.
     Destroy(GroupId),
     /// Like `Create` for a group known to be new. No earlier replica can have voted, so even a
     /// wiped host needs no fresh replica id.
@@ -120,17 +128,19 @@ pub enum Request<P: Payload> {
 }
 
 tagged!(Request<P> where P: Payload {
-    0 Group(a, b),
-    1 Create(a, b),
+    0 Group(group, request),
+    1 Create(group, voters),
     2 Destroy(payload),
-    3 Bootstrap(a, b),
+    3 Bootstrap(group, voters),
     4 SetDiskId(payload),
 });
 
+/// The answer to a [`Request`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     Group(RaftReply),
     Accepted,
+    /// This host has no replica of the group.
     UnknownGroup,
     AlreadyExists,
 }
@@ -142,6 +152,7 @@ tagged!(Reply {
     3 AlreadyExists,
 });
 
+/// Why a quiesced replica woke.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum WakeReason {
@@ -149,9 +160,11 @@ pub enum WakeReason {
     Message = 1,
     /// A peer host timed out or restarted.
     PeerLost = 2,
+    /// The leader's host answered `CheckQuiesced` with `Unquiesce`.
     LeaderNotQuiesced = 3,
 }
 
+/// What a host records in the trace.
 #[derive(Clone, Debug, PartialEq)]
 pub enum HostEvent<P: Payload> {
     Raft(GroupId, RaftEvent<P>),
@@ -161,8 +174,8 @@ pub enum HostEvent<P: Payload> {
 }
 
 tagged!(HostEvent<P> where P: Payload {
-    0 Raft(a, b),
-    1 Quiesced(a, b),
-    2 Woke(a, b),
-    3 Destroyed(a, b),
+    0 Raft(group, event),
+    1 Quiesced(group, term),
+    2 Woke(group, reason),
+    3 Destroyed(group, replica),
 });

@@ -1,13 +1,14 @@
-//! Multi-Raft: many groups on one machine.
+//! Multi-Raft: the replicas of many groups on one server. See also the [crate's
+//! terms](crate#terms).
 //!
-//! Run independently, thousands of groups would each sync the disk and send heartbeats. A `Host`
-//! batches the effects of each *step* (the handling of one input) into one write, one timer, and up
-//! to two *envelopes* (message batches) per peer: one sent immediately, one after the write is
-//! durable. Heartbeats are aligned to multiples of the interval so that they share envelopes, and
-//! idle groups send none (see `quiescence`).
+//! Run independently, thousands of groups would each sync the disk and send heartbeats. A [`Host`]
+//! instead collects the effects that its groups produce in one step. It turns them into one disk
+//! write, one timer, and up to two envelopes per peer: one sent immediately, and one after the
+//! write is durable. Heartbeats are aligned to ticks so that they share envelopes, and idle groups
+//! send none.
 //!
-//! A `Node` is one group's Raft state machine on this host, and a `Replica` pairs it with the state
-//! of the replicated application (`App`).
+//! For example, a host leads 100 groups whose followers are on two other hosts. At a tick it sends
+//! two envelopes of 100 heartbeats each, rather than 200 messages.
 //!
 //! Batching is crash-safe: a torn batch leaves a prefix of the groups' writes, at most one of them
 //! torn, which each group could also experience alone.
@@ -16,15 +17,20 @@
 //! group changes no other group's draws. Timing may still change, because groups share the disk and
 //! the network.
 //!
-//! A destroyed replica leaves a tombstone, so that the host can tell the leader that the replica's
-//! log is gone. If the group is recreated on this host, its replica gets a new id (see `readmit`).
-//!
-//! Silencing idle groups resembles CockroachDB's range quiescence and TiKV's region hibernation.
-//! Instead of reading a shared liveness record, hosts here exchange *liveness heartbeats*, which
-//! carry a digest of their quiesced groups.
-//!
 //! Invariant: a group behaves like a standalone node, except that heartbeats may be up to one
 //! interval early and quorum checks up to one interval late.
+//!
+//! # Terms
+//!
+//! - A *host* is one server, named by a `NodeId`, and its *peers* are the other hosts. Its
+//!   *incarnation* changes whenever it restarts.
+//! - A *replica* is one group's [`Node`] on a host, together with the application's state.
+//! - An *envelope* is one network message between two hosts. Its *items* are messages of groups.
+//! - A *tick* is a multiple of the heartbeat interval.
+//! - An idle group *quiesces*, which stops its timers, until something *wakes* it. Meanwhile its
+//!   hosts exchange *liveness heartbeats*; see `quiescence.rs`.
+//! - A *tombstone* records that a replica was destroyed, so that the host can tell the leader that
+//!   its log is gone. If the group is recreated on this host, the new replica gets a new id.
 
 mod disk;
 mod machine;
@@ -43,7 +49,7 @@ pub use message::{
 pub use summary::EnvelopeSummary;
 
 pub use super::app::App;
-use super::app::Replica;
+use super::app::{AppliedEntry, Replica};
 use super::config::Config as RaftConfig;
 use super::entry_id::EntryId;
 use super::machine::Reply as RaftReply;
@@ -54,7 +60,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use outbox::Outbox;
+use outbox::{NodeWriteId, Outbox};
 use quiescence::Peers;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::mix;
@@ -68,9 +74,10 @@ use timer_queue::TimerQueue;
 )]
 pub struct GroupId(pub u32);
 
+/// The settings of a host.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Initial groups and their members.
+    /// A map from each group that exists from the start to its initial membership.
     pub groups: Vec<(GroupId, Rc<Membership>)>,
     /// Shared by all groups; its `initial_members` is ignored.
     pub raft: RaftConfig,
@@ -102,6 +109,7 @@ impl Default for Config {
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct GroupReplica<A: App> {
+    /// The group is idle, and this replica has no timers.
     quiesced: bool,
     /// Ties in-flight disk writes to this replica rather than to an earlier one of the same group.
     /// Unlike the `ReplicaId`, which is persisted and known to peers, it exists only in memory.
@@ -131,6 +139,14 @@ impl<A: App> GroupReplica<A> {
     }
 }
 
+/// The result of a command that a group's replica has applied.
+#[derive(Clone, Debug)]
+pub struct AppliedCommand<Output> {
+    pub group: GroupId,
+    pub entry_id: EntryId,
+    pub output: Output,
+}
+
 /// Runs the replicas of many Raft groups.
 #[derive(Clone, Debug)]
 pub struct Host<A: App> {
@@ -141,16 +157,18 @@ pub struct Host<A: App> {
     tombstones: BTreeMap<GroupId, Tombstone>,
     /// The disk was erased, so an absent group may have existed before.
     wiped: bool,
+    /// The `GroupReplica::generation` of the replica that was started last.
     last_generation: u32,
     timers: TimerQueue,
     peers: Peers,
     outbox: Outbox<A>,
     /// Outputs of the commands applied in this step, in order.
-    applied_outputs: VecDeque<(GroupId, EntryId, A::Output)>,
+    applied_outputs: VecDeque<AppliedCommand<A::Output>>,
     /// Groups with the same initial members share one config, for cache locality.
     config_cache: Vec<Rc<RaftConfig>>,
 }
 
+/// Bounds the linear search of `Host::config_cache`.
 const MAX_CACHED_CONFIGS: usize = 64;
 
 type HostContext<'a, A> = Context<'a, Host<A>>;
@@ -172,11 +190,13 @@ impl<A: App> Host<A> {
             config_cache: Vec::new(),
         };
         host.timers.set_now(ctx.now);
+        // Start the configured groups that have left no trace on the disk yet.
         for (group, members) in &config.groups {
             if !durable.groups.contains_key(group) && !durable.tombstones.contains_key(group) {
                 host.start_group(*group, members.clone(), &durable.initial_group_state(), ctx);
             }
         }
+        // Recover the groups that have.
         for (group, storage) in durable.groups.iter() {
             let initial = config.groups.iter().find(|(id, _)| id == group);
             let members = storage.members.as_ref().or(initial.map(|(_, members)| members));
@@ -200,8 +220,8 @@ impl<A: App> Host<A> {
         let mut rng = Rng::derive(mix(self.config.seed ^ u64::from(group.0)), ctx.now.0);
         self.last_generation += 1;
         let node = {
-            let (id, now, owner) = (ctx.id, ctx.now, (group, self.last_generation));
-            let mut sink = effect_sink(owner, &mut self.outbox, &mut self.timers, ctx);
+            let (id, now, generation) = (ctx.id, ctx.now, self.last_generation);
+            let mut sink = effect_sink(group, generation, &mut self.outbox, &mut self.timers, ctx);
             Node::start(&config, disk, &mut Context::with_callback(id, now, &mut rng, &mut sink))
         };
         let hosted = GroupReplica {
@@ -219,7 +239,7 @@ impl<A: App> Host<A> {
 
     fn group_config(&mut self, initial_members: Rc<Membership>) -> Rc<RaftConfig> {
         if let Some(cached) =
-            self.config_cache.iter().find(|it| it.initial_members == initial_members)
+            self.config_cache.iter().find(|config| config.initial_members == initial_members)
         {
             return cached.clone();
         }
@@ -240,17 +260,19 @@ impl<A: App> Host<A> {
         self.replicas.get_mut(&group).map(|hosted| hosted.replica.state_mut())
     }
 
+    /// Whether this host has a tombstone for the group.
     #[must_use]
     pub fn has_destroyed(&self, group: GroupId) -> bool {
         self.tombstones.contains_key(&group)
     }
 
+    /// The live replicas, in order of group id.
     pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<A>)> {
         self.replicas.iter().map(|(group, replica)| (*group, &**replica))
     }
 
     /// Pops the output of the next command applied in the last step.
-    pub fn take_applied(&mut self) -> Option<(GroupId, EntryId, A::Output)> {
+    pub fn take_applied(&mut self) -> Option<AppliedCommand<A::Output>> {
         self.applied_outputs.pop_front()
     }
 
@@ -265,8 +287,7 @@ impl<A: App> Host<A> {
         let GroupReplica { replica, rng, generation, .. } = &mut **self.replicas.get_mut(&group)?;
         let result = {
             let (id, now) = (ctx.id, ctx.now);
-            let mut sink =
-                effect_sink((group, *generation), &mut self.outbox, &mut self.timers, ctx);
+            let mut sink = effect_sink(group, *generation, &mut self.outbox, &mut self.timers, ctx);
             let node_ctx = &mut Context::with_callback(id, now, rng, &mut sink);
             // Batch the action's writes with any compaction that follows.
             replica.node_mut().begin_batch();
@@ -287,8 +308,8 @@ impl<A: App> Host<A> {
         Some(result)
     }
 
-    /// `may_have_existed` means that an earlier replica may have been lost with a wiped disk, which
-    /// leaves no tombstone.
+    /// Creates and starts an empty replica. `may_have_existed` means that an earlier replica may
+    /// have been lost with a wiped disk, which leaves no tombstone.
     #[cold]
     fn create(
         &mut self,
@@ -314,7 +335,7 @@ impl<A: App> Host<A> {
         Reply::Accepted
     }
 
-    /// Returns false for an unknown group.
+    /// Replaces a replica by a tombstone. Returns false for an unknown group.
     #[cold]
     fn destroy(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
         self.untrack_quiesced(group);
@@ -339,6 +360,7 @@ impl<A: App> Host<A> {
         }
     }
 
+    /// The earliest time at which a group's timer or a liveness check is due.
     fn next_deadline(&mut self) -> Option<Time> {
         let replicas = &self.replicas;
         // Leader contact postpones an election without re-arming its timer, so the queue's entry
@@ -355,12 +377,12 @@ impl<A: App> Host<A> {
 fn apply<A: App>(
     group: GroupId,
     replica: &mut Replica<A>,
-    applied: &mut VecDeque<(GroupId, EntryId, A::Output)>,
+    applied: &mut VecDeque<AppliedCommand<A::Output>>,
 ) {
     replica.restore_from_snapshot();
-    while let Some((entry_id, output)) = replica.apply_next() {
+    while let Some(AppliedEntry { entry_id, output }) = replica.apply_next() {
         if let Some(output) = output {
-            applied.push_back((group, entry_id, output));
+            applied.push_back(AppliedCommand { group, entry_id, output });
         }
     }
 }
@@ -368,7 +390,8 @@ fn apply<A: App>(
 /// Routes a node's effects to the outbox and the timer queue. Messages that follow a write wait for
 /// the batched write.
 fn effect_sink<A: App>(
-    (group, generation): (GroupId, u32),
+    group: GroupId,
+    generation: u32,
     outbox: &mut Outbox<A>,
     timers: &mut TimerQueue,
     ctx: &mut HostContext<'_, A>,
@@ -390,7 +413,7 @@ fn effect_sink<A: App>(
         }
         // `Stored` is not a timeout: it notifies the node that a write has become durable.
         Effect::SetTimer { timer: super::Timer::Stored(write_seq), .. } => {
-            outbox.track_write(group, generation, write_seq);
+            outbox.track_write(NodeWriteId { group, generation, write_seq });
         }
         Effect::SetTimer { timer, after } => timers.arm(group, timer, after),
         Effect::CancelTimer(timer) => timers.disarm(group, timer),

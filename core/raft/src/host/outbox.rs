@@ -1,9 +1,14 @@
-//! Batches the messages, disk writes and replies of all Raft groups on one host (a Multi-Raft
-//! server). A "node" here is the Raft state machine of one group's replica on this host.
+//! Batches the messages, disk writes and replies of all groups on one host. See the [module's
+//! terms](super#terms).
 //!
-//! Each flush sends `Envelope`s of batched messages and makes at most one disk write. An envelope
-//! carries the host's `incarnation`, which changes on restart, and may carry a `liveness` heartbeat
-//! that stands for the whole host rather than for one group.
+//! Batching must keep each node's guarantee that a message which follows a write is not sent before
+//! that write is durable. The outbox therefore has two sets of messages. A flush sends the
+//! immediate ones, issues all the writes as one, and then emits the deferred ones, which the
+//! simulator holds back until that write completes.
+//!
+//! For example, in one step group 1 answers a heartbeat, and groups 2 and 3 each append an entry
+//! and acknowledge it, all to the same peer. The flush sends one envelope with the heartbeat reply,
+//! makes one write with both entries, and sends a second envelope with both acknowledgements.
 
 use super::{
     App, Envelope, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent, LivenessHeartbeat,
@@ -16,6 +21,7 @@ use shardlab_base::machine::RequestId;
 use shardlab_base::{Duration, NodeId};
 use smallvec::SmallVec;
 
+/// The contents of the next envelope to one peer.
 #[derive(Clone, Debug)]
 struct PeerBatch<A: App> {
     to: NodeId,
@@ -23,6 +29,7 @@ struct PeerBatch<A: App> {
     items: Vec<(GroupId, GroupMessage<A>)>,
 }
 
+/// An envelope in preparation for each peer that has something to receive.
 #[derive(Clone, Debug, Default)]
 struct PeerBatches<A: App> {
     /// The first `active` are in use, sorted by peer. The rest are kept for their allocations.
@@ -31,6 +38,7 @@ struct PeerBatches<A: App> {
 }
 
 impl<A: App> PeerBatches<A> {
+    /// The batch for `peer`, which is taken into use if necessary.
     #[inline]
     fn batch_for(&mut self, peer: NodeId) -> &mut PeerBatch<A> {
         let active = &self.batches[..self.active];
@@ -40,9 +48,9 @@ impl<A: App> PeerBatches<A> {
                 self.batches.push(PeerBatch { to: peer, liveness: None, items: Vec::new() });
             }
             // Move the first unused batch down to `position`.
-            (position..self.active)
-                .rev()
-                .for_each(|position| self.batches.swap(position, position + 1));
+            for index in (position..self.active).rev() {
+                self.batches.swap(index, index + 1);
+            }
             self.batches[position].to = peer;
             self.active += 1;
         }
@@ -50,10 +58,10 @@ impl<A: App> PeerBatches<A> {
     }
 
     fn send_all(&mut self, incarnation: u64, ctx: &mut HostContext<'_, A>) {
-        for PeerBatch { to, liveness, items } in
-            &mut self.batches[..core::mem::take(&mut self.active)]
-        {
+        let active = core::mem::take(&mut self.active);
+        for PeerBatch { to, liveness, items } in &mut self.batches[..active] {
             let items = match items.len() {
+                // `discard_deferred` has emptied this batch.
                 0 if liveness.is_none() => continue,
                 0 | 1 => items.pop().map_or_else(SmallVec::new, |item| SmallVec::from([item])),
                 // `split_off` preserves the batch's capacity.
@@ -64,10 +72,24 @@ impl<A: App> PeerBatches<A> {
     }
 }
 
-/// Group, replica generation and the node's write sequence number. The generation distinguishes
-/// successive replicas of one group on this host.
-type NodeWriteId = (GroupId, u32, u32);
+/// Identifies a write of one node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct NodeWriteId {
+    pub group: GroupId,
+    /// Distinguishes successive replicas of the group on this host.
+    pub generation: u32,
+    /// The node's own sequence number for the write.
+    pub write_seq: u32,
+}
 
+/// A node's write, with the sequence number of the host's disk write that contains it.
+#[derive(Clone, Copy, Debug)]
+struct InflightWrite {
+    batch_seq: u32,
+    id: NodeWriteId,
+}
+
+/// The effects of a host's groups since the last flush.
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
     immediate: PeerBatches<A>,
@@ -78,10 +100,11 @@ pub(super) struct Outbox<A: App> {
     /// implies that wait. Without one, `flush` issues a *fence*, which holds back all later effects
     /// until the writes in flight are durable.
     pub needs_fence: bool,
+    /// Trace events that follow a write, and so must wait for it.
     events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
-    /// Oldest first, each with the `write_seq` of the host's disk write that contains it.
-    inflight_writes: VecDeque<(u32, NodeWriteId)>,
+    /// Oldest first.
+    inflight_writes: VecDeque<InflightWrite>,
     /// Sequence number of the host's latest disk write. Wraps around.
     write_seq: u32,
     flush_timer_armed: bool,
@@ -110,6 +133,7 @@ impl<A: App> Default for Outbox<A> {
 }
 
 impl<A: App> Outbox<A> {
+    /// Queues a message. With `after_write`, it leaves only when the pending writes are durable.
     #[inline]
     pub(super) fn send(
         &mut self,
@@ -130,9 +154,10 @@ impl<A: App> Outbox<A> {
         self.writes.push((group, change));
     }
 
-    /// Records that a node's write `seq` completes with the host's next disk write.
-    pub(super) fn track_write(&mut self, group: GroupId, generation: u32, seq: u32) {
-        self.inflight_writes.push_back((self.write_seq.wrapping_add(1), (group, generation, seq)));
+    /// Records that a node's write completes with the host's next disk write.
+    pub(super) fn track_write(&mut self, id: NodeWriteId) {
+        let batch_seq = self.write_seq.wrapping_add(1);
+        self.inflight_writes.push_back(InflightWrite { batch_seq, id });
     }
 
     pub(super) fn event(&mut self, event: HostEvent<A>) {
@@ -167,12 +192,14 @@ impl<A: App> Outbox<A> {
             self.flush_due = false;
             return false;
         }
-        if !core::mem::replace(&mut self.flush_timer_armed, true) {
+        if !self.flush_timer_armed {
+            self.flush_timer_armed = true;
             ctx.set_timer(Timer::Flush, linger);
         }
         true
     }
 
+    /// Emits everything. The order matters, because whatever follows the write waits for it.
     pub(super) fn flush(&mut self, incarnation: u64, ctx: &mut HostContext<'_, A>) {
         if self.immediate.active > 0 {
             self.immediate.send_all(incarnation, ctx);
@@ -205,7 +232,7 @@ impl<A: App> Outbox<A> {
         // Tests `batch_seq <= seq` in a way that survives wraparound.
         let completed = self
             .inflight_writes
-            .pop_front_if(|(batch_seq, _)| batch_seq.wrapping_sub(seq) as i32 <= 0);
-        completed.map(|(_, completed)| completed)
+            .pop_front_if(|write| write.batch_seq.wrapping_sub(seq) as i32 <= 0);
+        completed.map(|write| write.id)
     }
 }

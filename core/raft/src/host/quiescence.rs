@@ -1,17 +1,17 @@
-//! Quiescence: idle groups have no timers and send no messages.
+//! Quiescence: an idle group has no timers and sends no messages. See the [module's
+//! terms](super#terms).
 //!
-//! A *host* is a process with replicas of many Raft groups. It batches their messages to each peer
-//! host into one *envelope*.
-//! A `NodeId` names a host, and a `ReplicaId` one replica on it; the latter changes on data loss.
-//! A `Node` is a replica's Raft state machine. A *tick* is a multiple of the heartbeat interval.
+//! With thousands of groups, most of them idle, heartbeats would be most of the traffic. Yet all
+//! they establish is that the leader's host is alive, which one message can do for every group. So
+//! a leader whose followers are caught up sends `Quiesce` and cancels its timers, and followers
+//! with the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per tick,
+//! however many groups they share. Any other envelope also proves liveness. This resembles
+//! CockroachDB's range quiescence and TiKV's region hibernation.
 //!
-//! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
-//! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
-//! however many groups they share. Any other envelope also proves liveness.
-//!
-//! A group wakes on a request or a Raft message; a waking leader's heartbeat wakes its followers.
-//! It also wakes when a peer host restarts or is silent for the minimum election timeout. The
-//! election timer then resumes from the last contact, so failover is no slower than without
+//! A group wakes on a request or a Raft message, and a waking leader's heartbeat wakes its
+//! followers. It also wakes when a peer restarts or is silent for the minimum election timeout. For
+//! example, if the leader's host was last heard at 10 s and that timeout is 150 ms, the followers
+//! wake at 10.15 s. Their election timers count from 10 s, so failover is no slower than without
 //! quiescence.
 //!
 //! A leader may also wake or disappear unnoticed on a healthy host. Liveness heartbeats therefore
@@ -27,7 +27,7 @@ use super::{
 };
 use crate::entry::Payload;
 use crate::node::{Node, NodeContext, Role};
-use crate::progress::ProgressState;
+use crate::progress::{Progress, ProgressState};
 use crate::{Body, EntryId, Message, ReplicaId, Term, Timer};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -36,6 +36,8 @@ use shardlab_base::{Duration, NodeId, Time};
 
 /// The `after_write` argument of `Outbox::send` for a message that waits for no disk write.
 const SEND_IMMEDIATELY: bool = false;
+/// The most heartbeat rounds that a follower may have left unanswered when its leader quiesces.
+const MAX_UNACKED_ROUNDS: u64 = 8;
 
 /// Summary of a set of quiesced groups.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +47,7 @@ struct QuiescedGroups {
     digest: u64,
 }
 
+/// What this host knows of another.
 #[derive(Clone, Debug, Default)]
 struct Peer {
     /// Changes whenever the peer restarts; `None` before the first contact.
@@ -64,10 +67,11 @@ impl Peer {
     }
 }
 
+/// The liveness of the other hosts, and the quiesced groups that depend on each.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Peers {
     by_id: BTreeMap<NodeId, Peer>,
-    /// `None` if no quiesced group is shared with a peer.
+    /// When liveness heartbeats are next due; `None` if no quiesced group is shared with a peer.
     next_heartbeat: Option<Time>,
 }
 
@@ -81,13 +85,13 @@ impl Peers {
     }
 
     fn last_contact(&self, node: NodeId) -> Option<Time> {
-        self.by_id
-            .get(&node)
-            .filter(|peer| peer.incarnation.is_some())
-            .map(|peer| peer.last_contact)
+        let peer = self.by_id.get(&node)?;
+        let has_been_heard = peer.incarnation.is_some();
+        has_been_heard.then_some(peer.last_contact)
     }
 }
 
+/// A set of groups is summarized by the XOR of these, so the same operation adds and removes one.
 fn group_digest(group: GroupId, term: Term) -> u64 {
     mix(u64::from(group.0) << 32 | u64::from(term.0))
 }
@@ -122,14 +126,17 @@ impl<A: App> Host<A> {
         true
     }
 
+    /// Quiesces a follower, provided that the message is from its leader and its log ends at
+    /// `last`.
     pub(super) fn on_quiesce(
         &mut self,
         from: NodeId,
         group: GroupId,
-        request: (Term, ReplicaId, EntryId),
+        term: Term,
+        target_replica: ReplicaId,
+        last: EntryId,
         ctx: &mut HostContext<'_, A>,
     ) {
-        let (term, target_replica, last) = request;
         let Some(hosted) = self.replicas.get(&group) else { return };
         let node = hosted.node();
         let from_current_leader =
@@ -153,10 +160,11 @@ impl<A: App> Host<A> {
         hosted.quiesced = true;
         ctx.trace(HostEvent::Quiesced(group, hosted.node().term));
         self.timers.cancel_group(group);
-        self.track_quiesced(group, true);
+        self.track_quiesced(group, /* quiesced */ true);
     }
 
-    /// Adds a group to its peers' counts and digests, or removes it.
+    /// Adds a group to its peers' counts and digests if `quiesced`, and otherwise removes it.
+    /// Liveness heartbeats run only while some group is counted.
     fn track_quiesced(&mut self, group: GroupId, quiesced: bool) {
         let Some(hosted) = self.replicas.get(&group) else { return };
         let node = hosted.node();
@@ -180,10 +188,12 @@ impl<A: App> Host<A> {
 
     pub(super) fn untrack_quiesced(&mut self, group: GroupId) {
         if self.replicas.get(&group).is_some_and(|hosted| hosted.quiesced) {
-            self.track_quiesced(group, false);
+            self.track_quiesced(group, /* quiesced */ false);
         }
     }
 
+    /// Restarts the timers of a group if it is quiesced. A request also resets an awake group's
+    /// idle count.
     pub(super) fn wake(
         &mut self,
         group: GroupId,
@@ -197,7 +207,7 @@ impl<A: App> Host<A> {
         if !hosted.quiesced {
             return;
         }
-        self.track_quiesced(group, false);
+        self.track_quiesced(group, /* quiesced */ false);
         let Some(hosted) = self.replicas.get_mut(&group) else { return };
         (hosted.quiesced, hosted.idle_ticks) = (false, 0);
         let last_contact = hosted.node().leader.and_then(|leader| self.peers.last_contact(leader));
@@ -222,6 +232,8 @@ impl<A: App> Host<A> {
         }
     }
 
+    /// Notes an envelope from a peer. A new incarnation means that the peer has restarted, and has
+    /// forgotten which groups were quiesced.
     pub(super) fn record_contact(
         &mut self,
         from: NodeId,
@@ -238,18 +250,14 @@ impl<A: App> Host<A> {
         (peer.incarnation, peer.last_contact) = (Some(incarnation), ctx.now);
     }
 
+    /// Wakes the groups that depend on a peer which has been silent for too long.
     pub(super) fn check_liveness(&mut self, ctx: &mut HostContext<'_, A>) {
         let (now, timeout) = (self.timers.now(), self.config.raft.min_election_timeout());
-        let expired =
+        let is_silent =
             |peer: &Peer| peer.shares_quiesced_groups() && now.since(peer.last_contact) >= timeout;
-        let expired: Vec<NodeId> = self
-            .peers
-            .by_id
-            .iter()
-            .filter(|(_, peer)| expired(peer))
-            .map(|(node, _)| *node)
-            .collect();
-        for peer in expired {
+        let silent_peers = self.peers.by_id.iter().filter(|(_, peer)| is_silent(peer));
+        let silent_peers: Vec<NodeId> = silent_peers.map(|(node, _)| *node).collect();
+        for peer in silent_peers {
             self.on_peer_lost(peer, ctx);
         }
     }
@@ -264,13 +272,13 @@ impl<A: App> Host<A> {
         for (node, peer) in
             self.peers.by_id.iter().filter(|(_, peer)| peer.shares_quiesced_groups())
         {
-            self.outbox.send_liveness(
-                *node,
-                LivenessHeartbeat { quiesced_digest: peer.led_locally.digest },
-            );
+            let heartbeat = LivenessHeartbeat { quiesced_digest: peer.led_locally.digest };
+            self.outbox.send_liveness(*node, heartbeat);
         }
     }
 
+    /// Compares the peer's view of the quiesced groups that it leads with this host's, and asks
+    /// about each group if they keep differing.
     pub(super) fn on_liveness_heartbeat(&mut self, from: NodeId, heartbeat: LivenessHeartbeat) {
         let peer = self.peers.by_id.entry(from).or_default();
         let mismatch = peer.led_by_peer.digest != heartbeat.quiesced_digest;
@@ -283,12 +291,8 @@ impl<A: App> Host<A> {
         for (group, hosted) in self.replicas.iter() {
             let node = hosted.node();
             if hosted.quiesced && node.role != Role::Leader && node.leader == Some(from) {
-                self.outbox.send(
-                    from,
-                    *group,
-                    GroupMessage::CheckQuiesced(node.term),
-                    SEND_IMMEDIATELY,
-                );
+                let check = GroupMessage::CheckQuiesced(node.term);
+                self.outbox.send(from, *group, check, SEND_IMMEDIATELY);
             }
         }
     }
@@ -322,10 +326,9 @@ impl<P: Payload> Node<P> {
     /// it.
     pub(super) fn is_redundant_reply(&self, from: NodeId, message: &Message<P>) -> bool {
         let is_reply = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
-        let sender = self.progress().iter().find(|(peer, _)| *peer == from);
         is_reply
             && message.term == self.term
-            && sender.is_some_and(|(_, progress)| progress.replica == message.replica)
+            && self.progress_of(from).is_some_and(|progress| progress.replica == message.replica)
     }
 
     /// Whether no write or incoming snapshot is pending.
@@ -343,6 +346,7 @@ impl<P: Payload> Node<P> {
         self.role == Role::Follower && self.is_io_idle() && self.log.last() == last
     }
 
+    /// Whether this node leads and has nothing left to replicate, commit, apply or confirm.
     fn leader_can_quiesce(&self) -> bool {
         let last = self.log.last().index;
         let members = self.members();
@@ -351,8 +355,8 @@ impl<P: Payload> Node<P> {
         let membership_stable = !members.is_joint()
             && members.target.is_none()
             && members.readmitted.iter().all(|replica| !replica.pending_promotion);
-        let caught_up = |(node, progress): &(NodeId, super::super::progress::Progress<P>)| {
-            self.counts_toward_quorum(*node, progress)
+        let caught_up = |node: NodeId, progress: &Progress<P>| {
+            self.counts_toward_quorum(node, progress)
                 && progress.matched == last
                 && progress.sent_commit == last
                 && matches!(progress.state, ProgressState::Replicate)
@@ -364,7 +368,7 @@ impl<P: Payload> Node<P> {
             && (self.commit, self.applied, self.leader_state.durable_index) == (last, last, last)
             && self.leader_state.transfer.is_none()
             && self.reads.pending_count() == 0
-            && self.leader_state.progress.iter().all(caught_up)
+            && self.leader_state.progress.iter().all(|(node, progress)| caught_up(*node, progress))
     }
 
     /// Restarts the timers. `last_contact` is when a follower last heard from the leader's host.
@@ -381,15 +385,11 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.last_leader_contact = self.last_leader_contact.max(last_contact);
-        self.election_timer.started_at = last_contact
-            .map_or(self.election_timer.started_at, |last_contact| {
-                self.election_timer.started_at.max(last_contact)
-            });
+        if let Some(last_contact) = last_contact {
+            self.election_timer.started_at = self.election_timer.started_at.max(last_contact);
+        }
         let remaining =
             (self.election_timer.started_at + self.election_timer.timeout).since(ctx.now);
         ctx.set_timer(Timer::Election, remaining);
     }
 }
-
-/// Heartbeat rounds that may be outstanding when a leader quiesces.
-const MAX_UNACKED_ROUNDS: u64 = 8;

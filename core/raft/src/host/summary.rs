@@ -1,7 +1,5 @@
-//! Compact envelope summaries for the trace. Whole envelopes would take about 40% of the memory of
-//! a run with 100 groups.
-//!
-//! An envelope is one network message between two hosts; its items are messages of their groups.
+//! Compact summaries of envelopes, which the trace stores in their place. Whole envelopes would
+//! take about 40% of the memory of a run with 100 groups. See the [module's terms](super#terms).
 
 use super::{Envelope, GroupId, GroupMessage};
 use crate::entry::Payload;
@@ -10,6 +8,7 @@ use alloc::boxed::Box;
 use core::hash::{Hash, Hasher};
 use shardlab_base::MessageClass;
 
+/// What is needed to label and draw an envelope, and to find the groups that it concerned.
 #[derive(Clone, Debug)]
 pub struct EnvelopeSummary {
     /// `None` if the envelope holds no Raft message; it is then shown as a liveness heartbeat.
@@ -54,6 +53,7 @@ impl EnvelopeSummary {
         Self { message_kind: envelope.message_kind(), groups, digest }
     }
 
+    /// A short label, which is that of the envelope's first Raft message.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         self.message_kind.map_or("liveness", MessageKind::label)

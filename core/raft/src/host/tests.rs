@@ -78,7 +78,8 @@ impl TestCluster {
     fn leaders(&self, group: u32) -> Vec<NodeId> {
         let hosts = (0..self.world.len() as u32).map(NodeId);
         let is_leader = |host: &NodeId| {
-            let member = self.world.machine(*host).and_then(|it| it.replica(GroupId(group)));
+            let member =
+                self.world.machine(*host).and_then(|machine| machine.replica(GroupId(group)));
             member.is_some_and(|member| member.node().role() == Role::Leader)
         };
         hosts.filter(is_leader).collect()
@@ -94,7 +95,7 @@ impl TestCluster {
     }
 
     fn state(&self, host: NodeId, group: u32) -> Vec<u32> {
-        let member = self.world.machine(host).and_then(|it| it.replica(GroupId(group)));
+        let member = self.world.machine(host).and_then(|machine| machine.replica(GroupId(group)));
         member.map_or_else(Vec::new, |member| member.state().clone())
     }
 
@@ -102,7 +103,7 @@ impl TestCluster {
     fn quiesced_count(&self, groups: u32) -> usize {
         let quiesced = |group: &u32| {
             let mut hosts =
-                (0..self.world.len() as u32).filter_map(|it| self.world.machine(NodeId(it)));
+                (0..self.world.len() as u32).filter_map(|id| self.world.machine(NodeId(id)));
             hosts.all(|host| {
                 host.replica(GroupId(*group)).is_some_and(super::GroupReplica::is_quiesced)
             })
@@ -338,7 +339,7 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.propose(1, 2);
     cluster.run(Duration::seconds(1));
     assert_eq!(cluster.state(old_leader, 1), [1, 2]);
-    let member = cluster.world.machine(old_leader).and_then(|it| it.replica(GroupId(1)));
+    let member = cluster.world.machine(old_leader).and_then(|machine| machine.replica(GroupId(1)));
     let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica_id(), crate::ReplicaId::FIRST);
     assert!(!node.needs_readmission(), "the replica should be readmitted");
@@ -381,7 +382,7 @@ fn linger_batches_writes_and_messages() {
         let writes = cluster
             .events
             .iter()
-            .filter(|it| matches!(it.kind, SimEventKind::WriteCompleted { .. }))
+            .filter(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }))
             .count();
         (cluster.sent_count(), writes)
     };
@@ -435,7 +436,7 @@ fn host_that_rejoins_group_gets_new_replica_id() {
     set_voters(&mut cluster, &[0, 1, 2]);
     cluster.propose(0, 2);
     cluster.run(Duration::seconds(2));
-    let member = cluster.world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(0)));
+    let member = cluster.world.machine(NodeId(0)).and_then(|machine| machine.replica(GroupId(0)));
     let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica_id(), crate::ReplicaId::FIRST);
     assert!(node.members().is_voter(NodeId(0)) && !node.needs_readmission());

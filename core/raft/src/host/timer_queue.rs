@@ -1,11 +1,26 @@
-//! Multiplexes the timers of all Raft groups on a host (one machine) onto a single timer.
+//! Multiplexes the timers of all groups on a host onto a single timer. See the [module's
+//! terms](super#terms).
+//!
+//! The queue sorts the groups' deadlines, and the host's timer is set to the earliest. When that
+//! fires, the host pops all the timers that are due and handles them in one step. To make such
+//! steps few and large, heartbeats are moved back to a tick and quorum checks forward to one. For
+//! example, with an interval of 30 ms, heartbeats due at 95 and 110 ms both fire at 90 ms, and
+//! share envelopes.
 
 use super::{App, GroupId, HostContext, Timer};
 use crate::Timer as RaftTimer;
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::{Duration, Time};
 
-/// Deadlines are on the host's monotonic clock.
+/// One timer of one group, with its deadline.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScheduledTimer {
+    pub due: Time,
+    pub group: GroupId,
+    pub timer: RaftTimer,
+}
+
+/// The pending timers of all groups. Deadlines are on the host's monotonic clock.
 #[derive(Clone, Debug)]
 pub(super) struct TimerQueue {
     /// Timers packed by `sort_key`: the earliest deadline is last, where removal is cheapest.
@@ -23,7 +38,8 @@ pub(super) struct TimerQueue {
 const TIMERS: [RaftTimer; 4] =
     [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::CheckQuorum, RaftTimer::Transfer];
 
-/// Packs a timer into a sort key; earlier deadlines are greater.
+/// Packs a timer into one integer, which compares quickly. The bits are inverted, so that earlier
+/// deadlines are greater.
 fn sort_key(due: Time, group: GroupId, slot: usize) -> u128 {
     !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
@@ -54,6 +70,7 @@ impl TimerQueue {
         self.now = now;
     }
 
+    /// Notes that the host timer has fired, and so is no longer set.
     pub(super) fn on_fired(&mut self) {
         self.now = self.now.max(self.armed_for.take().unwrap_or_default());
     }
@@ -62,11 +79,12 @@ impl TimerQueue {
         self.now
     }
 
-    /// Rounds down to a *tick*: a multiple of the heartbeat interval.
+    /// Rounds down to a tick.
     pub(super) fn align_to_tick(&self, time: Time) -> Time {
         Time(time.0 - time.0 % self.heartbeat_interval.0)
     }
 
+    /// Sets or replaces a group's timer.
     pub(super) fn arm(&mut self, group: GroupId, timer: RaftTimer, after: Duration) {
         let due = self.now + after;
         let due = match timer {
@@ -105,23 +123,22 @@ impl TimerQueue {
         }
     }
 
-    fn peek(&self) -> Option<(Time, GroupId, RaftTimer)> {
+    /// The timer with the earliest deadline, unpacked from its sort key.
+    fn peek(&self) -> Option<ScheduledTimer> {
         let key = !*self.queue.last()?;
-        Some((
-            Time((key >> 64) as u64),
-            GroupId((key >> 32) as u32),
-            TIMERS[key as usize % TIMERS.len()],
-        ))
+        Some(ScheduledTimer {
+            due: Time((key >> 64) as u64),
+            group: GroupId((key >> 32) as u32),
+            timer: TIMERS[key as usize % TIMERS.len()],
+        })
     }
 
-    pub(super) fn pop_expired(&mut self) -> Option<(GroupId, RaftTimer)> {
-        let (due, group, timer) = self.peek()?;
-        if due > self.now {
-            return None;
-        }
+    /// Removes the earliest timer if it is due.
+    pub(super) fn pop_expired(&mut self) -> Option<ScheduledTimer> {
+        let expired = self.peek().filter(|earliest| earliest.due <= self.now)?;
         self.queue.pop_last();
-        self.by_group.entry(group).or_default()[slot(timer)?] = None;
-        Some((group, timer))
+        self.by_group.entry(expired.group).or_default()[slot(expired.timer)?] = None;
+        Some(expired)
     }
 
     /// The earliest deadline, after rescheduling election timers that leader contact has postponed.
@@ -130,14 +147,17 @@ impl TimerQueue {
         election_deadline: impl Fn(GroupId) -> Option<Time>,
     ) -> Option<Time> {
         loop {
-            let (due, group, timer) = self.peek()?;
-            match (timer == RaftTimer::Election).then(|| election_deadline(group)).flatten() {
+            let ScheduledTimer { due, group, timer } = self.peek()?;
+            let actual_due =
+                if timer == RaftTimer::Election { election_deadline(group) } else { None };
+            match actual_due {
                 Some(later) if later > due => self.set_deadline(group, timer, Some(later)),
                 _ => return Some(due),
             }
         }
     }
 
+    /// Sets the host's timer to `due`, or cancels it for `None`.
     pub(super) fn arm_host_timer<A: App>(
         &mut self,
         due: Option<Time>,

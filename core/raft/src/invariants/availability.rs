@@ -20,16 +20,16 @@ pub fn has_reachable_quorum<P: Payload>(
     running: &BTreeMap<NodeId, &Node<P>>,
     are_disconnected: impl Fn(NodeId, NodeId) -> bool,
 ) -> bool {
+    // Only a voter of its own membership may campaign.
     let mut candidates = running.iter().filter(|(_, replica)| replica.is_promotable());
     candidates.any(|(candidate, replica)| {
         let members = replica.members();
         let reaches = |node: NodeId| node == *candidate || !are_disconnected(*candidate, node);
         // A candidate that still hears from a leader is about to receive that leader's log.
-        let last_entry = running
-            .iter()
-            .filter(|(node, peer)| peer.role() == Role::Leader && reaches(**node))
-            .map(|(_, leader)| leader.log().last())
-            .fold(replica.log().last(), Ord::max);
+        let reachable_leaders =
+            running.iter().filter(|(node, peer)| peer.role() == Role::Leader && reaches(**node));
+        let leaders_last_entries = reachable_leaders.map(|(_, leader)| leader.log().last());
+        let last_entry = leaders_last_entries.fold(replica.log().last(), Ord::max);
         let can_vote = |voter: NodeId| {
             let would_vote = running.get(&voter).is_some_and(|peer| {
                 peer.replica_id() == members.replica_of(voter) && peer.log().last() <= last_entry

@@ -1,9 +1,9 @@
 //! Checks Leader Completeness: a leader has every entry that is committed in an earlier term.
 //!
 //! An earlier term is not an earlier time. For example, n1 leads term 1 and is cut off, and n2 is
-//! elected in term 2. If n1 then commits an entry because it miscounts its quorum, n2 lacks an entry
-//! of an earlier term. The checker therefore compares each election with the commits so far, and
-//! each commit with the elections so far.
+//! elected in term 2. If n1 then commits an entry because it miscounts its quorum, n2 lacks an
+//! entry of an earlier term. The checker therefore compares each election with the commits so far,
+//! and each commit with the elections so far.
 
 use super::terms::TermRuns;
 use super::{EventOrigin, ObservedNode, RaftChecker, RaftInvariant};
@@ -23,6 +23,7 @@ impl RaftChecker {
     pub(super) fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
         self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
+        // `upto` is the last index that was committed before any later term.
         let position = self.first_commits.partition_point(|commit| commit.term <= term);
         let upto = match self.first_commits.get(position) {
             Some(commit) => commit.index.prev(),
@@ -54,7 +55,8 @@ impl RaftChecker {
         }
         let mut later_leaders = self.leaders.iter().filter(|leader| leader.term > committer.term);
         let incomplete = later_leaders.find_map(|leader| {
-            Some((leader, first_missing(&leader.log, &committer.log, after, upto)?))
+            let missing_index = first_missing(&leader.log, &committer.log, after, upto)?;
+            Some((leader, missing_index))
         });
         let Some((leader, index)) = incomplete else { return };
         let message = format!(

@@ -1,4 +1,6 @@
-//! Raft's invariants, violations and coverage counters.
+//! The invariants that `RaftChecker` checks, the record of a violation, and the counters that show
+//! what a run has exercised. An invariant that a run never put to the test holds trivially, so it
+//! is reported as untested rather than as passed. See the [crate's terms](crate#terms).
 
 use alloc::string::String;
 use shardlab_base::{NodeId, Time};
@@ -11,6 +13,7 @@ pub enum RaftInvariant {
     ElectionSafety = 0,
     /// At most one vote per replica and term, even across restarts.
     OneVote = 1,
+    /// A leader never removes or overwrites entries of its own log.
     LeaderAppendOnly = 2,
     /// Logs that share an index and term are identical up to that index.
     LogMatching = 3,
@@ -60,37 +63,37 @@ impl RaftInvariant {
         }
     }
 
-    /// Returns `(reason, was_exercised)`. `reason` is shown only if the run did not exercise the
-    /// invariant, so that it held vacuously.
+    /// Why a run with this coverage did not exercise the invariant, or `None` if it did.
     #[must_use]
-    pub fn vacuity_check(self, coverage: &RaftCoverage) -> (&'static str, bool) {
+    pub fn untested_reason(self, coverage: &RaftCoverage) -> Option<&'static str> {
+        let unless = |was_exercised: bool, reason: &'static str| (!was_exercised).then_some(reason);
+        let has_leader = coverage.leaders_elected > 0;
         match self {
-            Self::ElectionSafety => ("no leader was elected", coverage.leaders_elected > 0),
-            Self::OneVote => {
-                ("no vote was cast", coverage.votes > 0 || coverage.leaders_elected > 0)
-            }
-            Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders_elected > 0),
-            Self::LogMatching => ("no entry was replicated", coverage.replicated_entries > 0),
+            Self::ElectionSafety => unless(has_leader, "no leader was elected"),
+            Self::OneVote => unless(coverage.votes > 0 || has_leader, "no vote was cast"),
+            Self::LeaderAppendOnly => unless(has_leader, "no leader appended anything"),
+            Self::LogMatching => unless(coverage.replicated_entries > 0, "no entry was replicated"),
             Self::LeaderCompleteness => {
-                ("no leader was elected after a commit", coverage.leaders_after_commit > 0)
+                unless(coverage.leaders_after_commit > 0, "no leader was elected after a commit")
             }
             Self::StateMachineSafety => {
-                ("no two nodes committed the same entry", coverage.repeated_commits > 0)
+                unless(coverage.repeated_commits > 0, "no two nodes committed the same entry")
             }
             Self::CommitStability | Self::Monotonicity => {
-                ("nothing was committed", coverage.commits > 0)
+                unless(coverage.commits > 0, "nothing was committed")
             }
-            Self::Durability => (
-                "no commit could be checked against fault-free disks",
+            Self::Durability => unless(
                 coverage.durability_checks > 0,
+                "no commit could be checked against fault-free disks",
             ),
             Self::ReplicaConsistency => {
-                ("no two replicas applied the same entry", coverage.state_comparisons > 0)
+                unless(coverage.state_comparisons > 0, "no two replicas applied the same entry")
             }
         }
     }
 }
 
+/// A trace event that broke an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     pub invariant: RaftInvariant,
@@ -131,7 +134,9 @@ pub struct RaftCoverage {
     pub leaders_after_commit: u32,
     /// Commits of an index that was already committed elsewhere.
     pub repeated_commits: u64,
+    /// Commits that were checked against the disks without relying on an exempt one.
     pub durability_checks: u64,
+    /// Comparisons of the states of two different nodes at the same index.
     pub state_comparisons: u64,
     /// Nodes that lost acknowledged data.
     pub disks_lost: u32,

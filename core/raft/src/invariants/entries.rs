@@ -1,20 +1,28 @@
-//! Bounded history of the entries seen in any log, for checking Log Matching.
+//! A bounded history of the entries seen in any log, for checking Log Matching.
+//!
+//! The checker looks up every appended entry here, to compare it with the first one that had the
+//! same index and term. Checkpoints of the simulation clone the checker, so the entries are kept in
+//! copy-on-write pages. Each page covers a fixed range of 256 indexes, and the oldest page is
+//! dropped when there are too many. For example, `300@2` and a rival `300@3` are both in page 1.
 
 use crate::{EntryId, Index, Term};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// The first sighting of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ObservedEntry {
     pub(super) entry_id: EntryId,
     /// The term of the preceding entry.
     pub(super) prev_term: Term,
+    /// The hash of the entry's term and payload.
     pub(super) digest: u64,
     /// Sequence number of the trace event that first appended the entry.
     pub(super) seq: u32,
 }
 
+/// Orders entries by index first, unlike `EntryId` itself.
 fn key(entry_id: EntryId) -> (Index, Term) {
     (entry_id.index, entry_id.term)
 }
@@ -23,6 +31,7 @@ fn key(entry_id: EntryId) -> (Index, Term) {
 #[derive(Clone, Debug, Default)]
 pub(super) struct EntryHistory {
     pages: VecDeque<Rc<Vec<ObservedEntry>>>,
+    /// The number of the front page. Page `n` begins at index `n * PAGE_SIZE`.
     first_page: u64,
 }
 
@@ -44,31 +53,32 @@ impl EntryHistory {
     }
 
     pub(super) fn get(&self, entry_id: EntryId) -> Option<&ObservedEntry> {
-        let page = (entry_id.index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
-        let page = self.pages.get(page as usize)?;
-        page.binary_search_by_key(&key(entry_id), |observed| key(observed.entry_id))
-            .ok()
-            .map(|position| &page[position])
+        let offset = (entry_id.index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
+        let page = self.pages.get(offset as usize)?;
+        let position =
+            page.binary_search_by_key(&key(entry_id), |observed| key(observed.entry_id)).ok()?;
+        Some(&page[position])
     }
 
-    /// Returns true if older entries were evicted.
+    /// Records an entry, unless it is too old or its page is full. Returns true if older entries
+    /// were evicted.
     pub(super) fn insert(&mut self, observed: ObservedEntry) -> bool {
         let page_number = observed.entry_id.index.0 / PAGE_SIZE;
         if self.pages.is_empty() {
             self.first_page = page_number;
         }
-        let Some(page) = page_number.checked_sub(self.first_page) else { return false };
-        if page >= 2 * MAX_PAGES as u64 {
+        let Some(offset) = page_number.checked_sub(self.first_page) else { return false };
+        if offset >= 2 * MAX_PAGES as u64 {
             // Far beyond the window: restart there instead of filling the gap.
             self.pages.clear();
             self.first_page = page_number;
             self.pages.push_back(Rc::new(alloc::vec![observed]));
             return true;
         }
-        while self.pages.len() as u64 <= page {
+        while self.pages.len() as u64 <= offset {
             self.pages.push_back(Rc::default());
         }
-        let page = Rc::make_mut(&mut self.pages[page as usize]);
+        let page = Rc::make_mut(&mut self.pages[offset as usize]);
         if page.len() < MAX_PAGE_ENTRIES {
             let position =
                 page.partition_point(|other| key(other.entry_id) < key(observed.entry_id));

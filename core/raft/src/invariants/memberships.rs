@@ -1,8 +1,10 @@
 //! Finds the membership that a node's log prescribes, without asking the node.
 //!
 //! A quorum is that of the latest membership in the leader's log, and a faulty leader may use
-//! another one. For example, n1 starts alone, adds n2 and n3, and restarts from a snapshot that omits
-//! this change. It then commits alone, and by its own account always has a quorum.
+//! another one. For example, n1 starts alone, adds n2 and n3, and restarts from a snapshot that
+//! omits this change. It then commits alone, and by its own account always has a quorum. The
+//! checker therefore remembers every membership entry, and looks for the newest that is in the
+//! node's log.
 
 use super::RaftChecker;
 use crate::{Entry, EntryData, EntryId, Index, Membership, Payload, Term};

@@ -1,10 +1,15 @@
-//! Checks Raft's invariants against the nodes' trace events.
+//! Checks Raft's invariants against the nodes' trace events. See the [crate's terms](crate#terms).
 //!
-//! Log Matching is checked on every append, so two logs that end in the same index and term are
-//! known to be equal. The checker stores each log as run-length encoded terms. It also keeps a
-//! *history* of the entries that any node appended at the last `MAX_INDEXES` indexes, each with its
-//! predecessor's term. After a restart, it rebuilds a node's log by following that history back
-//! from the last entry.
+//! No node can tell whether its group is safe, but an observer of all nodes can. [`RaftChecker`]
+//! rebuilds each node's term, log and commit index from its events, and compares every new event
+//! with what the others have done. For example, if n1 has committed `5@2` and n3 later commits
+//! `5@3`, the checker reports the second event and points to the first.
+//!
+//! Copies of all logs would be too large. Log Matching is checked on every append, though, so two
+//! logs that end in the same index and term are known to be equal, and the checker needs only each
+//! log's terms. It also keeps a *history* of the entries that any node appended at the last
+//! `MAX_INDEXES` indexes, each with its digest and its predecessor's term. After a restart, it
+//! rebuilds a node's log by following that history back from the last entry.
 //!
 //! Events must be observed in emission order; `seq` is an event's sequence number in the trace.
 //! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
@@ -34,10 +39,11 @@ use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
 use forks::Fork;
 use memberships::LoggedMemberships;
 use shardlab_base::{NodeId, Time};
-use state::DigestHistory;
+use state::{DigestHistory, StateReport};
 use terms::TermRuns;
 use variants::Variants;
 
+/// A node's state, as reconstructed from its events.
 #[derive(Clone, Debug, Default)]
 struct ObservedNode {
     /// The node has booted, and its next `RoleChanged` event reports the last recovered entry.
@@ -45,6 +51,7 @@ struct ObservedNode {
     is_leader: bool,
     term: Term,
     log: TermRuns,
+    /// The entries of this log that differ from the first one seen under their id.
     variants: Variants,
     /// The end of the last installed snapshot, which does not show the payloads that it covers.
     installed_upto: Index,
@@ -66,6 +73,7 @@ struct ObservedCommit {
     seq: u32,
 }
 
+/// An election that was won.
 #[derive(Clone, Debug)]
 struct ObservedLeader {
     term: Term,
@@ -93,9 +101,12 @@ struct ObservedVote {
     seq: u32,
 }
 
+/// Observes one group, and records the violations of its invariants.
 #[derive(Clone, Debug, Default)]
 pub struct RaftChecker {
+    /// Indexed by node id.
     nodes: Vec<ObservedNode>,
+    /// The most recent elections, oldest first.
     leaders: Vec<ObservedLeader>,
     entries: EntryHistory,
     /// The longest prefix committed by any node.
@@ -120,6 +131,8 @@ const MAX_VIOLATIONS: usize = 32;
 const MAX_TERMS: usize = 1_024;
 /// Nodes with higher ids are ignored.
 const MAX_NODES: usize = 4_096;
+/// The `conflicting_seq` of a violation that is evident from a single event.
+const NO_EARLIER_EVENT: Option<u32> = None;
 
 impl RaftChecker {
     #[must_use]
@@ -133,6 +146,7 @@ impl RaftChecker {
         &self.violations
     }
 
+    /// The number of all violations, including those that were not recorded.
     #[must_use]
     pub fn violation_count(&self) -> u32 {
         self.violation_count
@@ -155,6 +169,7 @@ impl RaftChecker {
         self.committed.last()
     }
 
+    /// Reports that a node has booted. Call this before observing its events.
     pub fn on_started(&mut self, node: NodeId) {
         if let Some(observed) = self.node_mut(node) {
             observed.just_started = true;
@@ -163,6 +178,7 @@ impl RaftChecker {
         }
     }
 
+    /// Reports that a node's disk was erased.
     pub fn on_wiped(&mut self, node: NodeId) {
         if let Some(observed) = self.node_mut(node) {
             let lost_up_to = observed.lost_up_to.max(observed.last_durable);
@@ -183,6 +199,7 @@ impl RaftChecker {
         }
     }
 
+    /// Reports that the log on the node's disk now ends at `last`.
     pub fn on_persisted(&mut self, node: NodeId, last: EntryId) {
         if let Some(observed) = self.node_mut(node) {
             observed.last_durable = last;
@@ -203,12 +220,12 @@ impl RaftChecker {
     pub fn committed_log_end<P: Payload>(&self, log: &Log<P>, known_committed: Index) -> Index {
         let committed = self.current_history();
         let mut index = log.last().index.min(committed.last());
-        // Skip a divergent suffix.
-        while index > known_committed
-            && log.term(index).is_some_and(|term| {
-                committed.term_at(index).is_some_and(|committed_term| committed_term != term)
-            })
-        {
+        // Skip a suffix whose terms are known to differ from the committed ones.
+        let diverges = |index: Index| match (log.term(index), committed.term_at(index)) {
+            (Some(term), Some(committed_term)) => term != committed_term,
+            _ => false,
+        };
+        while index > known_committed && diverges(index) {
             index = index.prev();
         }
         index.max(known_committed)
@@ -231,53 +248,42 @@ impl RaftChecker {
             observed.is_some_and(|observed| observed.disk_lied || observed.lost_up_to >= entry_id)
         };
         // Reuse the election tally as a quorum test: a voter "votes yes" if it holds the entry.
-        // `outgoing` is the old voter set during joint consensus.
-        let vote = |voter: NodeId| Some(has_entry(voter) || is_exempt(voter));
-        let tally = quorum::joint_tally(&members.voters, &members.outgoing, vote);
-        let strict_vote = |voter: NodeId| Some(has_entry(voter));
-        let strict_tally = quorum::joint_tally(&members.voters, &members.outgoing, strict_vote);
+        let is_quorum = |holds_entry: &dyn Fn(NodeId) -> bool| {
+            let vote = |voter: NodeId| Some(holds_entry(voter));
+            quorum::joint_tally(&members.voters, &members.outgoing, vote) == quorum::VoteResult::Won
+        };
+        let passes = is_quorum(&|voter: NodeId| has_entry(voter) || is_exempt(voter));
         // A check that passes only through exempt disks does not count as coverage.
-        let relies_on_exemption =
-            tally == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
+        let relies_on_exemption = passes && !is_quorum(&has_entry);
         self.coverage.durability_checks += u64::from(!relies_on_exemption);
         self.exempt_commits += u64::from(relies_on_exemption);
-        if tally != quorum::VoteResult::Won {
+        if !passes {
             let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
             let message = format!(
                 "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
                 members.voters.len()
             );
-            self.report(
-                RaftInvariant::Durability,
-                EventOrigin { at, seq, node },
-                /* conflicting_seq */ None,
-                message,
-            );
+            let origin = EventOrigin { at, seq, node };
+            self.report(RaftInvariant::Durability, origin, NO_EARLIER_EVENT, message);
         }
     }
 
     /// Compares a replica's state digest with the first one reported at `index`.
     pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
-        match self.state_digests.lookup_or_record(index, (digest, node, seq)) {
-            None => {}
-            Some((expected, other, conflicting_seq)) => {
-                self.coverage.state_comparisons += u64::from(other != node);
-                if expected != digest {
-                    let message = format!(
-                        "after entry {}, the state of {node} differs from that of {other}",
-                        index.0
-                    );
-                    self.report(
-                        RaftInvariant::ReplicaConsistency,
-                        EventOrigin { at, seq, node },
-                        Some(conflicting_seq),
-                        message,
-                    );
-                }
-            }
+        let report = StateReport { index, digest, node, seq };
+        let Some(first) = self.state_digests.lookup_or_record(report) else { return };
+        self.coverage.state_comparisons += u64::from(first.node != node);
+        if first.digest != digest {
+            let message = format!(
+                "after entry {}, the state of {node} differs from that of {}",
+                index.0, first.node
+            );
+            let origin = EventOrigin { at, seq, node };
+            self.report(RaftInvariant::ReplicaConsistency, origin, Some(first.seq), message);
         }
     }
 
+    /// The state of a node, created on first use. `None` beyond `MAX_NODES`.
     fn node_mut(&mut self, node: NodeId) -> Option<&mut ObservedNode> {
         let position = node.index();
         if position >= MAX_NODES {
@@ -308,6 +314,7 @@ impl RaftChecker {
         }
     }
 
+    /// Checks the trace event with number `seq`, which `node` emitted at time `at`.
     pub fn observe<P: Payload>(&mut self, at: Time, seq: u32, node: NodeId, event: &RaftEvent<P>) {
         if self.node_mut(node).is_none() {
             return;
@@ -357,7 +364,7 @@ impl RaftChecker {
         if term < previous_term {
             let message =
                 format!("{node} went from term {} back to term {}", previous_term.0, term.0);
-            self.report(RaftInvariant::Monotonicity, origin, None, message);
+            self.report(RaftInvariant::Monotonicity, origin, NO_EARLIER_EVENT, message);
         }
         match role {
             Role::Follower => {}
@@ -439,7 +446,7 @@ impl RaftChecker {
     }
 
     fn on_appended<P: Payload>(&mut self, origin: EventOrigin, after: Index, entries: &[Entry<P>]) {
-        let EventOrigin { node, seq, .. } = origin;
+        let node = origin.node;
         self.coverage.appends += 1;
         self.check_truncation(origin, after);
         let observed = &mut self.nodes[node.index()];
@@ -449,7 +456,7 @@ impl RaftChecker {
                 after.0,
                 observed.log.last().0
             );
-            self.report(RaftInvariant::LogMatching, origin, None, message);
+            self.report(RaftInvariant::LogMatching, origin, NO_EARLIER_EVENT, message);
             self.nodes[node.index()].log = TermRuns::unknown(after);
         }
         self.nodes[node.index()].variants.truncate(after);
@@ -462,36 +469,44 @@ impl RaftChecker {
             let log = &mut self.nodes[node.index()].log;
             log.push(entry.term);
             let entry_id = EntryId::new(log.last(), entry.term);
-            let digest = entry.digest();
             self.memberships.record(entry_id, entry);
-            match self.entries.get(entry_id).copied() {
-                Some(recorded)
-                    if recorded.digest != digest
-                        || prev_term.is_some_and(|term| term != recorded.prev_term) =>
-                {
-                    if recorded.digest != digest {
-                        self.nodes[node.index()].variants.insert(entry_id.index, digest);
-                    }
-                    let difference =
-                        if recorded.digest == digest { "predecessor" } else { "payload" };
-                    let message = format!(
-                        "{node} has {entry_id} with a different {difference} than another log"
-                    );
-                    self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
-                }
-                Some(recorded) => {
-                    self.coverage.replicated_entries += u64::from(recorded.seq != seq);
-                }
-                None => {
-                    if let Some(prev_term) = prev_term {
-                        self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
-                    }
-                }
-            }
+            self.check_log_matching(origin, entry_id, entry.digest(), prev_term);
             prev_term = Some(entry.term);
         }
     }
 
+    /// Compares an appended entry with the first one seen under its id, or records it as the first.
+    /// If both its payload and its predecessor's term agree, then by induction so do the logs up to
+    /// it.
+    fn check_log_matching(
+        &mut self,
+        origin: EventOrigin,
+        entry_id: EntryId,
+        digest: u64,
+        prev_term: Option<Term>,
+    ) {
+        let EventOrigin { node, seq, .. } = origin;
+        let Some(recorded) = self.entries.get(entry_id).copied() else {
+            if let Some(prev_term) = prev_term {
+                self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
+            }
+            return;
+        };
+        let difference = if recorded.digest != digest {
+            self.nodes[node.index()].variants.insert(entry_id.index, digest);
+            "payload"
+        } else if prev_term.is_some_and(|term| term != recorded.prev_term) {
+            "predecessor"
+        } else {
+            self.coverage.replicated_entries += u64::from(recorded.seq != seq);
+            return;
+        };
+        let message =
+            format!("{node} has {entry_id} with a different {difference} than another log");
+        self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
+    }
+
+    /// Adds an entry to the history. If that evicts old indexes, they are forgotten everywhere.
     fn record_entry(&mut self, recorded: ObservedEntry) {
         let evicted_old_entries = self.entries.insert(recorded);
         if evicted_old_entries {
@@ -524,7 +539,7 @@ impl RaftChecker {
         if self.nodes[node.index()].is_leader && after < last {
             let message =
                 format!("{node} truncates its log after index {} while it is the leader", after.0);
-            self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
+            self.report(RaftInvariant::LeaderAppendOnly, origin, NO_EARLIER_EVENT, message);
         }
     }
 
@@ -548,7 +563,7 @@ impl RaftChecker {
         if self.nodes[node.index()].is_leader {
             let message =
                 format!("{node} installs a snapshot at {entry_id} while it is the leader");
-            self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
+            self.report(RaftInvariant::LeaderAppendOnly, origin, NO_EARLIER_EVENT, message);
         }
         self.nodes[node.index()].log = self.reconstruct_log(entry_id);
         self.nodes[node.index()].installed_upto = entry_id.index;
@@ -571,12 +586,21 @@ impl RaftChecker {
         // Counts commits of indexes that were already committed, which can be cross-checked.
         self.coverage.repeated_commits +=
             u64::from(upto > previous && previous < self.committed.last());
-        let observed = &self.nodes[node.index()];
-        let last = observed.log.last();
+        self.check_state_machine_safety(origin, previous, upto);
+        self.check_later_leaders(origin, previous, upto);
+        self.follow_fork(node, previous, upto);
+        self.extend_committed(origin, term, upto);
+    }
+
+    /// The entries that a node commits, above `previous` and up to `upto`, must be in its log and
+    /// must equal those that any node has committed before.
+    fn check_state_machine_safety(&mut self, origin: EventOrigin, previous: Index, upto: Index) {
+        let node = origin.node;
+        let last = self.nodes[node.index()].log.last();
         if upto > last {
             let message =
                 format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
-            self.report(RaftInvariant::StateMachineSafety, origin, None, message);
+            self.report(RaftInvariant::StateMachineSafety, origin, NO_EARLIER_EVENT, message);
         }
         let ObservedNode { log, variants, installed_upto, .. } = &self.nodes[node.index()];
         let payload_conflict = variants.first_conflict(
@@ -603,11 +627,9 @@ impl RaftChecker {
             let conflicting_seq = self.commit_event_seq(index);
             self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
         }
-        self.check_later_leaders(origin, previous, upto);
-        self.follow_fork(node, previous, upto);
-        self.extend_committed(origin, term, upto);
     }
 
+    /// Extends `committed` from the log of a node that has committed up to `upto` during `term`.
     fn extend_committed(&mut self, origin: EventOrigin, term: Term, upto: Index) {
         let previous_commit = self.committed.last();
         let ObservedNode { log, variants, .. } = &self.nodes[origin.node.index()];
@@ -618,7 +640,8 @@ impl RaftChecker {
         self.committed_variants.extend_from(variants, previous_commit, upto);
         self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - previous_commit.0);
         // Bound the loop in case a faulty node reports a huge index.
-        for index in previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
+        let first_tracked = previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1;
+        for index in first_tracked..=upto.0 {
             match log.term_at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
                 // Earlier indexes were skipped or their terms are unknown, so restart from here.

@@ -1,15 +1,10 @@
-//! Each script violates an invariant or serves a stale read with its planted bug, and passes
-//! without it.
+//! Tests that the checker detects the planted bugs. Each script violates an invariant or serves a
+//! stale read with its bug enabled, and passes without it. See the [crate's terms](crate#terms).
 //!
-//! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers
-//! take `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
-//! `read(node, read_id, use_lease)` and `entry_id(index, term)`.
-//! `heartbeat(leader)` sends a heartbeat and delivers all resulting messages. A `forced` vote
-//! request belongs to a leadership transfer, and `prev_acked` says that the follower has already
-//! acknowledged an append's `prev` entry.
-//!
-//! Besides the invariants of the Raft paper, `OneVote` allows a node one vote per term, and
-//! `CommitStability` forbids removing a committed entry from a log.
+//! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers are
+//! called as `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
+//! `read(node, read_id, use_lease)` and `entry_id(index, term)`. `heartbeat(leader)` sends a
+//! heartbeat and delivers all resulting messages.
 
 use super::{RaftChecker, RaftInvariant};
 use crate::bug::Bugs;
@@ -30,7 +25,7 @@ fn violated_invariants(net: &TestNetwork) -> Vec<RaftInvariant> {
         checker.observe(Time(seq as u64), seq as u32, NodeId(*node), event);
     }
     let mut violations: Vec<RaftInvariant> =
-        checker.violations().iter().map(|it| it.invariant).collect();
+        checker.violations().iter().map(|violation| violation.invariant).collect();
     violations.sort_unstable();
     violations.dedup();
     violations
@@ -286,7 +281,7 @@ fn early_read_bug_causes_stale_read_before_first_commit_of_term() {
         }
         assert_eq!(net.role(1), Role::Leader);
         net.drop_all();
-        net.read(1, 5, false);
+        net.read(1, 5, /* use_lease */ false);
         // Confirm n1's leadership, although the no-op of its term was dropped and is uncommitted.
         // Reply to each heartbeat round that the read could be waiting for.
         for round in 1..4 {
@@ -304,7 +299,7 @@ fn reused_read_bug_causes_stale_read() {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
-        net.read(0, 1, false);
+        net.read(0, 1, /* use_lease */ false);
         net.deliver_all();
         net.isolate(0);
         net.elect(1);
@@ -312,7 +307,7 @@ fn reused_read_bug_causes_stale_read() {
         net.deliver_all();
         // The client reuses its read ID. The bug makes that ID the ReadIndex context, so replies
         // to the first read confirm the second.
-        net.read(0, 1, false);
+        net.read(0, 1, /* use_lease */ false);
         net.deliver_all();
         assert_eq!(violated_invariants(&net), []);
         // The second read is stale if the deposed leader completed it.
@@ -341,7 +336,7 @@ fn lease_read_with_stopped_clock_is_stale() {
             net.now = lease_start;
         }
         net.fire_timer(0, Timer::Heartbeat);
-        net.read(0, 5, true);
+        net.read(0, 5, /* use_lease */ true);
         has_stale_read(&net, 0, net.commit_index(1))
     };
     assert!(!script(false));

@@ -1,6 +1,8 @@
-//! Bounded history of state digests by applied index.
+//! A bounded history of state digests by applied index.
 //!
-//! Replicas that have applied the same log index must report the same state machine digest.
+//! Replicas that have applied the same log index must have the same state. Each reports a hash of
+//! its state after an entry, and the first report at an index is kept for comparison with the later
+//! ones. The reports are stored in copy-on-write pages, because checkpoints clone the checker.
 
 use crate::Index;
 use alloc::collections::VecDeque;
@@ -8,13 +10,21 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// State digest, reporting node and sequence number of the trace event.
-type StateReport = (u64, NodeId, u32);
+/// A node's state after it has applied the entry at `index`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StateReport {
+    pub(super) index: Index,
+    pub(super) digest: u64,
+    pub(super) node: NodeId,
+    /// Sequence number of the trace event.
+    pub(super) seq: u32,
+}
 
+/// The first report at each recent index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DigestHistory {
-    /// Copy-on-write pages, sorted by index.
-    pages: VecDeque<Rc<Vec<(Index, StateReport)>>>,
+    /// Sorted by index, within and across pages.
+    pages: VecDeque<Rc<Vec<StateReport>>>,
 }
 
 /// Replicas more than `PAGE_SIZE * MAX_PAGES` reports behind are not compared.
@@ -22,29 +32,35 @@ const PAGE_SIZE: usize = 128;
 const MAX_PAGES: usize = 64;
 
 impl DigestHistory {
-    /// Returns the earlier report at `index`, or records this one if `index` is the highest so far.
-    pub(super) fn lookup_or_record(
-        &mut self,
-        index: Index,
-        report: StateReport,
-    ) -> Option<StateReport> {
-        let last = self.pages.back().and_then(|page| page.last()).map(|(last, _)| *last);
-        if last.is_none_or(|last| last < index) {
-            if self.pages.back().is_none_or(|page| page.len() >= PAGE_SIZE) {
-                self.pages.push_back(Rc::new(Vec::with_capacity(PAGE_SIZE)));
-            }
-            if self.pages.len() > MAX_PAGES {
-                self.pages.pop_front();
-            }
-            if let Some(page) = self.pages.back_mut() {
-                Rc::make_mut(page).push((index, report));
-            }
+    /// Returns the earlier report at the same index, or records this one if its index is the
+    /// highest so far.
+    pub(super) fn lookup_or_record(&mut self, report: StateReport) -> Option<StateReport> {
+        let newest = self.pages.back().and_then(|page| page.last());
+        if newest.is_none_or(|newest| newest.index < report.index) {
+            self.push(report);
             return None;
         }
-        let page =
-            self.pages.partition_point(|page| page.last().is_none_or(|(end, _)| *end < index));
-        let page = self.pages.get(page)?;
-        page.binary_search_by_key(&index, |(key, _)| *key).ok().map(|position| page[position].1)
+        self.find(report.index)
+    }
+
+    fn push(&mut self, report: StateReport) {
+        if self.pages.back().is_none_or(|page| page.len() >= PAGE_SIZE) {
+            self.pages.push_back(Rc::new(Vec::with_capacity(PAGE_SIZE)));
+        }
+        if self.pages.len() > MAX_PAGES {
+            self.pages.pop_front();
+        }
+        if let Some(page) = self.pages.back_mut() {
+            Rc::make_mut(page).push(report);
+        }
+    }
+
+    fn find(&self, index: Index) -> Option<StateReport> {
+        let earlier_pages =
+            self.pages.partition_point(|page| page.last().is_none_or(|last| last.index < index));
+        let page = self.pages.get(earlier_pages)?;
+        let position = page.binary_search_by_key(&index, |report| report.index).ok()?;
+        Some(page[position])
     }
 }
 
@@ -55,29 +71,30 @@ mod tests {
     #[test]
     fn keeps_first_report_until_evicted() {
         let mut states = DigestHistory::default();
-        let report = |index: u64, node: u32| (index * 7, NodeId(node), index as u32);
+        let report = |index: u64, node: u32| StateReport {
+            index: Index(index),
+            digest: index * 7,
+            node: NodeId(node),
+            seq: index as u32,
+        };
         let capacity = (PAGE_SIZE * MAX_PAGES) as u64;
         // Node 0 reports odd indexes only: twice the capacity, so the older half is evicted.
         for index in (1..=4 * capacity).step_by(2) {
-            assert_eq!(states.lookup_or_record(Index(index), report(index, 0)), None);
+            assert_eq!(states.lookup_or_record(report(index, 0)), None);
         }
         assert_eq!(
-            states.lookup_or_record(Index(4 * capacity - 1), report(1, 1)),
+            states.lookup_or_record(report(4 * capacity - 1, 1)),
             Some(report(4 * capacity - 1, 0))
         );
         assert_eq!(
-            states.lookup_or_record(Index(4 * capacity - 2), report(1, 1)),
+            states.lookup_or_record(report(4 * capacity - 2, 1)),
             None,
             "no report was recorded at this index"
         );
         assert_eq!(
-            states.lookup_or_record(Index(2 * capacity + 1), report(1, 1)),
+            states.lookup_or_record(report(2 * capacity + 1, 1)),
             Some(report(2 * capacity + 1, 0))
         );
-        assert_eq!(
-            states.lookup_or_record(Index(1), report(1, 1)),
-            None,
-            "the report should be evicted"
-        );
+        assert_eq!(states.lookup_or_record(report(1, 1)), None, "the report should be evicted");
     }
 }

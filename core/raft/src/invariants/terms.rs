@@ -1,19 +1,33 @@
-//! Run-length encoding of a log's terms.
+//! Run-length encoding of a log's terms, which is how the checker remembers each node's log.
+//!
+//! A leader writes many entries in one term, so a long log has few runs. For example, the terms
+//! `1 1 1 3 3` are stored as a run of term 1 from index 1, a run of term 3 from index 4, and the
+//! last index, 5. Two logs can then be compared one run at a time.
 
 use crate::{EntryId, Index, Term};
 use alloc::vec::Vec;
 
-/// Each run is its first index and its term. Terms before the first run are unknown.
+/// Consecutive entries of one term. A run ends where the next one begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Run {
+    start: Index,
+    term: Term,
+}
+
+/// The terms of a log's entries. Those before the first run are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct TermRuns {
-    runs: Vec<(Index, Term)>,
+    runs: Vec<Run>,
     last: Index,
 }
 
 impl TermRuns {
     /// A log of which only the last entry is known.
     pub(super) fn ending_at(entry_id: EntryId) -> Self {
-        Self { runs: alloc::vec![(entry_id.index, entry_id.term)], last: entry_id.index }
+        Self {
+            runs: alloc::vec![Run { start: entry_id.index, term: entry_id.term }],
+            last: entry_id.index,
+        }
     }
 
     /// A log of which only the length is known.
@@ -30,42 +44,50 @@ impl TermRuns {
         if index == Index(0) {
             return Some(Term(0));
         }
-        let run = self.runs.partition_point(|(from, _)| *from <= index).checked_sub(1)?;
-        (index <= self.last).then(|| self.runs[run].1)
+        let run = &self.runs[self.runs_started_by(index).checked_sub(1)?];
+        (index <= self.last).then_some(run.term)
+    }
+
+    /// The number of runs that start at or before `index`.
+    fn runs_started_by(&self, index: Index) -> usize {
+        self.runs.partition_point(|run| run.start <= index)
     }
 
     pub(super) fn push(&mut self, term: Term) {
         self.last = self.last.next();
-        if self.runs.last().is_none_or(|(_, run_term)| *run_term != term) {
-            self.runs.push((self.last, term));
+        if self.runs.last().is_none_or(|run| run.term != term) {
+            self.runs.push(Run { start: self.last, term });
         }
     }
 
+    /// Extends the known part backward by the entry that precedes it.
     pub(super) fn push_front(&mut self, entry_id: EntryId) {
         match self.runs.first_mut() {
-            Some((from, term)) if *term == entry_id.term => *from = entry_id.index,
-            _ => self.runs.insert(0, (entry_id.index, entry_id.term)),
+            Some(run) if run.term == entry_id.term => run.start = entry_id.index,
+            _ => self.runs.insert(0, Run { start: entry_id.index, term: entry_id.term }),
         }
     }
 
+    /// Discards the entries after index `after`.
     pub(super) fn truncate(&mut self, after: Index) {
         self.last = self.last.min(after);
-        while self.runs.last().is_some_and(|(from, _)| *from > after) {
+        while self.runs.last().is_some_and(|run| run.start > after) {
             self.runs.pop();
         }
     }
 
+    /// Forgets the terms of the entries before index `before`.
     pub(super) fn discard_before(&mut self, before: Index) {
-        let discarded = self.runs.partition_point(|(from, _)| *from <= before).saturating_sub(1);
+        let discarded = self.runs_started_by(before).saturating_sub(1);
         self.runs.drain(..discarded);
-        if let Some((from, _)) = self.runs.first_mut() {
-            *from = (*from).max(before);
+        if let Some(first) = self.runs.first_mut() {
+            first.start = first.start.max(before);
         }
     }
 
     /// The first index above `after` and up to `upto` where both terms are known and differ.
     pub(super) fn first_conflict(&self, other: &Self, after: Index, upto: Index) -> Option<Index> {
-        let first_known = |terms: &Self| terms.runs.first().map(|(from, _)| *from);
+        let first_known = |terms: &Self| terms.runs.first().map(|run| run.start);
         let mut index = after.next().max(first_known(self)?).max(first_known(other)?);
         let end = upto.min(self.last).min(other.last);
         while index <= end {
@@ -74,8 +96,8 @@ impl TermRuns {
             }
             // Skip to the next run boundary in either log.
             let next_run_start = |terms: &Self| {
-                let run = terms.runs.partition_point(|(from, _)| *from <= index);
-                terms.runs.get(run).map_or(Index(u64::MAX), |(from, _)| *from)
+                let next_run = terms.runs.get(terms.runs_started_by(index));
+                next_run.map_or(Index(u64::MAX), |run| run.start)
             };
             index = next_run_start(self).min(next_run_start(other));
         }
@@ -110,9 +132,12 @@ mod tests {
             };
             let (left, right) = (random_terms(&mut rng), random_terms(&mut rng));
             let (after, upto) = (rng.below(9), rng.below(10));
-            let expected = (after..upto)
-                .map(|position| position as usize)
-                .find(|position| matches!((left.get(*position), right.get(*position)), (Some(a), Some(b)) if a != b))
+            let differs = |position: &usize| match (left.get(*position), right.get(*position)) {
+                (Some(left_term), Some(right_term)) => left_term != right_term,
+                _ => false,
+            };
+            let expected = (after as usize..upto as usize)
+                .find(differs)
                 .map(|position| Index(position as u64 + 1));
             assert_eq!(
                 encode(&left).first_conflict(&encode(&right), Index(after), Index(upto)),

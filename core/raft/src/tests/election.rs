@@ -99,7 +99,7 @@ fn votes_once_per_term_across_restart() {
     let request_vote = |net: &mut TestNetwork, from: u32, term: u32| {
         net.drop_all();
         net.inject(from, 2, term, request.clone());
-        net.take_message(2, from).map(|it| it.body)
+        net.take_message(2, from).map(|message| message.body)
     };
     let yes = Some(Body::Vote { pre_vote: false, granted: true });
     let no = Some(Body::Vote { pre_vote: false, granted: false });
@@ -133,7 +133,7 @@ fn vote_requires_up_to_date_log() {
             net.inject(1, 0, 9, Body::RequestVote { pre_vote: false, last, forced: false });
             let expected_vote = Body::Vote { pre_vote: false, granted: should_grant };
             assert_eq!(
-                net.take_message(0, 1).map(|it| it.body),
+                net.take_message(0, 1).map(|message| message.body),
                 Some(expected_vote),
                 "{candidate_last:?}"
             );
@@ -159,8 +159,8 @@ fn role_follows_tally_for_all_vote_combinations() {
                     Body::Vote { pre_vote: false, granted: *digit == 1 },
                 );
             }
-            let yes = 1 + digits.iter().filter(|it| **it == 1).count() as u32;
-            let no = digits.iter().filter(|it| **it == 0).count() as u32;
+            let yes = 1 + digits.iter().filter(|digit| **digit == 1).count() as u32;
+            let no = digits.iter().filter(|digit| **digit == 0).count() as u32;
             let expected = match (yes > size / 2, no > size / 2) {
                 (true, _) => Role::Leader,
                 (_, true) => Role::Follower,

@@ -92,7 +92,7 @@ fn acks_reopen_window() {
     let appends = |net: &TestNetwork| {
         net.in_flight_between(0, 1)
             .iter()
-            .filter(|it| matches!(it.body, Body::Append { .. }))
+            .filter(|message| matches!(message.body, Body::Append { .. }))
             .count()
     };
     assert_eq!(appends(&net), 2);

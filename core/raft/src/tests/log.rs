@@ -98,7 +98,7 @@ fn append_requires_matching_prev() {
             prev_acked: false,
         };
         net.inject(1, 0, 2, body);
-        let sent = net.take_message(0, 1).map(|it| it.body);
+        let sent = net.take_message(0, 1).map(|message| message.body);
         assert_eq!(matches!(sent, Some(Body::Appended { .. })), accepted, "{prev:?} {sent:?}");
         assert_eq!(matches!(sent, Some(Body::Rejected { .. })), !accepted, "{prev:?} {sent:?}");
     }
@@ -340,7 +340,7 @@ fn uncommitted_bytes_are_bounded() {
     net.heartbeat(0);
     net.heartbeat(0);
     assert_eq!(
-        net.propose(0, 7).map(|it| it.index),
+        net.propose(0, 7).map(|entry_id| entry_id.index),
         Ok(Index(8)),
         "committing should free capacity"
     );

@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Effect};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 
+/// A Raft message whose commands are plain numbers.
 pub(crate) type TestMessage = Message<TestPayload>;
 type TestEvent = RaftEvent<TestPayload>;
 type NodeContext<'a> = Context<'a, Node<TestPayload>>;
@@ -19,6 +20,7 @@ type NodeContext<'a> = Context<'a, Node<TestPayload>>;
 /// only waits for the earlier writes.
 type PendingWrite = (Option<Write<TestPayload>>, Vec<Effect<Node<TestPayload>>>);
 
+/// A node with its disk and its application, which a test drives by hand.
 pub(crate) struct TestNode {
     /// `None` while the node is down.
     pub(crate) node: Option<Node<TestPayload>>,
@@ -33,6 +35,7 @@ pub(crate) struct TestNode {
     pending_writes: VecDeque<PendingWrite>,
 }
 
+/// A group of nodes whose messages are delivered only when a test says so.
 pub(crate) struct TestNetwork {
     pub(crate) now: Time,
     pub(crate) nodes: Vec<TestNode>,
@@ -160,8 +163,11 @@ impl TestNetwork {
         let mut effects = Vec::new();
         let mut ctx = Context::new(NodeId(node), self.now, &mut test_node.rng, &mut effects);
         test_node.node = Some(Node::start(&test_node.config, &test_node.durable, &mut ctx));
-        test_node.applied =
-            test_node.durable.snapshot.as_ref().map_or_else(Vec::new, |it| it.state.clone());
+        test_node.applied = test_node
+            .durable
+            .snapshot
+            .as_ref()
+            .map_or_else(Vec::new, |snapshot| snapshot.state.clone());
         self.boot_event_positions.push(self.events.len());
         self.apply_effects(node, effects);
     }
@@ -371,7 +377,8 @@ impl TestNetwork {
     }
 
     pub(crate) fn isolate(&mut self, node: u32) {
-        let others: Vec<u32> = (0..self.nodes.len() as u32).filter(|it| *it != node).collect();
+        let others: Vec<u32> =
+            (0..self.nodes.len() as u32).filter(|other| *other != node).collect();
         self.partition(&[node], &others);
     }
 

@@ -85,14 +85,14 @@ fn pre_vote_changes_neither_term_nor_vote() {
     net.advance_time(Duration::seconds(1));
     net.inject(0, 1, 1, Body::RequestVote { pre_vote: true, last: entry_id(0, 0), forced: false });
     assert_eq!(
-        net.take_message(1, 0).map(|it| it.body),
+        net.take_message(1, 0).map(|message| message.body),
         Some(Body::Vote { pre_vote: true, granted: true })
     );
     assert_eq!((net.term(1), net.node(1).vote()), (0, None));
     // A pre-vote may be granted to several candidates.
     net.inject(2, 1, 1, Body::RequestVote { pre_vote: true, last: entry_id(0, 0), forced: false });
     assert_eq!(
-        net.take_message(1, 2).map(|it| it.body),
+        net.take_message(1, 2).map(|message| message.body),
         Some(Body::Vote { pre_vote: true, granted: true })
     );
     assert_eq!(net.nodes[1].durable.hard_state, crate::HardState::default());
@@ -106,7 +106,7 @@ fn pre_vote_is_ignored_while_leader_is_active() {
     let request_pre_vote = |net: &mut TestNetwork| {
         let body = Body::RequestVote { pre_vote: true, last: net.last_entry(2), forced: false };
         net.inject(2, 1, 2, body);
-        net.take_message(1, 2).map(|it| it.body)
+        net.take_message(1, 2).map(|message| message.body)
     };
     assert_eq!(request_pre_vote(&mut net), None, "the follower has an active leader");
     // A leader counts as active for the minimum election timeout of 150 ms.
@@ -243,7 +243,7 @@ fn non_promotable_node_still_votes() {
         3,
         Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false },
     );
-    let vote = net.take_message(non_member, 0).map(|it| it.body);
+    let vote = net.take_message(non_member, 0).map(|message| message.body);
     assert_eq!(vote, Some(Body::Vote { pre_vote: false, granted: true }));
 }
 

@@ -184,7 +184,7 @@ fn pending_reads_fail_on_leader_change() {
     assert_eq!(net.node(1).reads.pending_count(), 0);
     // A former leader replies without an index.
     net.inject(1, 0, net.term(0), Body::ReadIndex { id: 4 });
-    let sent = net.take_message(0, 1).map(|it| it.body);
+    let sent = net.take_message(0, 1).map(|message| message.body);
     assert_eq!(sent, Some(Body::ReadIndexReply { id: 4, index: None }));
 }
 

@@ -289,7 +289,7 @@ fn message_counts_are_bounded() {
         world.request(leader, Request::Propose(alloc::vec![number]), &mut events);
     }
     run(&mut world, Duration::millis(50), &mut events);
-    let commit_index = world.machine(leader).map(|it| it.commit_index().0);
+    let commit_index = world.machine(leader).map(|node| node.commit_index().0);
     assert_eq!(commit_index, Some(11), "ten commands and the leader's no-op");
     // Exclude replies and periodic heartbeats, whose rounds count from 1. Round 0 marks an extra
     // heartbeat that announces a new commit index, so it counts as a cost of replication.

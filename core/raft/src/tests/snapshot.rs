@@ -43,7 +43,7 @@ fn start_transfer(net: &mut TestNetwork) {
     while net
         .in_flight_between(0, 2)
         .iter()
-        .all(|it| !matches!(it.body, Body::InstallSnapshot { .. }))
+        .all(|message| !matches!(message.body, Body::InstallSnapshot { .. }))
     {
         let (from, to, message) =
             net.in_flight.pop_front().expect("the leader should send a snapshot chunk");
@@ -68,7 +68,9 @@ fn snapshot_is_sent_in_chunks_before_log() {
     assert!(is_sending_snapshot(&net));
     net.propose(0, 77).expect("the leader should accept the request");
     assert!(
-        net.in_flight_between(0, 2).iter().all(|it| !matches!(it.body, Body::Append { .. })),
+        net.in_flight_between(0, 2)
+            .iter()
+            .all(|message| !matches!(message.body, Body::Append { .. })),
         "appends should pause during a snapshot transfer"
     );
     net.delivered_count = 0;
@@ -115,7 +117,7 @@ fn compaction_during_transfer_retains_a_bounded_log() {
         net.advance_time(Duration::millis(200));
         net.heartbeat(0);
         assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
-        let transfers = count_events(&net, |it| matches!(it, RaftEvent::SnapshotSent { .. }));
+        let transfers = count_events(&net, |event| matches!(event, RaftEvent::SnapshotSent { .. }));
         assert_eq!(transfers, expected_transfers);
         net.compact(0);
         assert!(net.node(0).log().is_empty());
@@ -183,7 +185,7 @@ fn crash_restarts_transfer() {
         net.deliver(0, 2);
         net.deliver(2, 0);
     }
-    assert!(net.node(2).incoming_snapshot().is_some_and(|it| it.received_bytes > 0));
+    assert!(net.node(2).incoming_snapshot().is_some_and(|incoming| incoming.received_bytes > 0));
     net.restart(2);
     assert!(net.node(2).incoming_snapshot().is_none());
     net.deliver_all();
@@ -282,7 +284,7 @@ fn obsolete_snapshot_is_ignored() {
     net.inject(0, 1, 1, body(entry_id(3, 1), snapshot));
     assert_eq!((net.commit_index(1), net.last_entry(1)), (5, entry_id(5, 1)));
     assert_eq!(net.nodes[1].applied, [0, 1, 2, 3]);
-    let sent = net.take_message(1, 0).map(|it| it.body);
+    let sent = net.take_message(1, 0).map(|message| message.body);
     assert_eq!(sent, Some(Body::Appended { upto: Index(5) }));
 }
 
@@ -342,7 +344,7 @@ fn stale_term_snapshot_is_rejected() {
     net.inject(1, 0, 2, body);
     assert_eq!(net.last_entry(0), entry_id(2, 3));
     assert_eq!(
-        net.take_message(0, 1).map(|it| it.term.0),
+        net.take_message(0, 1).map(|message| message.term.0),
         Some(3),
         "the rejection should carry the current term"
     );

@@ -46,7 +46,7 @@ fn lagging_target_catches_up_before_transfer() {
     net.heal();
     transfer(&mut net, 0, 2).expect("the leader should accept the request");
     assert!(
-        net.in_flight_between(0, 2).iter().all(|it| it.body != Body::TimeoutNow),
+        net.in_flight_between(0, 2).iter().all(|message| message.body != Body::TimeoutNow),
         "`TimeoutNow` should wait until the target has caught up"
     );
     net.heartbeat(0);

@@ -50,6 +50,7 @@ pub(crate) struct Outcome {
     pub(crate) trace_hash: u64,
 }
 
+/// One simulated group under random faults, with the checks that watch it.
 pub(crate) struct SwarmRun {
     world: World<Replica>,
     rng: Rng,

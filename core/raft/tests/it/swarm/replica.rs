@@ -8,9 +8,11 @@ use shardlab_base::machine::{Context, Embeds, Input, Machine};
 use shardlab_raft::machine::{Reply, Request};
 use shardlab_raft::{Config, Durable, EntryData, Message, Node, Payload, RaftEvent, Timer, Write};
 
+/// Commands are plain numbers, and the state is their checksum.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct TestPayload;
 
+/// The number of applied commands, and a hash of them in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Checksum {
     pub(crate) count: u64,
@@ -32,12 +34,14 @@ impl Payload for TestPayload {
     }
 }
 
+/// A node together with the state that it has applied.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     pub(crate) node: Node<TestPayload>,
     pub(crate) checksum: Checksum,
 }
 
+/// A request that the test can make of a replica.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(crate) enum TestCommand {
     Raft(Request<TestPayload>),

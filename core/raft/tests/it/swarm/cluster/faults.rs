@@ -74,12 +74,15 @@ impl SwarmRun {
             }
             13 | 14 => {
                 let mut voters = self.random_nodes();
-                let learners: Vec<NodeId> =
-                    self.random_nodes().into_iter().filter(|it| !voters.contains(it)).collect();
+                let learners: Vec<NodeId> = self
+                    .random_nodes()
+                    .into_iter()
+                    .filter(|member| !voters.contains(member))
+                    .collect();
                 if self.rng.bernoulli(300_000) {
                     // This removes nothing, as the sets are disjoint. The branch stays because
                     // dropping its random draw would change the run of every existing seed.
-                    voters.retain(|it| !learners.contains(it));
+                    voters.retain(|member| !learners.contains(member));
                 }
                 for leader in self.leaders() {
                     let request = Request::ChangeMembership {
@@ -203,10 +206,11 @@ impl SwarmRun {
         let mut duplicated = false;
         for _ in 0..100 {
             duplicated |= crash_follower && !duplicated && self.duplicate_first_chunk(leader, node);
-            let incoming = self.world.machine(node).and_then(|it| it.node.incoming_snapshot());
+            let incoming =
+                self.world.machine(node).and_then(|replica| replica.node.incoming_snapshot());
             // Wait until the follower has received this many bytes of the snapshot.
             let min_offset = if crash_follower { 100 * self.rng.between(1, 6) } else { 0 };
-            if incoming.is_none_or(|it| it.received_bytes < min_offset) {
+            if incoming.is_none_or(|incoming| incoming.received_bytes < min_offset) {
                 self.run_for(Duration::micros(700));
                 continue;
             }
