@@ -54,7 +54,7 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     let mut last = None;
     for cluster in session.lab_views::<Process>() {
         last =
-            dry_run::run_on_copy(cluster, (&statement.client, &statement.sql), &UNLIMITED).or(last);
+            dry_run::run_on_copy(cluster, &statement.client, &statement.sql, &UNLIMITED).or(last);
     }
     match last {
         Some(result @ Ok(_)) => Outcome::Succeeded(dry_run::summarize(&result)),

@@ -2,7 +2,7 @@
 
 use crate::parts::bugs::{PART_BUGS, PartBug};
 
-/// A deliberate error in the database or in one of its parts.
+/// A deliberate error in the database or in one of its parts. [`BUGS`] describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     HiddenPartialResults,
@@ -26,6 +26,7 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &{
+    // Concatenates the two tables by hand, because a constant cannot use iterators.
     let mut all = [DATABASE_BUGS[0]; DATABASE_BUGS.len() + PART_BUGS.len()];
     let (database, parts) = all.split_at_mut(DATABASE_BUGS.len());
     database.copy_from_slice(DATABASE_BUGS);

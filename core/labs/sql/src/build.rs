@@ -1,4 +1,12 @@
 //! Builds a cluster from a scenario's `sql` statement, and routes the scenario's commands to it.
+//!
+//! The runtime knows the lab through the traits that [`Spec`] implements here. `ClusterSyntax`
+//! parses the statement, `Setup` creates the nodes, and `CommandHooks` turns a command such as
+//! `run` or `drain` into a [`Request`] for each node that must act on it.
+//!
+//! An operator's command goes to the controllers. If none of them is running, it would leave no
+//! event in the trace, and the checkers would not know of it. Another node, the *reporter*, is then
+//! asked to record that the command was lost or is waiting.
 
 use crate::command::{self, Command};
 use crate::config::ClusterConfig;
@@ -32,6 +40,7 @@ use shardlab_workload::TrafficSpec;
 const DEFAULT_MESSAGE_COST: Duration = Duration::micros(20);
 const CLIENTS_NODE: &str = "clients";
 
+/// The keywords and limits that the runtime needs to parse and document this lab's scenarios.
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -94,6 +103,7 @@ impl Capabilities for Spec {
     }
 
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
+        // A majority of each group must keep its log.
         Some((self.replicas - 1) / 2)
     }
 
@@ -101,15 +111,18 @@ impl Capabilities for Spec {
         Some(MAX_READMISSION_TIME)
     }
 
-    /// Gateways read it for `now()`.
+    /// Gateways read the wall clock for `now()`.
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         true
     }
 }
 
 impl Spec {
-    /// Shard `s` starts in group `s % groups`. Unless the scenario declares racks or regions, the
-    /// first machines lead one group each, and the followers come after them.
+    /// The first shard map, in which shard `s` belongs to group `s % groups`. If the groups cannot
+    /// be placed within regions as requested, they are spread and `placement_error` is set.
+    ///
+    /// Unless the scenario declares racks or regions, the first machines lead one group each, and
+    /// the followers come after them. With two groups on six machines, g1 has n1, n3 and n5.
     fn initial_configuration(
         &self,
         machines: &[NodeId],
@@ -139,12 +152,13 @@ impl Spec {
         Configuration { owners, ..Configuration::initial(groups, self.shards as usize, domains) }
     }
 
-    /// The simulator charges per message entry, which in this lab is a row.
+    /// Sets the CPU costs that no `node` statement has set. The simulator charges per message and
+    /// per entry of a message, which in this lab is a row.
     fn set_default_costs(&self, node: NodeId, builder: &mut Builder<'_, Process>) {
         let stated = builder.world().cpu_load(node);
         let per_message = stated.is_none().then_some(DEFAULT_MESSAGE_COST);
-        let per_entry =
-            stated.is_none_or(|it| it.per_entry == Duration::ZERO).then_some(self.time_per_row);
+        let lacks_row_cost = stated.is_none_or(|load| load.per_entry == Duration::ZERO);
+        let per_entry = lacks_row_cost.then_some(self.time_per_row);
         builder.world().preset_costs(
             node,
             NodeCostChange { per_message, per_entry, ..NodeCostChange::default() },
@@ -159,6 +173,7 @@ impl Setup for Spec {
     type Command = Command;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> Rc<ClusterConfig> {
+        // Every server that stores no shards has the simulator's role of a controller.
         let gateways: Rc<[NodeId]> = self
             .gateway_names()
             .map(|name| builder.register_node(&name, Role::Controller))
@@ -178,6 +193,7 @@ impl Setup for Spec {
             [&gateways[..], &storage_nodes, &controllers, &[clients], &caches, &workers].concat();
         let geography = Geography::new(builder, &nodes);
         let mut placement_error = None;
+        // Only follower reads choose a replica by its distance from the gateway.
         let readers = gateways.iter().filter(|_| self.max_staleness.is_some());
         let pairs = readers.flat_map(|gateway| storage_nodes.iter().map(|node| (*gateway, *node)));
         let config = Rc::new(ClusterConfig {
@@ -228,8 +244,10 @@ impl Setup for Spec {
         change: &TopologyChange,
         builder: &mut Builder<'_, Process>,
     ) {
-        let existing = builder.nodes_with_role(Role::Storage).len();
+        let old_machine_count = builder.nodes_with_role(Role::Storage).len();
         let request = admission::placement_request(config);
+        // A command's ID is that of its first request. If the next ID is unchanged afterwards, the
+        // change needed no command.
         let command_id = u64::from(builder.world().next_request_id().0);
         config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
         let was_sent = u64::from(builder.world().next_request_id().0) > command_id;
@@ -240,13 +258,15 @@ impl Setup for Spec {
             let report = command_report(config, command_id, is_down);
             builder.request(node, report);
         }
-        for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
+        // Machines that have just joined need their costs too.
+        for node in builder.nodes_with_role(Role::Storage).into_iter().skip(old_machine_count) {
             self.set_default_costs(node, builder);
         }
     }
 }
 
-/// If no controller is running, a running node that can report an operator's command in their place.
+/// A running node that can report an operator's command in place of the controllers. Returns `None`
+/// if a controller is running.
 fn command_reporter(
     config: &ClusterConfig,
     mut is_running: impl FnMut(NodeId) -> bool,
@@ -258,7 +278,8 @@ fn command_reporter(
     config.application_nodes().chain(servers.copied()).find(|node| is_running(*node))
 }
 
-/// A command is lost if all controllers are down, whereas a paused one receives it when it resumes.
+/// The request for the reporter. A command is lost if all controllers are down, whereas a paused
+/// one receives it when it resumes.
 fn command_report(
     config: &ClusterConfig,
     command_id: u64,
@@ -269,6 +290,36 @@ fn command_report(
     } else {
         Request::ReportDeferred(command_id)
     }
+}
+
+/// The request that `node` receives for an operator's command, as a controller or as the reporter.
+fn admin_request(
+    command: &ShardAdminCommand,
+    config: &ClusterConfig,
+    cluster: ClusterView<'_, Process>,
+    node: NodeId,
+) -> Option<Request> {
+    let is_running = |other: NodeId| cluster.running_machine(other).is_some();
+    if command_reporter(config, is_running) == Some(node) {
+        // A command has the ID of its request to the first controller. The nodes receive their
+        // requests in the order of their IDs, so the controllers' requests come either right after
+        // the reporter's or right before it.
+        let controllers = &config.layout.controllers;
+        let next_id = u64::from(cluster.next_request_id().0);
+        let command_id = if node < controllers[0] {
+            next_id + 1
+        } else {
+            next_id.saturating_sub(controllers.len() as u64)
+        };
+        let is_down = |other: NodeId| cluster.machine(other).is_none();
+        return Some(command_report(config, command_id, is_down));
+    }
+    let new_request = match command {
+        ShardAdminCommand::Drain { drained: true, .. } => admission::placement_request(config),
+        _ => Request::Controller,
+    };
+    let issued = config.layout.admin_command(command, &cluster, node)?;
+    Some(new_request(issued.id, issued.command))
 }
 
 impl ClusterSyntax for Spec {
@@ -341,30 +392,7 @@ impl CommandHooks for Spec {
         node: NodeId,
     ) -> Option<Request> {
         match command {
-            Command::Admin(command) => {
-                let is_running = |other: NodeId| cluster.running_machine(other).is_some();
-                if command_reporter(config, is_running) == Some(node) {
-                    // A command has the ID of its request to the first controller, and the nodes
-                    // receive their requests in the order of their IDs.
-                    let controllers = &config.layout.controllers;
-                    let next_id = u64::from(cluster.next_request_id().0);
-                    let id = if node < controllers[0] {
-                        next_id + 1
-                    } else {
-                        next_id.saturating_sub(controllers.len() as u64)
-                    };
-                    let is_down = |other: NodeId| cluster.machine(other).is_none();
-                    return Some(command_report(config, id, is_down));
-                }
-                let request = match command {
-                    ShardAdminCommand::Drain { drained: true, .. } => {
-                        admission::placement_request(config)
-                    }
-                    _ => Request::Controller,
-                };
-                let issued = config.layout.admin_command(command, &cluster, node)?;
-                Some(request(issued.id, issued.command))
-            }
+            Command::Admin(command) => admin_request(command, config, cluster, node),
             Command::Deploy(part) => admission::deployment_request(part, config, cluster, node),
             _ if node != config.clients => None,
             Command::Run(run) => Some(Request::Run(run.clone())),
@@ -391,6 +419,7 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    /// A scenario's `leader` is the node that leads the most data groups.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.data_groups_led()).filter(|count| *count > 0)

@@ -21,15 +21,19 @@ use shardlab_workload::TrafficSpec;
 
 const MAX_COMPLETIONS: usize = 8;
 
+/// A scenario command that is addressed to a SQL cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     Run(SqlCommand),
     /// `None` stops the workload.
     Workload(Option<Rc<TrafficSpec>>),
+    /// An operator's command, such as `move` or `drain`.
     Admin(ShardAdminCommand),
+    /// Adds a part, such as a cache.
     Deploy(Rc<Deployment>),
 }
 
+/// The SQL of one `run` command, and the scripted client that sends it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SqlCommand {
     pub client: Rc<str>,
@@ -37,47 +41,66 @@ pub struct SqlCommand {
     pub text: Rc<str>,
 }
 
+/// The reason why the editor cannot submit its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InvalidSql {
+    pub message: String,
+    /// The start and end of the offending text, in bytes.
+    pub range: [usize; 2],
+}
+
+/// The editor's suggestions for the word at the cursor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Completions<'t> {
+    /// The part of the word that has been typed, which a candidate replaces.
+    pub prefix: &'t str,
+    /// Lowercase words. Column names precede keywords.
+    pub candidates: Vec<String>,
+}
+
 /// A cheap test for fragments typical of a pasted schema dump: DDL, the boilerplate of `pg_dump`
 /// and `mysqldump`, or a brace, which suggests a non-SQL schema. May give false positives.
 #[must_use]
 pub fn may_be_schema_dump(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
-    ["create", "{", "comment on", "lock tables", "pg_catalog"].iter().any(|it| text.contains(it))
+    ["create", "{", "comment on", "lock tables", "pg_catalog"]
+        .iter()
+        .any(|fragment| text.contains(fragment))
 }
 
-/// Returns the number of statements, or an error message with its byte range.
-pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
+/// Parses `text` and returns the number of its statements.
+pub fn validate(text: &str) -> Result<usize, InvalidSql> {
     match parse(text, Dialect::Postgres) {
         Ok(statements) if statements.is_empty() => {
-            Err((String::from("expected a SQL statement"), [0, 0]))
+            Err(InvalidSql { message: String::from("expected a SQL statement"), range: [0, 0] })
         }
         Ok(statements) => Ok(statements.len()),
         Err(error) => {
-            let range = error.span.map(|it| [it.start as usize, it.end as usize]);
-            Err((error.render(text), range.unwrap_or([text.len(); 2])))
+            let range = error.span.map(|span| [span.start as usize, span.end as usize]);
+            Err(InvalidSql { message: error.render(text), range: range.unwrap_or([text.len(); 2]) })
         }
     }
 }
 
+/// Whether the editor highlights `word` as a keyword.
 #[must_use]
 pub fn is_keyword(word: &str) -> bool {
     let unreserved = ["by", "foreign", "index", "key", "primary", "references", "shard", "table"];
     let mut keywords = RESERVED_KEYWORDS.iter().chain(&STATEMENT_KEYWORDS).chain(&unreserved);
-    keywords.any(|it| it.eq_ignore_ascii_case(word))
+    keywords.any(|keyword| keyword.eq_ignore_ascii_case(word))
 }
 
-/// The partial word before the cursor and its completions. Column names precede keywords.
+/// Suggests statement keywords at the start of a statement, tables after words such as FROM, and
+/// otherwise columns, keywords and functions.
 #[must_use]
-pub fn completions<'t>(
-    text_before_cursor: &'t str,
-    tables: &[TableView],
-) -> (&'t str, Vec<String>) {
-    let rest = text_before_cursor.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
+pub fn completions<'t>(text_before_cursor: &'t str, tables: &[TableView]) -> Completions<'t> {
+    let rest = text_before_cursor
+        .trim_end_matches(|character: char| character.is_alphanumeric() || character == '_');
     let (prefix, mut candidates) = (&text_before_cursor[rest.len()..], Vec::new());
     // Inside a string or a comment, the last token is not the word before the cursor.
     let last_token = scan(text_before_cursor).with_comments().last();
     if prefix.is_empty() || last_token.is_some_and(|token| token.class != Class::Word) {
-        return (prefix, candidates);
+        return Completions { prefix, candidates };
     }
     let lowercase = prefix.to_ascii_lowercase();
     let mut add_candidate = |word: &str| {
@@ -92,21 +115,20 @@ pub fn completions<'t>(
     };
     // The start of the text counts as following a semicolon: a statement begins there.
     let previous_word = scan(rest).last().map_or(";", |token| token.text).to_ascii_lowercase();
-    // `tables` includes global indexes. `shard_key_candidates` is empty for those, and lists all
-    // columns of a real table.
+
     if previous_word == ";" {
         STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
     } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
-        tables
-            .iter()
-            .filter(|it| !it.shard_key_candidates.is_empty())
-            .for_each(|it| add_candidate(&it.name));
+        // `tables` includes global indexes, which have no columns and cannot be queried.
+        let real_tables = tables.iter().filter(|table| !table.shard_key_candidates.is_empty());
+        real_tables.for_each(|table| add_candidate(&table.name));
         add_candidate("generate_series");
     } else {
-        tables.iter().flat_map(|it| &it.shard_key_candidates).for_each(|it| add_candidate(it));
+        let columns = tables.iter().flat_map(|table| &table.shard_key_candidates);
+        columns.for_each(|column| add_candidate(column));
         RESERVED_KEYWORDS.into_iter().chain(Function::names()).for_each(add_candidate);
     }
-    (prefix, candidates)
+    Completions { prefix, candidates }
 }
 
 /// The statement that reshards a table by `column`, or without one makes it a reference table
@@ -120,12 +142,13 @@ pub fn reshard_statement(
     table: &TableView,
     column: Option<&String>,
 ) -> String {
-    let vendor = table.vendor.or_else(|| tables.iter().find_map(|it| it.vendor));
-    let (table, using) = (quote_identifier(&table.name), vendor.map_or("", |_| " using "));
-    let hash = |column: &String| {
-        format!("hash ({}){using}{}", quote_identifier(column), vendor.unwrap_or_default())
+    let vendor = table.vendor.or_else(|| tables.iter().find_map(|other| other.vendor));
+    let table = quote_identifier(&table.name);
+    let using = vendor.map(|vendor| format!(" using {vendor}")).unwrap_or_default();
+    let rule = match column {
+        Some(column) => format!("hash ({}){using}", quote_identifier(column)),
+        None => String::from("reference"),
     };
-    let rule = column.map_or_else(|| String::from("reference"), hash);
     format!("alter table {table} shard by {rule}")
 }
 

@@ -1,4 +1,7 @@
-//! The static configuration that all nodes of a cluster share.
+//! The static configuration that all nodes of a cluster share, and the timeouts derived from it.
+//!
+//! Each default timeout suits a data center, but has a lower bound in round trips, so that a
+//! cluster that spans continents works without tuning.
 
 use crate::Spec;
 use crate::bugs::Bug;
@@ -14,9 +17,16 @@ use shardlab_sql::Settings;
 use shardlab_sql::bugs::PlantedBugs;
 use shardlab_sql::metadata::ServiceConfig;
 
+/// A default timeout leaves room for this many round trips, since a statement needs several rounds.
+const TIMEOUT_ROUND_TRIPS: u64 = 40;
+/// The metadata service considers a gateway dead after this many ticks without a heartbeat.
+const GATEWAY_LEASE_TICKS: u64 = 10;
+
+/// Everything that a node knows when it boots. `build` creates it from the scenario.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
     pub spec: Spec,
+    /// The controllers, the initial storage nodes and the initial shard map.
     pub layout: ClusterLayout,
     pub geography: Geography,
     /// The reason why the groups could not be placed within regions.
@@ -26,15 +36,17 @@ pub struct ClusterConfig {
     pub clients: NodeId,
     pub caches: Rc<[NodeId]>,
     pub workers: Rc<[NodeId]>,
-    /// The parts that the scenario has deployed so far. Only the runtime's copy of the configuration
-    /// is kept up to date, so that the list survives the crash of any node.
+    /// The parts that the scenario has deployed so far. Only the runtime's copy of the
+    /// configuration is kept up to date, so that the list survives the crash of any node.
     pub(crate) deployments: Vec<Rc<Deployment>>,
     /// The longest round trip between any two nodes, which scales the default timeouts.
     pub round_trip: Duration,
     /// With follower reads, the round trip from each gateway to each initial storage node.
     pub distances: BTreeMap<(NodeId, NodeId), Duration>,
+    /// The planted bugs that the scenario has enabled.
     pub bugs: Vec<Bug>,
-    /// The same for all clusters of a scenario, unlike the nodes' random streams.
+    /// Seeds the workload. It is the same for all clusters of a scenario, unlike the nodes' random
+    /// streams, so that they can be compared under the same traffic.
     pub workload_seed: u64,
     /// The real-time limit on one event. The runtime discards an event that exceeds it, so it never
     /// decides the result of a Raft entry.
@@ -64,12 +76,18 @@ impl ClusterConfig {
         Duration(self.tick().0.saturating_mul(count))
     }
 
+    /// How long a statement waits for silent nodes before it fails.
     pub(crate) fn statement_timeout(&self) -> Duration {
-        self.spec.timeout.unwrap_or_else(|| Duration::seconds(1).max(self.round_trips(40)))
+        self.spec
+            .timeout
+            .unwrap_or_else(|| Duration::seconds(1).max(self.round_trips(TIMEOUT_ROUND_TRIPS)))
     }
 
+    /// How long a sender waits for an answer before it sends a request again. Unless the network is
+    /// too slow for that, a statement gets at least four attempts.
     pub(crate) fn retransmit_timeout(&self) -> Duration {
-        Duration::millis(100).min(self.statement_timeout().scaled(25)).max(self.round_trips(3))
+        let quarter_timeout = self.statement_timeout().scaled(/* percent */ 25);
+        Duration::millis(100).min(quarter_timeout).max(self.round_trips(3))
     }
 
     pub(crate) fn for_parts(&self) -> PartConfig {
@@ -92,15 +110,17 @@ impl ClusterConfig {
         }
     }
 
+    /// The settings of the metadata service.
     pub(crate) fn service_config(&self) -> ServiceConfig {
-        let drain_timeout = Duration::millis(500).max(self.round_trips(40));
+        let drain_timeout = Duration::millis(500).max(self.round_trips(TIMEOUT_ROUND_TRIPS));
         ServiceConfig {
             gateways: self.gateways.len(),
-            gateway_lease: self.ticks(10),
+            gateway_lease: self.ticks(GATEWAY_LEASE_TICKS),
             drain_timeout,
         }
     }
 
+    /// The settings of the SQL engine.
     pub(crate) fn settings(&self) -> Settings {
         let bugs = PlantedBugs {
             read_past_prepared: self.has_bug(Bug::ReadPastPrepared),

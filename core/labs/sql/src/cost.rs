@@ -1,7 +1,8 @@
 //! The cost of a statement, by shard and by plan stage.
 //!
-//! A stage is one step of a distributed query plan. In a round, the gateway sends a set of shard
-//! requests, each tracked by a `RequestSlot`, and waits for their responses.
+//! A gateway adds each round of requests when it ends (rounds and stages are defined in `lib.rs`).
+//! Rows, bytes and messages add up. Latencies add up only from round to round, because the requests
+//! within a round overlap: replies after 3 ms and 5 ms cost their stage 5 ms.
 
 use crate::gateway::RequestSlot;
 use alloc::collections::BTreeSet;
@@ -11,8 +12,10 @@ use serde::Serialize;
 use shardlab_base::Duration;
 use shardlab_sql::shard::{ShardRequest, ShardResponse, TableWrite, WireSize};
 
+/// The work and the network traffic that one statement caused.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatementCost {
+    /// The number of shards in the cluster, whether or not they were contacted.
     pub shard_count: u32,
     /// Recorded for every statement; the breakdowns below only for scripted ones.
     pub totals: shardlab_workload::RequestCost,
@@ -58,28 +61,27 @@ struct RequestCost {
 }
 
 impl RequestCost {
+    /// An unanswered request is charged a latency of `round_duration`.
     fn of(slot: &RequestSlot, round_duration: Duration) -> Self {
         let (copies, sent) = (slot.sent_to.len() as u64, slot.call.size);
-        let (received, rows_scanned, latency) = slot
-            .reply
-            .as_ref()
-            .map_or((WireSize::default(), 0, round_duration), |(reply, latency)| {
-                (reply.size, reply.rows_scanned, *latency)
-            });
+        let reply = slot.reply.as_deref();
+        let received = reply.map_or(WireSize::default(), |reply| reply.size);
         Self {
             rows: copies * sent.rows + received.rows,
             bytes: copies * sent.bytes + received.bytes,
-            rows_scanned,
-            latency,
+            rows_scanned: reply.map_or(0, |reply| reply.rows_scanned),
+            latency: slot.latency.unwrap_or(round_duration),
         }
     }
 }
 
-/// An update is sent as a deletion and an insertion with the same row ID.
+/// The rows that a write changes. An update is sent as a deletion and an insertion with the same
+/// row ID, and counts once.
 fn distinct_rows(write: &TableWrite) -> u64 {
     write.rows.iter().map(|(row_id, _)| row_id).collect::<BTreeSet<_>>().len() as u64
 }
 
+/// Finds or inserts the entry for `index` in a list that is sorted by index.
 fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
     let position = entries.partition_point(|entry| entry.index < index);
     if entries.get(position).is_none_or(|entry| entry.index != index) {
@@ -88,10 +90,42 @@ fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
     &mut entries[position]
 }
 
+/// Adds one round to `totals`. `index_of` gives the shard or stage under which a request counts, if
+/// any.
+fn add_grouped(
+    totals: &mut Vec<CostEntry>,
+    slots: &[RequestSlot],
+    round_duration: Duration,
+    index_of: fn(&RequestSlot) -> Option<u32>,
+) {
+    // All requests of a round are sent at once, so the last response determines the latency.
+    let mut round_entries: Vec<CostEntry> = Vec::new();
+    for slot in slots {
+        let Some(index) = index_of(slot) else { continue };
+        let cost = RequestCost::of(slot, round_duration);
+        let round_entry = entry_mut(&mut round_entries, index);
+        round_entry.messages += 1 + u32::from(slot.reply.is_some());
+        round_entry.rows += cost.rows;
+        round_entry.bytes += cost.bytes;
+        round_entry.rows_scanned += cost.rows_scanned;
+        round_entry.latency = round_entry.latency.max(cost.latency);
+    }
+    for round_entry in round_entries {
+        let entry = entry_mut(totals, round_entry.index);
+        entry.messages += round_entry.messages;
+        entry.rows += round_entry.rows;
+        entry.bytes += round_entry.bytes;
+        entry.rows_scanned += round_entry.rows_scanned;
+        entry.latency = entry.latency + round_entry.latency;
+    }
+}
+
 impl StatementCost {
+    /// Adds a request to `totals`. A row that an UPDATE or DELETE scans and then changes counts
+    /// only as written.
     pub(super) fn add_to_totals(&mut self, slot: &RequestSlot) {
         self.totals.shards.insert(slot.call.shard.0);
-        let Some((reply, _)) = &slot.reply else { return };
+        let Some(reply) = &slot.reply else { return };
         let (processed, written) = match (&slot.call.request, &reply.response) {
             (ShardRequest::Modify(_), ShardResponse::Receipt(receipt)) => {
                 (reply.rows_scanned, receipt.modified_rows as u64)
@@ -106,51 +140,27 @@ impl StatementCost {
         self.totals.rows_written += written;
     }
 
-    /// Unanswered requests are charged a latency of `round_duration`.
+    /// Adds a round that has ended to the breakdowns by shard and by stage.
     pub(super) fn add_round(&mut self, slots: &[RequestSlot], round_duration: Duration) {
         self.rounds += 1;
         for slot in slots {
-            let Some(stage) = slot.stage.map(|it| it as usize) else { continue };
-            while self.stage_shards.len() <= stage {
-                self.stage_shards.push(Vec::new());
-            }
-            let RequestCost { bytes, rows_scanned, latency, .. } =
-                RequestCost::of(slot, round_duration);
-            let shard_entry = entry_mut(&mut self.stage_shards[stage], slot.call.shard.0.into());
-            shard_entry.rows += slot.reply.as_ref().map_or(0, |(reply, _)| reply.size.rows);
-            shard_entry.bytes += bytes;
-            shard_entry.rows_scanned += rows_scanned;
-            shard_entry.latency = shard_entry.latency + latency;
+            self.add_to_stage_shards(slot, round_duration);
         }
-        for by_stage in [false, true] {
-            // A shard serves a round's requests sequentially, so its last response determines the
-            // latency.
-            let mut round_entries: Vec<CostEntry> = Vec::new();
-            for slot in slots {
-                let index = match (by_stage, slot.stage) {
-                    (true, None) => continue,
-                    (true, Some(stage)) => stage,
-                    (false, _) => slot.call.shard.0.into(),
-                };
-                let RequestCost { rows, bytes, rows_scanned, latency } =
-                    RequestCost::of(slot, round_duration);
-                let round_entry = entry_mut(&mut round_entries, index);
-                round_entry.messages += 1 + u32::from(slot.reply.is_some());
-                round_entry.rows += rows;
-                round_entry.bytes += bytes;
-                round_entry.rows_scanned += rows_scanned;
-                round_entry.latency = round_entry.latency.max(latency);
-            }
-            let totals = if by_stage { &mut self.stages } else { &mut self.shards };
-            for round_entry in round_entries {
-                let entry = entry_mut(totals, round_entry.index);
-                entry.messages += round_entry.messages;
-                entry.rows += round_entry.rows;
-                entry.bytes += round_entry.bytes;
-                entry.rows_scanned += round_entry.rows_scanned;
-                entry.latency = entry.latency + round_entry.latency;
-            }
+        add_grouped(&mut self.shards, slots, round_duration, |slot| Some(slot.call.shard.0.into()));
+        add_grouped(&mut self.stages, slots, round_duration, |slot| slot.stage);
+    }
+
+    fn add_to_stage_shards(&mut self, slot: &RequestSlot, round_duration: Duration) {
+        let Some(stage) = slot.stage.map(|stage| stage as usize) else { return };
+        while self.stage_shards.len() <= stage {
+            self.stage_shards.push(Vec::new());
         }
+        let cost = RequestCost::of(slot, round_duration);
+        let entry = entry_mut(&mut self.stage_shards[stage], slot.call.shard.0.into());
+        entry.rows += slot.reply.as_ref().map_or(0, |reply| reply.size.rows);
+        entry.bytes += cost.bytes;
+        entry.rows_scanned += cost.rows_scanned;
+        entry.latency = entry.latency + cost.latency;
     }
 
     /// The sum over all shards.

@@ -1,4 +1,8 @@
-//! Formats the SQL lab's messages, timers and trace events.
+//! Formats the SQL lab's messages, timers and trace events for the timeline and the CLI.
+//!
+//! `lib.rs` hands most of these functions to the runtime as the lab's formatters. Besides text,
+//! they decide which events a scenario's `when` can wait for, and which get a marker on the
+//! timeline.
 
 use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
@@ -28,22 +32,15 @@ const MAX_SQL_CHARS: usize = 90;
 /// unless that would drop more than a third of the remaining text.
 #[must_use]
 pub fn abbreviate(text: &str) -> String {
-    let normalized: Vec<&str> = text.split_whitespace().collect();
-    let normalized = normalized.join(" ");
-    match normalized.char_indices().nth(MAX_SQL_CHARS) {
-        Some((index, _)) => {
-            let last_space = normalized.as_bytes()[..=index].iter().rposition(|it| *it == b' ');
-            format!(
-                "{}…",
-                &normalized[..last_space
-                    .filter(|last_space| last_space * 3 >= index * 2)
-                    .unwrap_or(index)]
-            )
-        }
-        None => normalized,
-    }
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let normalized = words.join(" ");
+    let Some((limit, _)) = normalized.char_indices().nth(MAX_SQL_CHARS) else { return normalized };
+    let last_space = normalized.as_bytes()[..=limit].iter().rposition(|byte| *byte == b' ');
+    let cut = last_space.filter(|position| position * 3 >= limit * 2).unwrap_or(limit);
+    format!("{}…", &normalized[..cut])
 }
 
+/// A word or two that label the request in traces.
 pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
     match request {
         ShardRequest::Run { .. } => "read",
@@ -66,6 +63,7 @@ pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
     }
 }
 
+/// Describes a call, as in `transaction 7 on s2: acquire 3 locks`.
 pub(crate) fn shard_call(call: &ShardCall) -> String {
     let (kind, rows) = (request_kind(&call.request), call.size.rows);
     let action = match &call.request {
@@ -77,11 +75,10 @@ pub(crate) fn shard_call(call: &ShardCall) -> String {
             format!("probe {table} for {}", pluralize(rows, "key"))
         }
         ShardRequest::Lock { locks, .. } => format!("acquire {}", pluralize(locks.len(), "lock")),
-        ShardRequest::Modify(it) => format!(
-            "{} {}",
-            if it.assigned.is_some() { "update" } else { "delete from" },
-            it.table.name
-        ),
+        ShardRequest::Modify(modify) => {
+            let verb = if modify.assigned.is_some() { "update" } else { "delete from" };
+            format!("{verb} {}", modify.table.name)
+        }
         ShardRequest::Commit { one_phase: false, timestamp, .. } => {
             format!("record the commit at {timestamp}")
         }
@@ -89,13 +86,10 @@ pub(crate) fn shard_call(call: &ShardCall) -> String {
         _ => kind.into(),
     };
     let phase = if call.request.commits_in_one_phase() { " (one-phase commit)" } else { "" };
-    match call.is_stale_read() {
-        true => {
-            format!("follower read of s{} at {}: {action}", call.shard.0, call.context.snapshot)
-        }
-        false => {
-            format!("transaction {} on s{}: {action}{phase}", call.context.txn.id, call.shard.0)
-        }
+    if call.is_stale_read() {
+        format!("follower read of s{} at {}: {action}", call.shard.0, call.context.snapshot)
+    } else {
+        format!("transaction {} on s{}: {action}{phase}", call.context.txn.id, call.shard.0)
     }
 }
 
@@ -156,12 +150,12 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         },
         Message::Metadata(calls) => {
             let kinds: BTreeSet<&str> =
-                calls.iter().flat_map(|it| &*it.requests).map(metadata_request).collect();
+                calls.iter().flat_map(|call| &*call.requests).map(metadata_request).collect();
             Vec::from_iter(kinds).join(", ")
         }
         Message::MetadataReplies(batch) => {
-            let latest =
-                batch.replies.iter().flat_map(|(_, replies)| replies).map(|it| it.now).max();
+            let replies = batch.replies.iter().flat_map(|(_, replies)| replies);
+            let latest = replies.map(|reply| reply.now).max();
             format!("timestamp {}", latest.unwrap_or_default())
         }
         Message::Abandoned(txns) => {
@@ -208,6 +202,7 @@ pub fn request(request: &Request) -> String {
     }
 }
 
+/// Names the silent peers, as in `s1 and the controller are unresponsive`.
 fn no_response(peers: &[Peer]) -> String {
     let name = |peer: &Peer| match peer {
         Peer::Shard(shard) => format!("s{}", shard.0),
@@ -237,6 +232,7 @@ pub fn describe_progress(progress: &ReshardProgress) -> String {
     }
 }
 
+/// Summarizes a result, as in `INSERT 0 1` or `3 rows from 2 of 4 shards`.
 #[must_use]
 pub fn describe_outcome(outcome: &StatementOutcome) -> String {
     let StatementOutcome { result, cost, .. } = outcome;
@@ -262,6 +258,7 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
     }
 }
 
+/// Whether a scenario's `when` can wait for a part's event of this kind.
 fn is_trigger(kind: &str) -> bool {
     crate::keywords::EVENTS.iter().any(|(keyword, _)| *keyword == kind)
 }
@@ -270,6 +267,8 @@ fn join_names(clients: &[Rc<str>]) -> String {
     clients.join(" and ")
 }
 
+/// The text of a trace event, and its lane on the timeline. Routine events share the network's
+/// lane, which leaves the lane of operations to those that a user looks for.
 #[must_use]
 pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
     let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
@@ -371,6 +370,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
     }
 }
 
+/// Marks the events that a user may want to jump to, such as failovers and failed statements.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     let is_notable = match event {
@@ -378,9 +378,11 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
         SqlEvent::Sharding(ShardingEvent::RoleChanged { role: Role::Leader, term, .. }) => {
             term.0 > 1
         }
+        // The first configuration is part of booting the cluster.
         SqlEvent::Sharding(ShardingEvent::Applied {
-            result: ApplyResult::Configured(it), ..
-        }) if it.epoch == 1 => false,
+            result: ApplyResult::Configured(configuration),
+            ..
+        }) if configuration.epoch == 1 => false,
         SqlEvent::Sharding(event) => return sharding::marker(event),
         SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
         SqlEvent::Workload(event) => matches!(
@@ -390,6 +392,7 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
                 | TrafficEvent::WrongResult { .. }
         ),
         SqlEvent::Resharding { progress, .. } => {
+            // Marks only the start and the cut-over.
             progress.scanned_rows == 0 || progress.phase == ReshardPhase::CutOver
         }
         SqlEvent::Blocked { .. } | SqlEvent::Deployed(_) | SqlEvent::PartError(_) => true,

@@ -24,14 +24,15 @@ use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 #[must_use]
 pub fn run_on_copy(
     view: LabView<'_, Process>,
-    (client, sql): (&str, &str),
+    client: &str,
+    sql: &str,
     budget: &'static ExecutionBudget,
 ) -> Option<SqlResult<Reply>> {
-    let (mut copy, session) = copy_cluster(view, client)?;
+    let ClusterCopy { mut cluster, session } = copy_cluster(view, client)?;
     let mut last_result = None;
-    copy.set_budget(Some(budget));
+    cluster.set_budget(Some(budget));
     for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
-        let Progress::Done(result) = copy.start(session, &statement) else { return None };
+        let Progress::Done(result) = cluster.start(session, &statement) else { return None };
         if last_result.insert(result).is_err() {
             break;
         }
@@ -39,28 +40,41 @@ pub fn run_on_copy(
     last_result
 }
 
-/// Returns the copy and the client's session in it.
-pub(crate) fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<(Cluster, u32)> {
-    // A client that is new or busy gets an unused session.
-    let connected =
-        running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
-    let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
-    let (state, engine) = (ClusterState::new(view)?, gateway.engine().clone());
-    let is_new = engine.catalog().version == Timestamp::ZERO;
-    let initial = || is_new.then(|| Metadata::new(engine.settings.shards).into());
-    let metadata = state.metadata().cloned().or_else(initial)?;
-    let shard = |id: usize| {
-        // A shard that its group has yet to create is empty.
-        let may_be_missing = metadata.revision == 0 || id >= metadata.catalog.layout.shard_count();
-        state
-            .shard(ShardId(id as u16))
-            .cloned()
-            .or_else(|| may_be_missing.then(ShardStore::default))
-    };
-    let shards = (0..metadata.required_shards).map(shard).collect::<Option<_>>()?;
-    Some((Cluster::from_parts(engine, metadata, shards), session))
+/// A single-process copy of a simulated cluster's current state.
+pub(crate) struct ClusterCopy {
+    pub(crate) cluster: Cluster,
+    /// The client's session in the copy, which may have an open transaction.
+    pub(crate) session: u32,
 }
 
+/// Copies a gateway's engine, the metadata and all shards. Returns `None` if one of them is down.
+pub(crate) fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<ClusterCopy> {
+    /// For a client that is new or busy.
+    const UNUSED_SESSION: u32 = u32::MAX;
+    let connected =
+        running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
+    let (gateway, session) = match connected {
+        Some(connected) => connected,
+        None => (running_gateways(view).next()?, UNUSED_SESSION),
+    };
+    let (state, engine) = (ClusterState::new(view)?, gateway.engine().clone());
+
+    // The controllers store no metadata until the first schema change.
+    let is_new = engine.catalog().version == Timestamp::ZERO;
+    let initial_metadata = || is_new.then(|| Metadata::new(engine.settings.shards).into());
+    let metadata = state.metadata().cloned().or_else(initial_metadata)?;
+
+    let copy_shard = |id: usize| {
+        // A shard that its group has yet to create is empty.
+        let may_be_missing = metadata.revision == 0 || id >= metadata.catalog.layout.shard_count();
+        let store = state.shard(ShardId(id as u16)).cloned();
+        store.or_else(|| may_be_missing.then(ShardStore::default))
+    };
+    let shards = (0..metadata.required_shards).map(copy_shard).collect::<Option<_>>()?;
+    Some(ClusterCopy { cluster: Cluster::from_parts(engine, metadata, shards), session })
+}
+
+/// One line for a result: the error, the values of its only row, or else its command tag.
 #[must_use]
 pub fn summarize(result: &SqlResult<Reply>) -> String {
     match result {
@@ -74,14 +88,15 @@ pub fn summarize(result: &SqlResult<Reply>) -> String {
 
 fn summarize_reply(reply: &Reply) -> String {
     let [row] = &reply.rows[..] else { return reply.command_tag.clone() };
-    let values: Vec<String> = row.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+    let values: Vec<String> = row.iter().map(|value| value.to_text(Dialect::Postgres)).collect();
     values.join(", ")
 }
 
 /// Summarizes the first statement that completed at or after `at`.
 #[must_use]
 pub fn first_result_since(view: LabView<'_, Process>, at: Time) -> Option<String> {
-    let outcome = &view.lab_metrics()?.completed.iter().find(|it| it.at >= at)?.outcome;
+    let completed = &view.lab_metrics()?.completed;
+    let outcome = &completed.iter().find(|statement| statement.at >= at)?.outcome;
     let result =
         outcome.result.reply().map_or_else(|| display::describe_outcome(outcome), summarize_reply);
     Some(format!("Result of “{}”: {result}", display::abbreviate(&outcome.text)))

@@ -1,4 +1,6 @@
-//! Trace events, and the outcomes of statements.
+//! The events that the lab's nodes write to the trace, and the outcomes of statements.
+//!
+//! Metrics, checkers and the timeline all read these events. `lib.rs` defines the terms.
 
 use crate::cost::StatementCost;
 use crate::parts::{Deployment, PartId, Payload};
@@ -24,6 +26,7 @@ pub const SYSTEM_CLIENT: &str = "the cluster";
 /// The alert for an operator's command that no controller could receive.
 pub(crate) const NO_CONTROLLER: &str = "a command was lost, because all controllers were down";
 
+/// Something that a node has done or learned.
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
     /// Elections, migrations, and each log entry that a leader applies.
@@ -36,9 +39,11 @@ pub enum SqlEvent {
     /// A scripted statement, or a resharding that the cluster started itself, has ended.
     Completed(Rc<StatementOutcome>),
     Workload(TrafficEvent),
+    /// The scenario has added a part.
     Deployed(Rc<Deployment>),
+    /// An event that a part defines for itself.
     Part(PartId, Rc<dyn Payload>),
-    /// A part cannot work as configured.
+    /// An alert for the user: a part cannot work as configured, or a command was refused.
     PartError(Rc<str>),
     /// A workload client was told that its transaction committed.
     Acknowledged(Rc<TxnTrace>),
@@ -54,6 +59,7 @@ pub enum SqlEvent {
     Deadlock(Rc<str>),
     /// A gateway began to resolve another gateway's transaction on this shard.
     Resolving(ShardId, TxnRef),
+    /// The resharding that the statement `text` started has advanced.
     Resharding {
         text: Rc<str>,
         progress: ReshardProgress,
@@ -78,6 +84,7 @@ tagged!(SqlEvent {
     14 CommandDeferred(payload),
 });
 
+/// The result of a statement and the measurements taken while it ran, as its client receives them.
 #[derive(Clone, Debug)]
 pub struct StatementOutcome {
     pub client: Rc<str>,
@@ -87,14 +94,17 @@ pub struct StatementOutcome {
     pub result: StatementResult,
     /// Whether the session is in a transaction block after the statement.
     pub in_block: bool,
+    /// The statement's transaction and timestamps, for the checkers.
     pub trace: TxnTrace,
     pub cost: StatementCost,
     pub hedge_stats: HedgeStats,
+    /// The plan, which is kept only for scripted statements.
     pub plan: Option<Rc<ExplainNode>>,
     /// The gateway's catalog after a success. Stands in for the schema metadata that drivers cache.
     pub catalog: Option<Rc<Catalog>>,
 }
 
+/// Feeds the trace hash. An error counts by its code, so rewording a message changes no hash.
 impl Hash for StatementOutcome {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.latency, &self.trace, &self.cost).hash(state);
@@ -120,6 +130,7 @@ pub enum Peer {
 
 tagged!(Peer { 0 Shard(payload), 1 Controller, 2 Gateway });
 
+/// How a statement ended, as far as its client can tell.
 #[derive(Clone, Debug)]
 pub enum StatementResult {
     Done(Reply),
@@ -135,12 +146,20 @@ pub enum StatementResult {
     },
 }
 
+/// The reads of one statement that were also sent to a second replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HedgeStats {
     /// Number of shard reads, hedged or not.
     pub reads: u32,
-    /// The shard of each hedged read, and whether the second replica answered first.
-    pub hedges: Vec<(u32, bool)>,
+    pub hedges: Vec<HedgedRead>,
+}
+
+/// A read that went to a second replica because the first was slow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HedgedRead {
+    pub shard: u32,
+    /// Whether the second replica answered first.
+    pub won: bool,
 }
 
 impl StatementResult {

@@ -17,9 +17,10 @@ pub const CLIENT: &str = "loader";
 /// The script for the present state of a cluster; `None` while a part of the cluster is down.
 #[must_use]
 pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
-    let (copy, connection) = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
+    let copy = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
+    // Extra rows would break the workload's audits, so its tables are skipped with this reason.
     let audited = workload_tables(session);
-    fill_script(copy, connection, |table| {
+    fill_script(copy.cluster, copy.session, |table| {
         audited.contains(table).then_some("the workload loads and audits its rows")
     })
 }

@@ -1,6 +1,10 @@
 //! Scenario keywords of the SQL lab.
 //!
 //! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
+//!
+//! Each public table lists the database's own keywords and then those of every kind of part, which
+//! `collect_keywords!` appends at compile time. In a metric's sentence, `{count} row[s]` becomes `1
+//! row` or `2 rows`.
 
 use crate::parts::{KINDS, PartKind, collect_keywords};
 use alloc::format;
@@ -16,8 +20,10 @@ use shardlab_workload::keywords as workload;
 pub const STATEMENTS: &[KeywordDoc] =
     &[("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
 
+/// A sample declaration for each keyword in `STATEMENTS`.
 pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
 
+/// The options of the `sql` statement, which `spec` parses.
 pub const OPTIONS: &[KeywordDoc] = &[
     ("shards", "initial number of logical shards: 4 shards"),
     ("replicas", "replicas per Raft group: 3 replicas"),
@@ -79,11 +85,13 @@ const SQL_COMMANDS: &[CommandDoc] = &[
     ),
 ];
 
+/// The options of each command that has any, by the command's keyword.
 pub(crate) const COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] =
     collect_keywords!(WORKLOAD_OPTIONS, |kind| [(kind.command.keyword, kind.options)].as_slice());
 
 const WORKLOAD_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
 
+/// This lab's sections of the language reference, with a runnable example for each option.
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
         let prerequisite =
@@ -92,9 +100,11 @@ pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     });
     let parts = KINDS.iter().map(|kind| {
         ReferenceSection::new(kind.title, kind.options, |entry| {
-            match kind.example.contains(&format!(", {}", entry.0)) {
-                true => kind.example.into(),
-                false => format!("{}, {}", kind.example, PartKind::split_doc(entry).example),
+            let shows_option = kind.example.contains(&format!(", {}", entry.0));
+            if shows_option {
+                kind.example.into()
+            } else {
+                format!("{}, {}", kind.example, PartKind::split_doc(entry).example)
             }
         })
     });
@@ -205,6 +215,7 @@ const CLUSTER_METRICS: &[MetricDoc] = &[
     .with_sentence_at("0 ms", "the change feed had caught up"),
 ];
 
+/// The metrics of scripted statements, which also accept a client, as in `rows-read(ann)`.
 pub(crate) const STATEMENT_METRICS: &[MetricDoc] = &[
     MetricDoc::count(
         "shards-touched",
@@ -301,10 +312,13 @@ const DATABASE_INVARIANTS: &[InvariantDoc] = &[
     },
 ];
 
-/// All but `cleaned-up`, because a script may leave a transaction open on purpose.
+/// The invariants that are checked even without an `expect`. These are all but `cleaned-up`,
+/// because a script may leave a transaction open on purpose.
 pub const IMPLICIT_INVARIANTS: &[&str] = &{
+    // The database's other four invariants come first.
     let mut all = [CORRECT_RESULTS; INVARIANTS.len() - 1];
     (all[1], all[2], all[3]) = (ATOMIC_COMMITS, INVARIANTS[0].keyword, INVARIANTS[1].keyword);
+    // The parts' invariants follow. They are one place later in `INVARIANTS`, after `cleaned-up`.
     let mut index = 4;
     while index < all.len() {
         all[index] = INVARIANTS[index + 1].keyword;

@@ -1,4 +1,7 @@
-//! The `Machine` implementation, which dispatches to a server, a gateway or the clients.
+//! Connects the lab's nodes to the simulator.
+//!
+//! The simulator runs one type of `Machine` per cluster, so [`Process`] wraps the three kinds of
+//! node. A node learns its kind from the configuration when it boots.
 
 use crate::clients::Clients;
 use crate::config::ClusterConfig;
@@ -14,16 +17,19 @@ use shardlab_raft::host::{self, Host};
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_sharding::app::ShardsApp;
 
+/// A node's access to its clock, timers, network and trace during one step.
 pub(crate) type ProcessContext<'a> = Context<'a, Process>;
 type App = ShardsApp<SqlService>;
-/// Only servers write to their disks.
+/// A node's disk, which holds Raft logs and snapshots. Only servers write to theirs.
 pub type Durable = host::Durable<App>;
 
+/// The volatile state of a node, which a crash destroys.
 #[derive(Clone, Debug)]
 pub enum Process {
     /// A storage node or a controller.
     Server(Box<SqlServer>),
     Gateway(Box<Gateway>),
+    /// An application node.
     Clients(Box<Clients>),
 }
 
@@ -48,6 +54,8 @@ impl Machine for Process {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut ProcessContext<'_>) {
+        // Any kind of node can be asked to report on a command, so these two requests are handled
+        // here.
         if let Input::Request { request: Request::Refuse(reason), .. } = input {
             return ctx.trace(SqlEvent::PartError(reason));
         }

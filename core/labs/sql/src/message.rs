@@ -1,4 +1,7 @@
-//! Messages, timers and requests. Their `Hash` implementations feed the trace hash.
+//! The inputs of the lab's nodes: messages, timers and the scenario's requests.
+//!
+//! The `Hash` implementations feed the trace hash. They cover identities and sizes rather than
+//! rows, which would be slow to hash. `lib.rs` defines the terms.
 
 use crate::command::SqlCommand;
 use crate::event::StatementOutcome;
@@ -21,26 +24,33 @@ use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
 use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
 use shardlab_workload::TrafficSpec;
 
+/// A message between two nodes of a SQL cluster.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Raft, configurations and migration.
     Sharding(ShardingMessage<SqlService>),
 
+    /// SQL from a client to a gateway.
     Statement(Rc<StatementRequest>),
+    /// The gateway's answer to the statement `seq` of a connection.
     Result {
         connection: u32,
         seq: u64,
         outcome: Rc<StatementOutcome>,
     },
     Ping(Rc<Ping>),
-    /// All parts, in the order of deployment.
+    /// Tells the other application nodes of all parts, in the order of deployment.
     Deploy(Rc<[Rc<Deployment>]>),
+    /// A message between the instances of a part on two nodes.
     Part(PartId, Rc<dyn Payload>),
-    /// A gateway's epoch, which grows whenever it forgets its connections.
+    /// The answer to a `Ping`: the gateway's epoch, which grows whenever it forgets its
+    /// connections.
     Pong(u64),
 
+    /// A gateway's request to the group that it believes to hold the shard.
     Shard(GroupId, Rc<ShardCall>),
     ShardReply(Rc<ShardReply>),
+    /// The replica does not lead its group; `leader` probably does.
     NotLeader {
         id: CallId,
         leader: Option<NodeId>,
@@ -53,8 +63,9 @@ pub enum Message {
     /// Cancels a hedged read that another replica has answered.
     Cancel(CallId),
     /// Asks a gateway to resolve transactions that their own gateways have abandoned.
-    Abandoned(Rc<[(ShardId, TxnRef)]>),
+    Abandoned(Rc<[AbandonedTxn]>),
 
+    /// A batch of calls to the metadata service.
     Metadata(Rc<[MetadataCall]>),
     MetadataReplies(Rc<MetadataReplies>),
     /// Asks a gateway for a heartbeat that covers the transactions up to this timestamp.
@@ -76,6 +87,7 @@ tagged!(Message {
     16 Part(part, payload),
 });
 
+/// One SQL statement on a connection to a gateway.
 #[derive(Clone, Debug, Hash)]
 pub struct StatementRequest {
     /// When the sender booted. It numbers its connections anew after each restart.
@@ -89,13 +101,22 @@ pub struct StatementRequest {
     pub text: Rc<str>,
     /// A user will inspect the result, so the gateway records its plan and costs.
     pub is_scripted: bool,
+    /// The connection pool and throttle that the gateway must apply to the statement, if any.
     pub limits: Option<Rc<Limits>>,
+}
+
+/// A transaction that is active on `shard`, although no gateway is running it.
+#[derive(Clone, Debug, Hash)]
+pub struct AbandonedTxn {
+    pub shard: ShardId,
+    pub txn: TxnRef,
 }
 
 /// Each application node numbers its connections within a range of this size.
 pub(crate) const CONNECTIONS_PER_NODE: u32 = 1 << 24;
 
-/// A keep-alive from the clients. Connections below `next_connection` that are not `open` are closed.
+/// A keep-alive from the clients. Connections below `next_connection` that are not `open` are
+/// closed.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Ping {
     pub booted_at: Time,
@@ -109,20 +130,23 @@ pub struct Ping {
 pub struct CallId {
     pub task: u64,
     pub round: u32,
+    /// The request's position in its round.
     pub slot: u32,
 }
 
+/// A request to one shard, on behalf of a transaction.
 #[derive(Clone, Debug)]
 pub struct ShardCall {
     pub id: CallId,
     pub shard: ShardId,
     pub context: Rc<TxnContext>,
     pub request: ShardRequest,
+    /// The rows and bytes of `request`, computed once.
     pub size: WireSize,
 }
 
 impl ShardCall {
-    /// Whether a follower may serve the request.
+    /// Whether a follower may serve the request. Such a read belongs to no transaction.
     pub(crate) fn is_stale_read(&self) -> bool {
         self.context.txn.id == Timestamp::ZERO
     }
@@ -134,9 +158,11 @@ impl Hash for ShardCall {
     }
 }
 
+/// A shard's answer to a [`ShardCall`].
 #[derive(Clone, Debug)]
 pub struct ShardReply {
     pub id: CallId,
+    /// The group that served the call, which the gateway remembers as the shard's holder.
     pub group: GroupId,
     pub response: ShardResponse,
     pub size: WireSize,
@@ -152,6 +178,7 @@ impl Hash for ShardReply {
     }
 }
 
+/// Requests that the metadata service executes together and in order.
 #[derive(Clone, Debug)]
 pub struct MetadataCall {
     /// Matches the reply to the call. `slot` counts how often the call was renewed as outdated.
@@ -167,6 +194,7 @@ impl Hash for MetadataCall {
     }
 }
 
+/// The answer to a batch of metadata calls, which has the replies to each call's requests.
 #[derive(Clone, Debug)]
 pub struct MetadataReplies {
     pub replies: Vec<(CallId, Vec<MetadataReply>)>,
@@ -176,9 +204,9 @@ pub struct MetadataReplies {
 
 impl Hash for MetadataReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.replies
-            .iter()
-            .for_each(|(id, replies)| (id, replies.last().map(|it| it.now)).hash(state));
+        for (id, replies) in &self.replies {
+            (id, replies.last().map(|reply| reply.now)).hash(state);
+        }
     }
 }
 
@@ -194,18 +222,21 @@ impl Message {
     fn is_metadata_heartbeat(&self) -> bool {
         use MetadataResponse::{Gossip, Retention};
         match self {
-            Self::Metadata(calls) => calls
-                .iter()
-                .flat_map(|it| &*it.requests)
-                .all(|it| matches!(it, MetadataRequest::Heartbeat(_) | MetadataRequest::Retention)),
+            Self::Metadata(calls) => {
+                let mut requests = calls.iter().flat_map(|call| &*call.requests);
+                requests.all(|request| {
+                    matches!(request, MetadataRequest::Heartbeat(_) | MetadataRequest::Retention)
+                })
+            }
             Self::MetadataReplies(batch) => {
                 let mut replies = batch.replies.iter().flat_map(|(_, replies)| replies);
-                replies.all(|it| matches!(it.response, Ok(Gossip { .. } | Retention { .. })))
+                replies.all(|reply| matches!(reply.response, Ok(Gossip { .. } | Retention { .. })))
             }
             _ => false,
         }
     }
 
+    /// The message's simulated size on the network.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -229,7 +260,8 @@ impl Message {
         match self {
             Self::Sharding(message) => message.entry_count(),
             Self::Metadata(calls) => {
-                calls.iter().flat_map(|it| &*it.requests).map(|it| it.item_count() as u64).sum()
+                let requests = calls.iter().flat_map(|call| &*call.requests);
+                requests.map(|request| request.item_count() as u64).sum()
             }
             Self::MetadataReplies(batch) => batch.replies.len() as u64,
             Self::Abandoned(txns) => txns.len() as u64,
@@ -315,6 +347,7 @@ tagged!(Request {
     4 Refuse(payload), 5 Recover(parts, request), 6 ReportDeferred(payload),
 });
 
+/// The reason why a node asked to be woken up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Sharding(ShardingTimer),
@@ -324,13 +357,18 @@ pub enum Timer {
     Task(u64),
     /// The cold tier returns the data of the requests that arrived at this time.
     ColdRead(Time),
+    /// The disk read with this number has brought missing rows into memory.
     DiskRead(u64),
     /// The workload's next arrival or retry.
     Workload,
+    /// A part's timer, with the token that the part chose.
     Part(PartId, u64),
 }
 
-tagged!(Timer { 0 Sharding(payload), 1 Tick, 2 Task(payload), 3 Workload, 4 Part(part, token), 7 DiskRead(id), 9 ColdRead(payload) });
+tagged!(Timer {
+    0 Sharding(payload), 1 Tick, 2 Task(payload), 3 Workload, 4 Part(part, token),
+    7 DiskRead(id), 9 ColdRead(payload),
+});
 
 impl From<ShardingTimer> for Timer {
     fn from(timer: ShardingTimer) -> Self {

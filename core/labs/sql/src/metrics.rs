@@ -1,7 +1,10 @@
-//! Metrics of a SQL cluster, as `keywords::METRICS` describes them.
+//! Measures a SQL cluster from its trace events and messages.
 //!
-//! A *request* is a scripted statement or a workload transaction with its retries. Each log entry
-//! counts once, when the first replica applies it.
+//! [`SqlMetrics`] passes each event to the submodule that it concerns, and answers a query for a
+//! keyword, such as `p99`, by asking them in turn. `keywords::METRICS` describes every metric.
+//!
+//! A *request* is a scripted statement, or a workload transaction with its retries. Each log entry
+//! counts once, when the first replica applies it. Values are `Number`s, which count in millionths.
 
 mod errors;
 mod feeds;
@@ -37,8 +40,10 @@ use shardlab_sharding::message::ShardingEvent;
 use shardlab_sim::Fault;
 use shardlab_workload::{Outcome, TrafficEvent, TrafficMetrics};
 
+/// The number of completed statements that the page can list.
 const MAX_HISTORY: usize = 64;
 
+/// A scripted statement's outcome and its place in the trace.
 #[derive(Clone, Debug)]
 pub struct CompletedStatement {
     pub at: Time,
@@ -47,17 +52,20 @@ pub struct CompletedStatement {
     pub outcome: Rc<StatementOutcome>,
 }
 
+/// All measurements of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     pub workload: TrafficMetrics,
     pub(crate) heat: crate::heat::StatementSeries,
+    /// The observers of the deployed parts, which keep their own metrics.
     pub parts: Observers,
     statements: statements::StatementMetrics,
     /// Scripted statements that succeeded while a workload was running.
     statements_during_workload: u64,
     pub(crate) transfer: transfer::TransferMetrics,
+    /// The log entries that have been counted, since a new leader may report one again.
     applied: AppliedIndexes,
     transactions: transactions::TransactionMetrics,
     migration: migration::MigrationMetrics,
@@ -68,16 +76,18 @@ pub struct SqlMetrics {
     errors: errors::ErrorLog,
     elections: u64,
     follower_reads: u64,
+    /// The trace events that a failed expectation points to.
     first_failure_seq: Option<u32>,
     first_timeout_seq: Option<u32>,
     /// Stands in for the current time where the runtime passes none. Heartbeats keep it recent.
     last_event_at: Time,
 }
 
+/// The value of `p50`, `p99` or, for the keyword `latency`, the mean.
 fn latency_metric(keyword: &str, latencies: &Histogram) -> Number {
     let latency = match keyword {
-        "p50" => latencies.quantile(500),
-        "p99" => latencies.quantile(990),
+        "p50" => latencies.quantile(/* permille */ 500),
+        "p99" => latencies.quantile(/* permille */ 990),
         _ => latencies.mean(),
     };
     Number::time(latency.0)
@@ -124,14 +134,16 @@ impl SqlMetrics {
             }
             _ => self.statements.get(keyword, now),
         };
-        let parts = scripted
-            .into_iter()
-            .chain(self.workload_metric(keyword, None, now))
-            .chain(self.hedges.get(keyword));
-        parts.reduce(|a, b| Number { millionths: a.millionths.saturating_add(b.millionths), ..a })
+        let from_workload = self.workload_metric(keyword, /* template */ None, now);
+        let summands = scripted.into_iter().chain(from_workload).chain(self.hedges.get(keyword));
+        summands.reduce(|sum, next| Number {
+            millionths: sum.millionths.saturating_add(next.millionths),
+            ..sum
+        })
     }
 
-    /// A request with an unknown outcome counts as failed.
+    /// A metric of the workload, or of one of its templates, adjusted for what the workload cannot
+    /// know itself.
     fn workload_metric(&self, keyword: &str, template: Option<&str>, now: Time) -> Option<Number> {
         let get = |keyword| match template {
             Some(_) => self.workload.request_metric(keyword, template, now),
@@ -139,8 +151,10 @@ impl SqlMetrics {
         };
         let mut value = get(keyword)?;
         if keyword == "failed" {
+            // A request with an unknown outcome counts as failed.
             value.millionths += get("unknown-commits")?.millionths;
         } else if keyword == "rows-written-per-request" {
+            // A part such as a write buffer answers a request at once and writes its rows later.
             let outcomes = ["commits", "rollbacks", "failed", "unknown-commits"].map(get);
             let requests: i64 =
                 outcomes.iter().flatten().map(|count| count.millionths / 1_000_000).sum();
@@ -293,9 +307,10 @@ impl MetricsCollector for SqlMetrics {
             "rows-read",
         ];
         let values = clusters.clone().filter_map(|metrics| metrics.get(keyword, now));
-        match NOT_TOTALS.contains(&keyword) {
-            true => values.max_by_key(|value| value.millionths),
-            false => values.reduce(Number::combine),
+        if NOT_TOTALS.contains(&keyword) {
+            values.max_by_key(|value| value.millionths)
+        } else {
+            values.reduce(Number::combine)
         }
     }
 
@@ -322,12 +337,15 @@ impl MetricsCollector for SqlMetrics {
             "failed" => self.first_failure_seq,
             "statement-timeouts" => self.first_timeout_seq,
             _ if contains_keyword(STATEMENT_METRICS, keyword) => {
-                self.completed.iter().rfind(|it| it.outcome.is_from_client()).map(|it| it.seq)
+                let last =
+                    self.completed.iter().rfind(|statement| statement.outcome.is_from_client());
+                last.map(|statement| statement.seq)
             }
             _ => None,
         }
     }
 
+    /// Explains why the run is no test of an expectation on `keyword`, if it is none.
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         let now = self.last_event_at;
         let has_no_samples = || self.latencies(now).sample_count() == 0;
@@ -419,7 +437,7 @@ impl MetricHooks for Spec {
         for observer in metrics.parts.iter_mut() {
             observer.inspect(
                 cluster.node_table(),
-                &ServerDisks(cluster),
+                &ServerDisks { cluster },
                 &metrics.transfer.geography,
             );
         }
@@ -437,10 +455,9 @@ impl MetricHooks for Spec {
         }
         let in_workload = metrics.workload.is_running();
         if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
-            metrics
-                .parts
-                .iter_mut()
-                .for_each(|it| it.on_charge(charge, &metrics.transfer.geography));
+            for observer in metrics.parts.iter_mut() {
+                observer.on_charge(charge, &metrics.transfer.geography);
+            }
         }
         for observer in metrics.parts.iter_mut() {
             observer.on_sent(&observation::sent_message(message), transmission);
@@ -448,6 +465,7 @@ impl MetricHooks for Spec {
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
             metrics.index_audits.on_result(outcome);
+            // The hedges of a scripted statement are counted when it completes.
             if !metrics.statements.is_scripted(&outcome.client) {
                 metrics.hedges.on_result(*connection, *seq, outcome);
             }

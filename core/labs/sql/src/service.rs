@@ -1,4 +1,13 @@
-//! The replicated state machine: SQL shards in the data groups, and metadata in the controller group.
+//! The replicated state machine: SQL shards in the data groups, and metadata in the controller
+//! group.
+//!
+//! `shardlab_sharding` replicates and migrates shards without knowing their contents.
+//! [`SqlService`] tells it how to apply a log entry to a `ShardStore`, and how to copy a store to
+//! another group: in batches of rows while the shard keeps serving, followed by a *handoff* of its
+//! locks and open transactions once it is frozen.
+//!
+//! **Invariant:** applying an entry is deterministic. Whatever only the leader knows, such as the
+//! latest timestamp, is written into the command.
 
 use crate::display;
 use crate::message::ShardCall;
@@ -27,33 +36,33 @@ use shardlab_sql::txn::{GcHorizon, Outcome, Timestamp};
 const COMMAND_BYTES: u64 = 64;
 const TABLE_DEFINITION_BYTES: u64 = 256;
 
+/// The SQL implementation of `shardlab_sharding`'s `Service`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SqlService;
 
+/// A group's replicated state apart from its shards.
 #[derive(Clone, Debug, Default)]
 pub struct GroupState {
-    /// `None` in data groups, and until the first change.
+    /// The catalog and the rest of the metadata service's durable state. It is `None` in data
+    /// groups, and until the first change.
     pub metadata: Option<Rc<Metadata>>,
-    /// A planted bug.
+    /// Enables `Bug::MoveDropsLocks`.
     pub(crate) move_drops_locks: bool,
 }
 
+/// An entry of a group's Raft log.
 #[derive(Clone, Debug)]
 pub enum LogCommand {
-    /// `floor` is the highest timestamp that the leader has seen. Later commits exceed it.
-    Shard {
-        call: Rc<ShardCall>,
-        floor: Timestamp,
-    },
+    /// A request that changes a shard. `floor` is the highest timestamp that the leader has seen,
+    /// and later commits exceed it.
+    Shard { call: Rc<ShardCall>, floor: Timestamp },
     /// Closes a timestamp on all of the group's shards, and collects the garbage of some.
-    Maintain {
-        closed: Timestamp,
-        horizon: Rc<GcHorizon>,
-        shards: Rc<[ShardId]>,
-    },
+    Maintain { closed: Timestamp, horizon: Rc<GcHorizon>, shards: Rc<[ShardId]> },
+    /// Replaces the metadata in the controller group.
     SetMetadata(Rc<Metadata>),
 }
 
+/// The result of applying a [`LogCommand`], variant for variant.
 #[derive(Clone, Debug)]
 pub enum LogOutput {
     Shard(Rc<AppliedCall>),
@@ -61,6 +70,7 @@ pub enum LogOutput {
     Metadata(Rc<Metadata>),
 }
 
+/// A shard call that has been applied, with its answer and its effects on the shard.
 #[derive(Clone, Debug)]
 pub struct AppliedCall {
     pub call: Rc<ShardCall>,
@@ -93,6 +103,7 @@ impl Hash for LogOutput {
     }
 }
 
+/// Compares hashes, because the requests and plans inside cannot be compared directly.
 impl PartialEq for LogCommand {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
@@ -105,7 +116,8 @@ impl PartialEq for LogOutput {
     }
 }
 
-/// `None` if the shard has left the group or the command has to wait. The leader then retries it.
+/// Returns `None` if the shard has left the group or the command has to wait. The leader then
+/// retries it.
 fn apply_call(
     store: &mut GroupStore<SqlService>,
     call: &Rc<ShardCall>,
@@ -113,7 +125,7 @@ fn apply_call(
 ) -> Option<LogOutput> {
     let shard = store
         .served_shard_mut(call.shard)
-        .filter(|it| !it.must_wait(&call.context, &call.request))?;
+        .filter(|shard| !shard.must_wait(&call.context, &call.request))?;
     shard.close(floor);
     let AppliedCommand { response, effects } = shard.apply(&call.context, &call.request);
     Some(LogOutput::Shard(Rc::new(AppliedCall { call: Rc::clone(call), response, effects })))
@@ -177,7 +189,7 @@ impl Service for SqlService {
     }
 
     fn state_digest(state: &GroupState) -> u64 {
-        state.metadata.as_ref().map_or(0, |it| it.revision)
+        state.metadata.as_ref().map_or(0, |metadata| metadata.revision)
     }
 
     fn shard_bytes(shard: &ShardStore) -> u64 {

@@ -1,4 +1,7 @@
 //! Finds the end of a scenario's set-up, which playback skips.
+//!
+//! A scenario often begins by creating and filling tables, which is dull to watch. If it does so at
+//! 0 s and runs its first query at 2 s, the page starts playing at 2 s.
 
 use alloc::vec::Vec;
 use shardlab_base::text::{Token, TokenKind, tokenize};
@@ -9,6 +12,7 @@ use shardlab_sql::parse::scanner::{Syntax, starts_with_keyword};
 /// The time of the first statement that does more than create and fill tables.
 #[must_use]
 pub fn end(session: &Session) -> Time {
+    // When the statement first acts; `None` for set-up, declarations and reactions to events.
     let start = |statement: &Statement| {
         let (from, to) = statement.span;
         let source = session.text().get(from as usize..to as usize)?;
@@ -22,6 +26,7 @@ pub fn end(session: &Session) -> Time {
     session.scenario().statements.iter().filter_map(start).min().unwrap_or_default()
 }
 
+/// Whether `source` is a `run` command whose SQL consists only of CREATE and INSERT statements.
 fn is_setup(source: &str) -> bool {
     let lines = tokenize(source);
     let tokens = || lines.iter().flat_map(|line| &line.tokens);

@@ -1,4 +1,7 @@
-//! Cluster options: `16 shards, 4 groups, 3 replicas, 2 gateways, follower-reads 1s`.
+//! Parses the options of the `sql` statement into a [`Spec`], as in `sql 16 shards, 4 groups, 3
+//! replicas, 2 gateways, follower-reads 1s`.
+//!
+//! `keywords::OPTIONS` has the help text of each option, and `build` turns the result into nodes.
 
 use crate::geography::Placement;
 use crate::parts::{ClusterOptions, MAX_PART_NODES};
@@ -9,10 +12,13 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_raft::timing::TimingOptions;
 use shardlab_sql::limits;
 
+// Scenarios arrive in links, so the size of a cluster is bounded.
 pub const MAX_GROUPS: u32 = 64;
 pub const MAX_REPLICAS: u32 = 7;
 pub const MAX_GATEWAYS: u32 = 64;
 pub const MAX_MACHINES: u32 = 192;
+const MAX_MEMORY_BYTES: u64 = 1 << 40;
+const MAX_LOG_BYTES: u64 = 1 << 30;
 
 /// When to send a read to a second replica (Dean and Barroso, "The Tail at Scale", 2013).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +28,8 @@ pub enum HedgePolicy {
     Quantile(u32),
 }
 
-/// An option that is `None` is off or unlimited, or is derived from the others or the latency.
+/// A cluster as the scenario declares it. Where a field is `None`, the feature is off or a default
+/// is derived from the other fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// The initial number of logical shards.
@@ -35,14 +42,19 @@ pub struct Spec {
     pub gateways: u32,
     pub caches: u32,
     pub workers: u32,
+    /// The CPU time that a node needs to process one row.
     pub time_per_row: Duration,
     /// The bytes of rows that each storage node holds in memory; `None` is unlimited.
     pub memory: Option<u64>,
+    /// The statement timeout; by default it depends on the network's latency.
     pub timeout: Option<Duration>,
+    /// Raft's election timeout and heartbeat interval.
     pub timing: TimingOptions,
     /// The staleness bound of follower reads; `None` if only leaders serve reads.
     pub max_staleness: Option<Duration>,
     pub placement: Placement,
+    /// Whether an autocommit statement on a single shard takes its timestamp from that shard
+    /// instead of the oracle.
     pub local_timestamps: bool,
     /// The window over which leaders count requests by region, if they follow the load.
     pub follow_the_sun: Option<Duration>,
@@ -136,30 +148,29 @@ impl Spec {
                 break;
             }
         }
-        // Only a follower can answer a hedged read.
+        // Only a follower can answer a hedged read, so `hedge` turns follower reads on.
         spec.max_staleness = spec.max_staleness.or(spec.hedge.map(|_| Duration::seconds(1)));
         spec.validate().or_else(|message| reader.fail(message)).map(|()| spec)
     }
 
+    /// Rejects options that contradict each other.
     fn validate(&self) -> Result<(), String> {
-        Err(match () {
-            () if self.hedge.is_some() && self.replicas == 1 => {
-                "`hedge` requires more than one replica; add `3 replicas`".into()
-            }
-            () if self.follow_the_sun.is_some() && self.placement == Placement::Pinned => {
-                "pinned shards cannot follow the sun; use `placement regional`".into()
-            }
-            () if self.groups() > self.shards => {
-                format!("{0} groups need at least {0} shards", self.groups())
-            }
-            () if self.machines() < self.replicas => {
-                format!("{0} replicas need at least {0} machines", self.replicas)
-            }
-            () if self.machines() > MAX_MACHINES => {
-                format!("a cluster can have at most {MAX_MACHINES} machines")
-            }
-            () => return Ok(()),
-        })
+        if self.hedge.is_some() && self.replicas == 1 {
+            return Err("`hedge` requires more than one replica; add `3 replicas`".into());
+        }
+        if self.follow_the_sun.is_some() && self.placement == Placement::Pinned {
+            return Err("pinned shards cannot follow the sun; use `placement regional`".into());
+        }
+        if self.groups() > self.shards {
+            return Err(format!("{0} groups need at least {0} shards", self.groups()));
+        }
+        if self.machines() < self.replicas {
+            return Err(format!("{0} replicas need at least {0} machines", self.replicas));
+        }
+        if self.machines() > MAX_MACHINES {
+            return Err(format!("a cluster can have at most {MAX_MACHINES} machines"));
+        }
+        Ok(())
     }
 
     fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
@@ -171,7 +182,7 @@ impl Spec {
                 return reader.expected("a processing time of at most 1s per row");
             }
         } else if reader.accept("memory") {
-            self.memory = Some(reader.bytes("a memory size", 1 << 40)?);
+            self.memory = Some(reader.bytes("a memory size", MAX_MEMORY_BYTES)?);
         } else if reader.accept("hedge") {
             self.hedge = Some(parse_hedge(reader)?);
         } else if reader.accept("cold-read") {
@@ -199,13 +210,14 @@ impl Spec {
             self.index_refresh = reader.interval("a refresh interval")?;
         } else if reader.accept("snapshot") {
             reader.accept("every");
-            self.max_log_bytes = reader.bytes("a log size", 1 << 30)?;
+            self.max_log_bytes = reader.bytes("a log size", MAX_LOG_BYTES)?;
         } else {
             self.parse_count(reader)?;
         }
         Ok(())
     }
 
+    /// Parses an option of the form `4 shards`.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let count =
             reader.count("a count, as in `4 shards`,", 1, limits::MAX_SHARDS as u64)? as u32;

@@ -1,8 +1,7 @@
 //! The view model of a completed statement: result, annotated plan and per-shard costs.
 //!
-//! A *stage* is a fragment of the plan that runs on the shards. A `CostEntry` holds the measured
-//! cost of one stage or shard: its `index` is a stage in `StatementCost::stages`, and a shard in
-//! the other lists. A slow read is *hedged* by sending it to a second replica too.
+//! `view_model` calls this module for the statement that the user has selected, and to find the
+//! executions of a query that are worth comparing. `lib.rs` defines stages and hedged reads.
 
 use super::cost::{CostEntry, StatementCost};
 use super::display;
@@ -22,6 +21,7 @@ use super::metrics::CompletedStatement;
 /// Rows sampled to decide which columns are numeric.
 const TYPE_SAMPLE_ROWS: usize = 50;
 
+/// How a statement ended, without the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum CompletionStatus {
     Succeeded,
@@ -45,6 +45,7 @@ impl CompletionStatus {
     }
 }
 
+/// Everything that the page shows about one statement, except for its rows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StatementView {
     /// Sequence number and time of the completion event.
@@ -67,8 +68,10 @@ pub struct StatementView {
     pub transferred: (u64, u64),
 }
 
+/// One operator of a plan, with the planner's estimate and the measured cost of its stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PlanLine {
+    /// The number of operators above this one, which is its indentation.
     pub depth: usize,
     /// If the line is a join plan that the planner rejected, the value of `SET join_strategy` that
     /// would force it.
@@ -77,9 +80,11 @@ pub struct PlanLine {
     /// `None` if the operator contacts no shard.
     pub cost: Option<CostEntry>,
     pub estimated_rows: u64,
+    /// The share of each shard in `cost`.
     pub shard_costs: Vec<CostEntry>,
 }
 
+/// The part that one shard played in a statement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardCostView {
     pub name: String,
@@ -91,6 +96,7 @@ pub struct ShardCostView {
     pub hedge_won: Option<bool>,
 }
 
+/// Appends a line for each operator of `plan`, parents first.
 fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec<PlanLine>) {
     let mut child_depth = depth;
     // A node without text only groups its children.
@@ -147,19 +153,13 @@ impl StatementView {
             flatten_plan(tree, 0, cost, &mut plan);
         }
         let slowest = cost.slowest().map(|entry| entry.index);
-
+        let hedges = &outcome.hedge_stats.hedges;
         let shard_view = |index: u32| ShardCostView {
             name: format!("s{index}"),
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
             timed_out: unresponsive.contains(&Peer::Shard(ShardId(index as u16))),
-            hedge_won: outcome
-                .hedge_stats
-                .hedges
-                .iter()
-                .rev()
-                .find(|(shard, _)| *shard == index)
-                .map(|(_, won)| *won),
+            hedge_won: hedges.iter().rfind(|hedge| hedge.shard == index).map(|hedge| hedge.won),
         };
         Self {
             event: (completed.seq, completed.at),
@@ -206,8 +206,9 @@ impl CompletedStatement {
     #[must_use]
     pub fn is_rerunnable(&self) -> bool {
         let reply = self.outcome.result.reply();
-        reply.is_some_and(|it| it.command_tag.starts_with("SELECT") && !it.columns.is_empty())
-            && self.outcome.plan.is_some()
+        reply.is_some_and(|reply| {
+            reply.command_tag.starts_with("SELECT") && !reply.columns.is_empty()
+        }) && self.outcome.plan.is_some()
     }
 
     /// Shards contacted, rows scanned, bytes transferred and latency in microseconds.
@@ -216,8 +217,8 @@ impl CompletedStatement {
         let cost = &self.outcome.cost;
         [
             cost.shards.len() as u64,
-            cost.sum(|it| it.rows_scanned),
-            cost.sum(|it| it.bytes),
+            cost.sum(|entry| entry.rows_scanned),
+            cost.sum(|entry| entry.bytes),
             self.outcome.latency.0,
         ]
     }
@@ -230,31 +231,35 @@ pub const FORCED_PLAN_CLIENT: &str = "forced";
 #[must_use]
 pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStatement> {
     let mut latest: Vec<&CompletedStatement> = Vec::new();
-    for query in completed
-        .iter()
-        .filter(|it| it.is_rerunnable() && &*it.outcome.client != FORCED_PLAN_CLIENT)
-    {
-        latest.retain(|it| it.outcome.text != query.outcome.text);
+    let queries = completed.iter().filter(|statement| statement.is_rerunnable());
+    for query in queries.filter(|query| &*query.outcome.client != FORCED_PLAN_CLIENT) {
+        latest.retain(|earlier| earlier.outcome.text != query.outcome.text);
         latest.push(query);
     }
     latest
 }
 
-/// The last ALTER or index statement, and the latest [before, after] executions of each query that
-/// ran on both sides of it.
+/// A schema change, and the queries that show its effect.
+pub struct QueriesAroundDdl<'a> {
+    pub ddl: &'a CompletedStatement,
+    /// For each query that ran on both sides of `ddl`, its latest executions before and after.
+    pub executions: Vec<[&'a CompletedStatement; 2]>,
+}
+
+/// Finds the last ALTER or index statement. Returns `None` unless a query ran on both sides of it.
 #[must_use]
-pub fn queries_around_ddl(
-    completed: &[CompletedStatement],
-) -> Option<(&CompletedStatement, Vec<[&CompletedStatement; 2]>)> {
+pub fn queries_around_ddl(completed: &[CompletedStatement]) -> Option<QueriesAroundDdl<'_>> {
     let is_ddl = |tag: &str| tag.starts_with("ALTER") || tag.ends_with("INDEX");
-    let index = completed.iter().rposition(|it| {
-        it.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag))
+    let index = completed.iter().rposition(|statement| {
+        statement.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag))
     })?;
-    let (before, mut pairs) = (latest_queries(&completed[..index]), Vec::new());
+    let earlier = latest_queries(&completed[..index]);
+    let mut executions = Vec::new();
     for after in latest_queries(&completed[index..]) {
-        if let Some(before) = before.iter().find(|it| it.outcome.text == after.outcome.text) {
-            pairs.push([*before, after]);
+        if let Some(before) = earlier.iter().find(|query| query.outcome.text == after.outcome.text)
+        {
+            executions.push([*before, after]);
         }
     }
-    (!pairs.is_empty()).then(|| (&completed[index], pairs))
+    (!executions.is_empty()).then(|| QueriesAroundDdl { ddl: &completed[index], executions })
 }

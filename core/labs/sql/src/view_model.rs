@@ -1,10 +1,10 @@
-//! Owned, serializable data for the lab's UI.
+//! The functions through which the page reads a SQL cluster. They return owned, serializable data.
 //!
 //! A completed statement is identified by the sequence number of its trace event. Results can have
 //! millions of rows, so they stay in the session and are fetched a window at a time.
-//! A `Session` is a simulation run, not an SQL session, and `cluster` arguments are indexes.
-//! `Process` identifies the SQL lab, so `session.lab_views::<Process>()` iterates over the run's
-//! SQL clusters. A statement is *rerunnable* if it is a successful read-only query.
+//!
+//! A `Session` is a simulation run, not a SQL session, and `cluster` is an index into the run's
+//! clusters. The type parameter `Process` selects those of the SQL lab.
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
@@ -91,6 +91,7 @@ pub fn cluster(session: &Session, cluster: usize) -> Option<SqlClusterView> {
     inspect::cluster_view(session.lab_view::<Process>(cluster)?)
 }
 
+/// The regions of a cluster and the traffic between them; `None` unless it spans several.
 #[must_use]
 pub fn region_map(session: &Session, cluster: usize) -> Option<inspect::RegionMapView> {
     inspect::region_map_view(session.lab_view::<Process>(cluster)?)
@@ -108,9 +109,11 @@ pub fn workload_error(session: &Session, command: &str) -> Option<String> {
     if command.split_whitespace().next() != Some("workload") {
         return Some("expected a command that starts with `workload`".into());
     }
+    // The parser reads whole scenarios, so the command gets a cluster to address.
     let text = alloc::format!("sql 1 shard\n{command}");
     let (_, diagnostics) = shardlab_runtime::scenario::parse(session.labs(), &text);
-    diagnostics.into_iter().find(|it| !it.is_warning).map(|it| it.message)
+    let first_error = diagnostics.into_iter().find(|diagnostic| !diagnostic.is_warning)?;
+    Some(first_error.message)
 }
 
 /// The recently completed statements of a cluster, oldest first.
@@ -160,7 +163,8 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
         return Vec::new();
     };
     let baselines = session.lab_views::<Process>().flat_map(|view| {
-        let others = completed(view).iter().filter(|it| it.seq != seq && it.is_rerunnable());
+        let others =
+            completed(view).iter().filter(|other| other.seq != seq && other.is_rerunnable());
         others.map(move |other| Baseline {
             seq: other.seq,
             at: other.at,
@@ -185,28 +189,30 @@ pub fn compare_costs(session: &Session, before_seq: u32, after_seq: u32) -> Opti
 #[must_use]
 pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> {
     let history = history(session, cluster);
-    let (ddl, _) = statement_view::queries_around_ddl(history)?;
-    let ddl_seq = ddl.seq;
+    let ddl_seq = statement_view::queries_around_ddl(history)?.ddl.seq;
     // Keep only each query's first execution after the change, so that the comparison is not skewed
     // by faults injected later in the run.
     let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
-        if !relevant.iter().any(|it| it.seq > ddl_seq && it.outcome.text == statement.outcome.text)
-        {
+        let is_repetition = relevant
+            .iter()
+            .any(|kept| kept.seq > ddl_seq && kept.outcome.text == statement.outcome.text);
+        if !is_repetition {
             relevant.push(statement.clone());
         }
     }
-    let (change, pairs) = statement_view::queries_around_ddl(&relevant)?;
+    let change = statement_view::queries_around_ddl(&relevant)?;
     Some(SchemaChange {
-        text: change.outcome.text.to_string(),
-        queries: pairs.into_iter().map(CostComparison::new).collect(),
+        text: change.ddl.outcome.text.to_string(),
+        queries: change.executions.into_iter().map(CostComparison::new).collect(),
     })
 }
 
 /// Runs `sql` on a copy of every cluster, and returns the last cluster's result. `budget` cancels a
 /// statement that takes too much real time.
 ///
-/// `None` if the cost is unknown: the SQL does not parse or would block, or a cluster is partly down.
+/// `None` if the cost is unknown: the SQL does not parse or would block, or a cluster is partly
+/// down.
 #[must_use]
 pub fn dry_run(
     session: &Session,
@@ -216,7 +222,7 @@ pub fn dry_run(
 ) -> Option<Result<(), String>> {
     let mut result = Ok(());
     for view in session.lab_views::<Process>() {
-        result = run_on_copy(view, (client, sql), budget)?.map(drop);
+        result = run_on_copy(view, client, sql, budget)?.map(drop);
     }
     Some(result.map_err(|error| error.render(sql)))
 }
@@ -230,6 +236,7 @@ pub fn completes_statement(session: &Session, seq: u32, client: &str) -> bool {
 /// Whether trace event `seq` completes the last statement that `client` has queued.
 #[must_use]
 pub fn completes_script(session: &Session, seq: u32, client: &str) -> bool {
+    // A client starts its next statement in the event right after the completion.
     let next = session.timeline().trace().get(seq + 1).and_then(traced);
     completes_statement(session, seq, client) && !matches!(next, Some(SqlEvent::Started { .. }))
 }

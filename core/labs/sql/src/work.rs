@@ -1,7 +1,10 @@
 //! Charges a node simulated CPU time for the rows that it processes.
 //!
-//! The simulator charges for messages, so the node sends itself `Message::Work`. Long work is sliced
-//! to let heartbeats and other requests interleave, as they would under a preemptive scheduler.
+//! A node computes a result within one step, which takes no simulated time. The simulator charges
+//! only for messages, so the node holds the result back and sends itself `Message::Work`. Long work
+//! is sliced to let heartbeats and other requests interleave, as they would under a preemptive
+//! scheduler. At 1 µs per row, a scan of 5,000 rows becomes messages for 2,000, 2,000 and 1,000
+//! rows.
 //!
 //! A row costs the node's current `entry` time, which the cluster's `row` option only presets.
 
@@ -17,12 +20,19 @@ const MIN_WORK: Duration = Duration::micros(100);
 /// Results that are computed, but held back until their work has been charged.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkQueue<T> {
+    /// Rows of earlier results that were too few to be charged.
     uncharged_rows: u64,
     /// The cost of a row when `uncharged_rows` were processed.
     row_cost: Duration,
     last_id: u64,
-    /// Each result with the rows that remain after its current slice.
-    pending: BTreeMap<u64, (u64, T)>,
+    pending: BTreeMap<u64, HeldResult<T>>,
+}
+
+#[derive(Clone, Debug)]
+struct HeldResult<T> {
+    /// The rows that remain to be charged after the current slice.
+    remaining_rows: u64,
+    result: T,
 }
 
 impl<T> WorkQueue<T> {
@@ -30,14 +40,16 @@ impl<T> WorkQueue<T> {
         Self { uncharged_rows: 0, row_cost: Duration::ZERO, last_id: 0, pending: BTreeMap::new() }
     }
 
-    /// Returns `result` if it need not wait.
+    /// Charges for `rows`. Returns `result` if it need not wait; otherwise `resume` returns it
+    /// later.
     pub(crate) fn charge(
         &mut self,
         rows: u64,
         result: T,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
-        // The remainder from before a change of cost is negligible, but would not be at the new cost.
+        // The remainder from before a change of cost is negligible, but would not be at the new
+        // cost.
         if core::mem::replace(&mut self.row_cost, ctx.entry_cost) != ctx.entry_cost {
             self.uncharged_rows = 0;
         }
@@ -46,15 +58,17 @@ impl<T> WorkQueue<T> {
             return Some(result);
         }
         self.last_id += 1;
-        self.pending.insert(self.last_id, (core::mem::take(&mut self.uncharged_rows), result));
+        let remaining_rows = core::mem::take(&mut self.uncharged_rows);
+        self.pending.insert(self.last_id, HeldResult { remaining_rows, result });
         self.resume(self.last_id, ctx)
     }
 
-    /// Starts the next slice, or returns the result after the last one.
+    /// Handles the arrival of `Message::Work`: starts the next slice, or returns the result after
+    /// the last one.
     pub(crate) fn resume(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<T> {
-        let (remaining, _) = self.pending.get_mut(&id)?;
+        let remaining = &mut self.pending.get_mut(&id)?.remaining_rows;
         if *remaining == 0 {
-            return self.pending.remove(&id).map(|(_, result)| result);
+            return self.pending.remove(&id).map(|held| held.result);
         }
         let rows = (TIME_SLICE.0 / ctx.entry_cost.0.max(1)).clamp(1, *remaining);
         *remaining -= rows;
@@ -63,6 +77,6 @@ impl<T> WorkQueue<T> {
     }
 
     pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(&T) -> bool) {
-        self.pending.retain(|_, (_, result)| !is_cancelled(result));
+        self.pending.retain(|_, held| !is_cancelled(&held.result));
     }
 }

@@ -181,7 +181,7 @@ pub(crate) fn QueryForm(
                     }
                 }
             }
-            Err((message, range)) => {
+            Err(command::InvalidSql { message, range }) => {
                 error.set(Some(message));
                 let [from, to] =
                     range.map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
@@ -199,14 +199,14 @@ pub(crate) fn QueryForm(
         draft.set(textarea.value());
         let (before, _) = split_at_caret(&textarea);
         cluster_view.with(|cluster_view| {
-            let (_, candidates) = command::completions(&before, &cluster_view.tables);
+            let candidates = command::completions(&before, &cluster_view.tables).candidates;
             completions.set(candidates);
         });
     };
     let insert_completion = move |word: &str| {
         let Some(field) = textarea.get_untracked() else { return };
         let (mut text, after) = split_at_caret(&field);
-        let (partial_word, _) = command::completions(&text, /* tables */ &[]);
+        let partial_word = command::completions(&text, /* tables */ &[]).prefix;
         let word_start = text.len() - partial_word.len();
         text.truncate(word_start);
         text += word;

@@ -1,6 +1,11 @@
-//! An application node. `clients` hosts the scripts and the workload; caches and workers host only parts.
+//! An application node, which sends statements to the gateways and hands out their results.
 //!
-//! Scripts, set-up and audits bypass the parts, and so see the database itself.
+//! Statements have three sources: the scenario's scripts, the workload and the parts. The node
+//! `clients` hosts all three, whereas caches and workers host only parts. A workload's statement
+//! first passes through the parts, so that a cache can answer it, for example. Scripts, and the
+//! workload's set-up and audits, bypass the parts and so see the database itself.
+//!
+//! `pool` manages the connections, and `status` tracks whether a script is inside a block.
 
 mod pool;
 mod status;
@@ -16,7 +21,7 @@ use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use pool::Pool;
+use pool::{Completion, Pool};
 use shardlab_base::Time;
 use shardlab_base::machine::Input;
 use shardlab_sql::Dialect;
@@ -25,6 +30,7 @@ use shardlab_workload::ADMIN_CLIENT;
 use shardlab_workload::{Action, Traffic, TrafficSpec};
 use status::{BlockEffect, ClientStatus};
 
+/// The state of an application node.
 #[derive(Clone, Debug)]
 pub struct Clients {
     config: Rc<ClusterConfig>,
@@ -97,8 +103,9 @@ impl Clients {
             }
             _ => {}
         }
+        // A result can make a part send a statement, which can in turn fail at once.
         self.run_parts(ctx);
-        while let Some((client, outcome)) = self.pool.take_completed() {
+        while let Some(Completion { client, outcome }) = self.pool.take_completed() {
             match client {
                 ClientId::Scripted(name) => self.on_scripted_result(&name, outcome, ctx),
                 _ => self.on_call_result(&client, &outcome, ctx),
@@ -127,6 +134,7 @@ impl Clients {
         self.parts.part_count()
     }
 
+    /// Performs what the parts ask for, until they have nothing left to do.
     fn run_parts(&mut self, ctx: &mut ProcessContext<'_>) {
         while let Some(output) = self.parts.poll(|session| self.pool.in_block(session), ctx) {
             match output {
@@ -139,6 +147,7 @@ impl Clients {
         }
     }
 
+    /// Sends a statement of the workload or of a part to the database.
     fn send_call(&mut self, call: Call, ctx: &mut ProcessContext<'_>) {
         if call.region.is_some() {
             self.pool.locate(&call.session, call.region);
@@ -149,8 +158,10 @@ impl Clients {
         self.callers.insert(call.session, call.caller);
     }
 
+    /// Passes a statement of a workload client to the parts, or to the database if none takes it.
     fn submit(&mut self, client: u32, sql: Rc<str>, ctx: &mut ProcessContext<'_>) {
-        // The set-up is exempt, because it is how a scenario places its tables.
+        // Some parts forbid resharding. The set-up is exempt, because it is how a scenario places
+        // its tables.
         if client != ADMIN_CLIENT
             && let Some(error) = self.parts.resharding_error(&sql)
         {
@@ -159,7 +170,8 @@ impl Clients {
         let session = ClientId::Workload(client);
         // The set-up and the audits run beside the metadata service.
         let controller = self.config.layout.controllers.first().filter(|_| client == ADMIN_CLIENT);
-        self.pool.locate(&session, controller.and_then(|it| self.config.geography.region_of(*it)));
+        self.pool
+            .locate(&session, controller.and_then(|node| self.config.geography.region_of(*node)));
         let call = Call {
             sql: sql.into(),
             region: None,
@@ -185,17 +197,14 @@ impl Clients {
         self.workload.as_ref()
     }
 
+    /// Splits a `run` command into statements, and queues them for its client.
     fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
         let script = self.scripts.entry(Rc::clone(&command.client)).or_default();
-        for (position, (statement, span)) in
-            parse(&command.text, Dialect::Postgres).unwrap_or_default().iter().enumerate()
-        {
+        let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
+        for (position, (statement, span)) in statements.iter().enumerate() {
+            let text = command.text.get(span.start as usize..span.end as usize);
             script.queue.push_back(QueuedStatement {
-                text: command
-                    .text
-                    .get(span.start as usize..span.end as usize)
-                    .unwrap_or_default()
-                    .into(),
+                text: text.unwrap_or_default().into(),
                 submitted_at: (position == 0).then_some(ctx.now),
                 effect: BlockEffect::of(statement),
             });
@@ -203,6 +212,7 @@ impl Clients {
         self.start_next(&command.client, ctx);
     }
 
+    /// Starts the script's next statement, unless one is running.
     fn start_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
         let Some(script) = self.scripts.get_mut(name).filter(|script| !script.is_running) else {
             return;
@@ -211,20 +221,21 @@ impl Clients {
         script.is_running = true;
         let expects_block = script.status.in_txn_block;
         script.status.record_attempted(next.effect);
-        let (client, since) =
-            (ClientId::Scripted(Rc::clone(name)), next.submitted_at.unwrap_or(ctx.now));
+        let client = ClientId::Scripted(Rc::clone(name));
+        let submitted_at = next.submitted_at.unwrap_or(ctx.now);
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
-        let refusal = match (expects_block, self.pool.in_block(&client)) {
-            (true, false) if next.effect != BlockEffect::Rollback => {
-                Some(StatementResult::Error(status::transaction_lost()))
-            }
-            (false, false) if ctx.now.since(since) > self.config.statement_timeout() => {
-                Some(StatementResult::TimedOut(Vec::new()))
-            }
-            (false, false) => self.parts.resharding_error(&next.text).map(StatementResult::Error),
-            _ => None,
+        let refusal = if self.pool.in_block(&client) {
+            None
+        } else if expects_block {
+            // The block is lost, and its statements must not run in autocommit mode.
+            (next.effect != BlockEffect::Rollback)
+                .then(|| StatementResult::Error(status::transaction_lost()))
+        } else if ctx.now.since(submitted_at) > self.config.statement_timeout() {
+            Some(StatementResult::TimedOut(Vec::new()))
+        } else {
+            self.parts.resharding_error(&next.text).map(StatementResult::Error)
         };
-        self.pool.enqueue(&client, next.text, since);
+        self.pool.enqueue(&client, next.text, submitted_at);
         match refusal {
             Some(result) => self.pool.fail(&client, result, ctx.now),
             None => self.pool.send(&client, ctx),
@@ -240,6 +251,7 @@ impl Clients {
         let Some(script) = self.scripts.get_mut(name) else { return };
         script.is_running = false;
         if outcome.result.reply().is_none() {
+            // The failure skips the queued statements up to the first one of the next `run`.
             while let Some(skipped) = script.queue.pop_front_if(|next| next.submitted_at.is_none())
             {
                 script.status.record_skipped(skipped.effect);
@@ -249,6 +261,7 @@ impl Clients {
         self.start_next(name, ctx);
     }
 
+    /// Starts or replaces the workload, or stops it if `spec` is `None`.
     fn set_workload(&mut self, spec: Option<&TrafficSpec>, ctx: &mut ProcessContext<'_>) {
         let (shards, has_stale_reads) =
             (self.config.spec.shards, self.config.spec.max_staleness.is_some());
@@ -266,6 +279,7 @@ impl Clients {
         self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));
     }
 
+    /// Handles the outcome of a statement that the workload or a part has sent.
     fn on_call_result(
         &mut self,
         session: &ClientId,
@@ -273,6 +287,7 @@ impl Clients {
         ctx: &mut ProcessContext<'_>,
     ) {
         let result = outcome.to_sql_result();
+        // The checkers compare what clients are told with what the shards did.
         if result.is_ok() && outcome.trace.commit.is_some() {
             ctx.trace(SqlEvent::Acknowledged(Rc::new(outcome.trace.clone())));
         } else if let Some(txn) = outcome.rolled_back_txn() {
@@ -291,6 +306,7 @@ impl Clients {
         }
     }
 
+    /// Lets the workload take a `step`, performs the resulting actions and sets its timer.
     fn drive_workload(
         &mut self,
         ctx: &mut ProcessContext<'_>,

@@ -1,7 +1,14 @@
 //! The clients' connections, spread over the gateways that answer keep-alives.
 //!
-//! A connection breaks when its gateway falls silent or changes its epoch. A statement that was
-//! sent on it is never repeated on another one.
+//! Messages can be lost and gateways can crash, but a statement must not run twice. The pool
+//! therefore retransmits a statement only on the connection where it was first sent, whose gateway
+//! recognizes the copy by its sequence number. A connection breaks when its gateway falls silent,
+//! or announces a new *epoch* to say that it has forgotten its connections
+//! (`gateway/connections.rs`).
+//!
+//! The statement on a broken connection fails, and the client's next one opens a new connection.
+//! For example, if a gateway crashes during a SELECT, the client sees a timeout. During a COMMIT,
+//! it is told that the outcome is unknown.
 
 use super::status::{may_commit, transaction_lost};
 use crate::config::ClusterConfig;
@@ -24,6 +31,7 @@ use shardlab_workload::ADMIN_CLIENT;
 /// A gateway is considered down after this many ticks of silence.
 const SILENCE_TICKS: u64 = 5;
 
+/// The sessions of one application node. Each runs one statement at a time.
 #[derive(Clone, Debug)]
 pub(super) struct Pool {
     config: Rc<ClusterConfig>,
@@ -31,6 +39,7 @@ pub(super) struct Pool {
     region: Option<RegionId>,
     /// Overrides `region` for the sessions of users.
     user_regions: BTreeMap<ClientId, RegionId>,
+    /// Indexed like `ClusterConfig::gateways`.
     gateways: Vec<GatewayStatus>,
     sessions: BTreeMap<ClientId, Session>,
     /// The owner of each open connection.
@@ -39,7 +48,15 @@ pub(super) struct Pool {
     last_seq: u64,
     /// Sent with the statements of the workload and of parts.
     pub(super) limits: Rc<Limits>,
-    completed: VecDeque<(ClientId, StatementOutcome)>,
+    /// Outcomes that have yet to be handed to their clients.
+    completed: VecDeque<Completion>,
+}
+
+/// A statement that has ended, and the client that waits for it.
+#[derive(Clone, Debug)]
+pub(super) struct Completion {
+    pub(super) client: ClientId,
+    pub(super) outcome: StatementOutcome,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +66,7 @@ struct GatewayStatus {
     last_heard: Time,
 }
 
+/// A client's place in the pool, which outlives its connections.
 #[derive(Clone, Debug)]
 struct Session {
     name: Rc<str>,
@@ -61,7 +79,9 @@ struct Session {
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     id: u32,
+    /// An index into `Pool::gateways`.
     gateway: usize,
+    /// The gateway's epoch when the connection was opened.
     epoch: u64,
     in_block: bool,
 }
@@ -77,7 +97,7 @@ struct PendingStatement {
 
 impl Pool {
     pub(super) fn new(config: &Rc<ClusterConfig>, node: NodeId, now: Time) -> Self {
-        let index = config.application_nodes().position(|it| it == node).unwrap_or_default();
+        let index = config.application_nodes().position(|other| other == node).unwrap_or_default();
         Self {
             config: Rc::clone(config),
             booted_at: now,
@@ -87,19 +107,21 @@ impl Pool {
             sessions: BTreeMap::new(),
             owners: BTreeMap::new(),
             next_connection: index as u32 * CONNECTIONS_PER_NODE,
-            // Results from before a restart must match no statement.
+            // Results from before a restart must match no statement. Starting from the time leaves
+            // room for 2^16 statements in each microsecond that has passed.
             last_seq: now.0 << 16,
             completed: VecDeque::new(),
             limits: Rc::default(),
         }
     }
 
-    pub(super) fn take_completed(&mut self) -> Option<(ClientId, StatementOutcome)> {
+    pub(super) fn take_completed(&mut self) -> Option<Completion> {
         self.completed.pop_front()
     }
 
     pub(super) fn in_block(&self, client: &ClientId) -> bool {
-        self.sessions.get(client).and_then(|it| it.connection).is_some_and(|it| it.in_block)
+        let connection = self.sessions.get(client).and_then(|session| session.connection);
+        connection.is_some_and(|connection| connection.in_block)
     }
 
     /// Sets an idle client's next statement. Follow with `send` or `fail`.
@@ -123,6 +145,7 @@ impl Pool {
         now.since(self.gateways[gateway].last_heard) < self.config.ticks(SILENCE_TICKS)
     }
 
+    /// Places a client in a region, or with `None` in that of this node.
     pub(super) fn locate(&mut self, client: &ClientId, region: Option<RegionId>) {
         match region {
             Some(region) => self.user_regions.insert(client.clone(), region),
@@ -130,22 +153,26 @@ impl Pool {
         };
     }
 
-    /// A gateway that is up in the client's region. The script `ann-eu` is in the region `eu`.
+    /// A gateway that is up in the client's region, chosen by the session's `number`. The script
+    /// `ann-eu` is in the region `eu`.
     fn regional_gateway(&self, client: &ClientId, number: usize, now: Time) -> Option<usize> {
         let ClusterConfig { geography, gateways, .. } = &*self.config;
         let own = match client {
-            ClientId::Scripted(name) => name.split_once('-').and_then(|(_, it)| geography.find(it)),
+            ClientId::Scripted(name) => {
+                name.split_once('-').and_then(|(_, suffix)| geography.find(suffix))
+            }
             _ => self.user_regions.get(client).copied(),
         };
         let region = own.or(self.region)?;
-        let mut local = (0..gateways.len()).filter(|it| {
-            geography.region_of(gateways[*it]) == Some(region) && self.is_up(*it, now)
+        let mut local = (0..gateways.len()).filter(|index| {
+            geography.region_of(gateways[*index]) == Some(region) && self.is_up(*index, now)
         });
         let position = number.checked_rem(local.clone().count())?;
         local.nth(position)
     }
 
-    /// The session's own gateway if that is up, and otherwise its share of the others.
+    /// The session's own gateway if that is up. The sessions of a gateway that is down are spread
+    /// evenly over the others.
     fn choose_gateway(&self, number: usize, now: Time) -> Option<usize> {
         let count = self.gateways.len();
         if self.is_up(number % count, now) {
@@ -159,17 +186,15 @@ impl Pool {
     /// gateway that has recovered.
     fn connect(&mut self, client: &ClientId, now: Time) -> Option<Connection> {
         let session = self.sessions.get(client)?;
-        let (gateway, is_sent) = (
-            self.regional_gateway(client, session.number, now)
-                .or_else(|| self.choose_gateway(session.number, now)),
-            session.statement.as_ref()?.sent_at.is_some(),
-        );
+        let gateway = self
+            .regional_gateway(client, session.number, now)
+            .or_else(|| self.choose_gateway(session.number, now));
+        let is_sent = session.statement.as_ref()?.sent_at.is_some();
         if let Some(connection) = session.connection {
-            if is_sent
-                || connection.in_block
-                || matches!(client, ClientId::Scripted(_))
-                || Some(connection.gateway) == gateway
-            {
+            // A sent statement, an open block and a script's settings are tied to the connection.
+            let must_stay =
+                is_sent || connection.in_block || matches!(client, ClientId::Scripted(_));
+            if must_stay || Some(connection.gateway) == gateway {
                 return Some(connection);
             }
             self.disconnect(client);
@@ -187,7 +212,8 @@ impl Pool {
     }
 
     fn disconnect(&mut self, client: &ClientId) {
-        if let Some(connection) = self.sessions.get_mut(client).and_then(|it| it.connection.take())
+        if let Some(connection) =
+            self.sessions.get_mut(client).and_then(|session| session.connection.take())
         {
             self.owners.remove(&connection.id);
         }
@@ -218,14 +244,13 @@ impl Pool {
         ctx.send(self.config.gateways[gateway], Message::Statement(Rc::new(request)));
     }
 
+    /// Ends the client's statement without an answer from the gateway.
     pub(super) fn fail(&mut self, client: &ClientId, result: StatementResult, now: Time) {
         let Some(session) = self.sessions.get_mut(client) else { return };
         let Some(statement) = session.statement.take() else { return };
         let outcome = StatementOutcome::new(session.name.clone(), statement.text, result);
-        self.completed.push_back((
-            client.clone(),
-            StatementOutcome { latency: now.since(statement.submitted_at), ..outcome },
-        ));
+        let outcome = StatementOutcome { latency: now.since(statement.submitted_at), ..outcome };
+        self.completed.push_back(Completion { client: client.clone(), outcome });
     }
 
     pub(super) fn on_result(
@@ -241,26 +266,25 @@ impl Pool {
         else {
             return;
         };
-        let Some(statement) = statement.take_if(|it| it.seq == seq) else { return };
+        let Some(statement) = statement.take_if(|pending| pending.seq == seq) else { return };
         connection.in_block = outcome.in_block;
         self.gateways[connection.gateway].last_heard = now;
         let latency = now.since(statement.submitted_at);
-        self.completed.push_back((
-            client.clone(),
-            StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) },
-        ));
+        let outcome = StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) };
+        self.completed.push_back(Completion { client: client.clone(), outcome });
     }
 
     pub(super) fn on_pong(&mut self, from: NodeId, epoch: u64, ctx: &mut ProcessContext<'_>) {
         let Some(index) = self.config.gateways.iter().position(|node| *node == from) else {
             return;
         };
-        let is_news = Some(epoch) > self.gateways[index].epoch || !self.is_up(index, ctx.now);
+        // A new epoch breaks connections, and a gateway that is back can take waiting statements.
+        let has_changed = Some(epoch) > self.gateways[index].epoch || !self.is_up(index, ctx.now);
         self.gateways[index] = GatewayStatus {
             epoch: self.gateways[index].epoch.max(Some(epoch)),
             last_heard: ctx.now,
         };
-        if is_news {
+        if has_changed {
             self.check_sessions(ctx);
         }
     }
@@ -275,10 +299,9 @@ impl Pool {
             next_connection: self.next_connection,
             open,
         });
-        self.config
-            .gateways
-            .iter()
-            .for_each(|gateway| ctx.send(*gateway, Message::Ping(Rc::clone(&ping))));
+        for gateway in self.config.gateways.iter() {
+            ctx.send(*gateway, Message::Ping(Rc::clone(&ping)));
+        }
     }
 
     fn check_sessions(&mut self, ctx: &mut ProcessContext<'_>) {
@@ -287,34 +310,38 @@ impl Pool {
         }
     }
 
+    /// Drops the session's connection if it is broken, and retransmits or fails its statement.
     fn check_session(&mut self, client: &ClientId, ctx: &mut ProcessContext<'_>) {
         let Session { connection, statement, .. } = self.sessions[client].clone();
-        let broken = connection.filter(|it| {
-            !self.is_up(it.gateway, ctx.now) || Some(it.epoch) != self.gateways[it.gateway].epoch
+        let broken = connection.filter(|connection| {
+            !self.is_up(connection.gateway, ctx.now)
+                || Some(connection.epoch) != self.gateways[connection.gateway].epoch
         });
-        // A part that is idle in a block must get an error, or it would continue in autocommit mode.
+        // A part that is idle in a block must get an error, or it would continue in autocommit
+        // mode.
         let is_idle_part = statement.is_none() && matches!(client, ClientId::Part(..));
-        if broken.is_some_and(|it| !(it.in_block && is_idle_part)) {
+        if broken.is_some_and(|connection| !(connection.in_block && is_idle_part)) {
             self.disconnect(client);
         }
         let Some(statement) = statement else { return };
-        let result = match (broken, statement.sent_at) {
-            (Some(connection), _) if may_commit(&statement.text, connection.in_block) => {
+        let result = match broken {
+            Some(connection) if may_commit(&statement.text, connection.in_block) => {
                 StatementResult::Unknown(vec![Peer::Gateway])
             }
-            (Some(connection), _) if connection.in_block => {
-                StatementResult::Error(transaction_lost())
+            Some(connection) if connection.in_block => StatementResult::Error(transaction_lost()),
+            Some(_) => StatementResult::TimedOut(vec![Peer::Gateway]),
+            None => {
+                // Once a statement has been sent, its timeout is the gateway's business.
+                let is_expired =
+                    ctx.now.since(statement.submitted_at) >= self.config.statement_timeout();
+                match statement.sent_at {
+                    Some(sent_at) if ctx.now.since(sent_at) < self.config.retransmit_timeout() => {
+                        return;
+                    }
+                    None if is_expired => StatementResult::TimedOut(vec![Peer::Gateway]),
+                    _ => return self.send(client, ctx),
+                }
             }
-            (None, Some(sent_at)) if ctx.now.since(sent_at) < self.config.retransmit_timeout() => {
-                return;
-            }
-            (None, sent_at)
-                if sent_at.is_some()
-                    || ctx.now.since(statement.submitted_at) < self.config.statement_timeout() =>
-            {
-                return self.send(client, ctx);
-            }
-            _ => StatementResult::TimedOut(vec![Peer::Gateway]),
         };
         self.fail(client, result, ctx.now);
     }

@@ -2,6 +2,10 @@
 //!
 //! A script does not react to errors. If its transaction is lost, the remaining statements of the
 //! block must fail instead of running in autocommit mode.
+//!
+//! For example, if the gateway crashes after `begin; update a`, then running `update b; commit` on
+//! a new connection would commit half of the transaction. [`ClientStatus`] therefore follows the
+//! statements that the script has passed, and the caller compares it with the connection's state.
 
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::parse;
@@ -72,16 +76,15 @@ impl ClientStatus {
 /// Whether the statement may have committed something if its connection broke.
 pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
     use TransactionControl::{Commit, FinishPrepared, Prepare};
-    parse(text, Dialect::Postgres).unwrap_or_default().iter().any(
-        |(statement, _)| match statement {
-            Statement::Transaction(control) => {
-                matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
-            }
-            Statement::Query(query) => query.has_writing_cte() && !in_block,
-            Statement::Explain(..) | Statement::Session(_) => false,
-            _ => !in_block,
-        },
-    )
+    let statements = parse(text, Dialect::Postgres).unwrap_or_default();
+    statements.iter().any(|(statement, _)| match statement {
+        Statement::Transaction(control) => {
+            matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
+        }
+        Statement::Query(query) => query.has_writing_cte() && !in_block,
+        Statement::Explain(..) | Statement::Session(_) => false,
+        _ => !in_block,
+    })
 }
 
 pub(super) fn transaction_lost() -> SqlError {

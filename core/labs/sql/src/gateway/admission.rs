@@ -1,6 +1,12 @@
-//! Enforces a statement's pool and throttle before each round.
+//! Enforces a statement's connection pool and throttle before each round.
 //!
-//! A shard could not reject a write safely outside its log, since a duplicate might still commit.
+//! The parts `pool` and `throttle` limit the load on each shard. Their limits travel with every
+//! statement, and the gateway applies them, because a shard could not reject a write safely outside
+//! its log: a duplicate might still commit.
+//!
+//! A round first needs a pooled connection to each shard that it reads or writes, and queues if one
+//! is missing. It then needs the throttle's tokens, and fails the statement if they have run out. A
+//! transaction keeps its connections until it ends.
 
 use super::Gateway;
 use super::round::{PendingRound, RequestSlot};
@@ -18,9 +24,11 @@ use shardlab_base::Time;
 use shardlab_sql::gateway::Round;
 use shardlab_sql::{SqlError, SqlState};
 
+/// A gateway's token buckets and connection pools.
 #[derive(Clone, Debug)]
 pub(super) struct Admission {
     buckets: Buckets,
+    /// `None` until a statement has asked for a pool.
     pools: Option<Pools>,
 }
 
@@ -30,8 +38,10 @@ impl Admission {
     }
 }
 
+/// What to do with a round that a job wants to send.
 pub(super) enum Decision {
     Send,
+    /// Hold the round until `serve_pool_queue` has connections for it.
     Queue,
     Reject(SqlError),
 }
@@ -65,6 +75,7 @@ pub(super) fn report_served(origin: &Origin, round: &PendingRound, ctx: &mut Pro
 }
 
 impl Gateway {
+    /// Takes the connections and tokens that `round` needs, if they are available.
     pub(super) fn admit(
         &mut self,
         task: u64,
@@ -72,21 +83,15 @@ impl Gateway {
         round: &Round,
         ctx: &mut ProcessContext<'_>,
     ) -> Decision {
-        let Some((request, limits)) =
-            origin.statement().and_then(|it| Some((it, it.limits.as_ref()?)))
-        else {
-            return Decision::Send;
+        let Some(request) = origin.statement() else { return Decision::Send };
+        let Some(limits) = request.limits.as_ref() else { return Decision::Send };
+        let accesses = || {
+            round.shards.iter().filter_map(|(shard, request)| Access::of(*shard as u16, request))
         };
-        let accesses =
-            || round.shards.iter().filter_map(|(shard, it)| Access::of(*shard as u16, it));
         if let Some(DeployedPool { part, spec }) = limits.pool {
             let pools = self.admission.pools.get_or_insert_with(|| Pools::new(part, spec));
-            if !pools.acquire(
-                task,
-                request.connection,
-                accesses().map(|it| it.shard).collect(),
-                ctx,
-            ) {
+            let shards = accesses().map(|access| access.shard).collect();
+            if !pools.acquire(task, request.connection, shards, ctx) {
                 return Decision::Queue;
             }
         }

@@ -14,8 +14,16 @@ use shardlab_sql::txn::Timestamp;
 pub(super) struct Calls {
     caller: Caller,
     last_number: u64,
-    /// The calls that are still awaited, each with its number, in ascending order.
-    pending: VecDeque<(u64, CallId)>,
+    /// The calls that are still awaited, in ascending order of their numbers.
+    pending: VecDeque<AwaitedCall>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct AwaitedCall {
+    /// Counts the gateway's calls, and identifies this one to the service.
+    number: u64,
+    /// Identifies the task and round that get the reply.
+    id: CallId,
 }
 
 impl Calls {
@@ -23,6 +31,8 @@ impl Calls {
         Self { caller, last_number: 0, pending: VecDeque::new() }
     }
 
+    /// Numbers a new call and starts waiting for it. `sent_after` is a timestamp that was issued
+    /// before the call, by which the service recognizes a call that is older than its target.
     pub(super) fn open(
         &mut self,
         id: CallId,
@@ -31,20 +41,20 @@ impl Calls {
     ) -> MetadataCall {
         self.last_number += 1;
         let (caller, number) = (self.caller, self.last_number);
-        let first_pending = self.pending.front().map_or(number, |(first, _)| *first);
-        self.pending.push_back((number, id));
+        let first_pending = self.pending.front().map_or(number, |first| first.number);
+        self.pending.push_back(AwaitedCall { number, id });
         let identity = Some(CallIdentity { caller, number, first_pending, sent_after });
         MetadataCall { id, identity, requests }
     }
 
     pub(super) fn on_answered(&mut self, id: CallId) {
-        if let Some(position) = self.pending.iter().position(|(_, pending)| *pending == id) {
+        if let Some(position) = self.pending.iter().position(|call| call.id == id) {
             self.pending.remove(position);
         }
     }
 
     /// Stops waiting for the calls of the tasks that have ended without an answer.
     pub(super) fn retain_tasks(&mut self, is_running: impl Fn(u64) -> bool) {
-        self.pending.retain(|(_, id)| is_running(id.task));
+        self.pending.retain(|call| is_running(call.id.task));
     }
 }

@@ -1,5 +1,15 @@
 //! The gateway's side of client connections, which stand in for TCP.
 //!
+//! The network can lose, delay and duplicate a statement, and either end can restart. The gateway
+//! therefore remembers the latest statement of each connection with its outcome. A copy of that
+//! statement gets the same outcome again, and a copy of an older one is ignored.
+//!
+//! Whenever the gateway forgets a node's connections, because either of them has restarted or the
+//! node has fallen silent, it starts a new *epoch* and refuses statements of the old one. For
+//! example, an UPDATE that was sent inside a block and arrives after the gateway's restart is
+//! refused, instead of running in autocommit mode in a fresh session. `clients/pool.rs` is the
+//! other side.
+//!
 //! **Invariant:** a statement runs at most once, and never in a session other than the one that ran
 //! the connection's earlier statements.
 
@@ -25,6 +35,7 @@ use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 /// All connections are closed after this many ticks without a keep-alive.
 const IDLE_TICKS: u64 = 10;
 
+/// A gateway's open connections, and what it knows of the nodes at their other ends.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Connections {
     /// By ID, which is also the engine's session ID.
@@ -43,14 +54,22 @@ struct Peer {
 
 #[derive(Clone, Debug)]
 struct Connection {
+    /// The latest statement.
     request: Rc<StatementRequest>,
     /// `None` while the request is running.
     outcome: Option<Rc<StatementOutcome>>,
 }
 
+/// A scripted client's transaction, as the page lists it.
+pub(crate) struct OpenTransaction {
+    pub(crate) client: Rc<str>,
+    /// The clients whose locks it waits for.
+    pub(crate) blockers: Vec<Rc<str>>,
+}
+
 impl Connections {
     pub(super) fn is_running(&self, id: u32) -> bool {
-        self.open.get(&id).is_some_and(|it| it.outcome.is_none())
+        self.open.get(&id).is_some_and(|connection| connection.outcome.is_none())
     }
 }
 
@@ -60,6 +79,7 @@ impl Ping {
     }
 }
 
+/// Parses the request's statement into a job for the engine.
 pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> SqlResult<Job> {
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
     let [(statement, _)] = statements
@@ -83,6 +103,7 @@ impl Gateway {
         Some(&*connection.request)
     }
 
+    /// The application node that has opened a connection, which follows from the ID.
     fn owner(&self, connection: u32) -> NodeId {
         self.config
             .application_nodes()
@@ -90,6 +111,7 @@ impl Gateway {
             .unwrap_or(self.config.clients)
     }
 
+    /// Starts a statement, unless it is a duplicate or its connection no longer exists.
     pub(super) fn on_statement(
         &mut self,
         request: Rc<StatementRequest>,
@@ -125,19 +147,15 @@ impl Gateway {
             Ok(job) => self.start_task(job, Origin::Client(request), ctx),
             Err(error) => {
                 self.engine.fail_session(id);
-                self.reply(
-                    id,
-                    StatementOutcome::new(
-                        request.client.clone(),
-                        request.text.clone(),
-                        StatementResult::Error(error),
-                    ),
-                    ctx,
-                );
+                let result = StatementResult::Error(error);
+                let outcome =
+                    StatementOutcome::new(request.client.clone(), request.text.clone(), result);
+                self.reply(id, outcome, ctx);
             }
         }
     }
 
+    /// Sends the outcome of a connection's statement, and keeps it for retransmissions.
     pub(super) fn reply(
         &mut self,
         id: u32,
@@ -152,20 +170,24 @@ impl Gateway {
         ctx.send(owner, Message::Result { connection: id, seq: connection.request.seq, outcome });
     }
 
+    /// Closes the connections that a node no longer lists, or all of them if it has restarted.
     pub(super) fn on_ping(&mut self, from: NodeId, ping: &Rc<Ping>, ctx: &mut ProcessContext<'_>) {
         let peer = self.connections.peers.entry(from).or_default();
+        // A keep-alive that has been overtaken would describe the past.
         if ping.sent_at < peer.last_ping.sent_at {
             return;
         }
         let (has_restarted, epoch) = (ping.booted_at != peer.last_ping.booted_at, peer.epoch);
         (peer.last_ping, peer.last_heard) = (Rc::clone(ping), ctx.now);
         self.close_connections(from, |id| ping.has_closed(id), ctx);
-        match has_restarted {
-            true => self.reset_connections(from, ctx),
-            false => ctx.send(from, Message::Pong(epoch)),
+        if has_restarted {
+            self.reset_connections(from, ctx);
+        } else {
+            ctx.send(from, Message::Pong(epoch));
         }
     }
 
+    /// Closes the connections of silent nodes, so that their transactions release their locks.
     pub(super) fn expire_connections(&mut self, ctx: &mut ProcessContext<'_>) {
         for (node, peer) in self.connections.peers.clone() {
             if ctx.now.since(peer.last_heard) > self.config.ticks(IDLE_TICKS)
@@ -176,25 +198,29 @@ impl Gateway {
         }
     }
 
+    /// Closes all connections of `node`, and tells it the new epoch.
     pub(super) fn reset_connections(&mut self, node: NodeId, ctx: &mut ProcessContext<'_>) {
         self.close_connections(node, |_| true, ctx);
         let peer = self.connections.peers.entry(node).or_default();
+        // Taking the time makes the epoch grow across restarts, although nothing is stored.
         peer.epoch = peer.epoch.max(ctx.now.0) + 1;
         ctx.send(node, Message::Pong(peer.epoch));
     }
 
+    /// Closes those connections of `node` that `is_closed` selects, and cancels their statements.
     fn close_connections(
         &mut self,
         node: NodeId,
         is_closed: impl Fn(u32) -> bool,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let range = self.config.application_nodes().position(|it| it == node);
-        let is_closed = |id| Some((id / CONNECTIONS_PER_NODE) as usize) == range && is_closed(id);
-        let orphans = self.tasks.extract_if(
-            ..,
-            |_, task| matches!(&task.origin, Origin::Client(it) if is_closed(it.connection)),
-        );
+        let node_index = self.config.application_nodes().position(|other| other == node);
+        let is_closed =
+            |id| Some((id / CONNECTIONS_PER_NODE) as usize) == node_index && is_closed(id);
+        let orphans = self.tasks.extract_if(.., |_, task| match &task.origin {
+            Origin::Client(request) => is_closed(request.connection),
+            _ => false,
+        });
         for (id, mut task) in orphans {
             ctx.cancel_timer(crate::Timer::Task(id));
             task.job.cancel(&mut self.engine);
@@ -206,24 +232,28 @@ impl Gateway {
 
     /// The session of a client that has no running statement.
     pub(crate) fn idle_session(&self, client: &str) -> Option<u32> {
-        let mut open = self.connections.open.iter();
-        open.rfind(|(_, it)| *it.request.client == *client && it.outcome.is_some())
-            .map(|(id, _)| *id)
+        let (id, _) = self.connections.open.iter().rfind(|(_, connection)| {
+            *connection.request.client == *client && connection.outcome.is_some()
+        })?;
+        Some(*id)
     }
 
-    /// The scripted clients that are in a transaction or waiting for one, each with its blockers.
-    #[must_use]
-    pub fn clients_with_blockers(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
-        let scripted = self.connections.open.iter().filter(|(_, it)| it.request.is_scripted);
-        let describe = |(id, connection): (&u32, &Connection)| {
-            let task = self
-                .tasks
-                .values()
-                .find(|task| task.origin.statement().is_some_and(|it| it.connection == *id));
+    /// The transactions of the scripted clients that are in a block or waiting for a lock.
+    pub(crate) fn open_transactions(&self) -> Vec<OpenTransaction> {
+        let mut transactions = Vec::new();
+        for (id, Connection { request, .. }) in &self.connections.open {
+            if !request.is_scripted {
+                continue;
+            }
+            let task = self.tasks.values().find(|task| {
+                task.origin.statement().is_some_and(|running| running.connection == *id)
+            });
             let blockers = task.and_then(|task| task.blockers.as_deref()).unwrap_or_default();
-            (!blockers.is_empty() || self.engine.in_transaction_block(*id))
-                .then(|| (Rc::clone(&connection.request.client), blockers.to_vec()))
-        };
-        scripted.filter_map(describe).collect()
+            if !blockers.is_empty() || self.engine.in_transaction_block(*id) {
+                let client = Rc::clone(&request.client);
+                transactions.push(OpenTransaction { client, blockers: blockers.to_vec() });
+            }
+        }
+        transactions
     }
 }

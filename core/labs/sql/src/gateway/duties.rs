@@ -1,7 +1,13 @@
 //! Heartbeats, and the work that a gateway does for the cluster rather than for a client.
 //!
-//! The metadata service names one live gateway as the *worker*. Most of its duties are ordinary
-//! statements. All remain safe if two gateways briefly both act as the worker.
+//! On every tick, a gateway reports its open transactions to the metadata service. The reply brings
+//! a recent timestamp, from which follower reads choose their snapshot, and names one live gateway
+//! as the *worker*. The worker finishes prepared transactions that others have left behind, and
+//! runs *duties*: ordinary statements that the cluster needs. For example, it runs `refresh index`
+//! for each asynchronous index, and `alter cluster add shard` when a new group has no shard to
+//! take.
+//!
+//! All of this remains safe if two gateways briefly both act as the worker.
 
 use super::Gateway;
 use super::connections::new_job;
@@ -9,35 +15,52 @@ use super::task::Origin;
 use crate::SqlEvent;
 use crate::event::{SYSTEM_CLIENT, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
-use crate::message::{CallId, StatementRequest};
+use crate::message::{AbandonedTxn, CallId, StatementRequest};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, Time};
-use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::SqlState;
 use shardlab_sql::metadata::{DecidedTxn, MetadataReply, MetadataResponse};
-use shardlab_sql::txn::{Timestamp, TxnId, TxnRef};
+use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// Followers learn a closed timestamp within about this many ticks.
 const CLOSED_LAG_TICKS: u64 = 3;
 const MAX_UNANSWERED_HEARTBEATS: usize = 32;
 const ADD_SHARD: &str = "alter cluster add shard";
 
+/// The state of a gateway's heartbeats and of its work for the cluster.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Duties {
-    /// The task IDs and send times of unanswered heartbeats.
-    heartbeats: VecDeque<(u64, Time)>,
-    /// Recent timestamps, each with a time at which it had not been issued yet.
-    timestamps: VecDeque<(Time, Timestamp)>,
+    /// The unanswered heartbeats, oldest first.
+    heartbeats: VecDeque<Heartbeat>,
+    /// Recent timestamps, oldest first. They are only collected for follower reads.
+    timestamps: VecDeque<TimestampSample>,
     /// When to run each statement that the cluster currently needs.
     due: BTreeMap<String, Time>,
     /// When to finish each prepared transaction that is decided but still registered.
     finish_at: BTreeMap<TxnId, Time>,
-    /// The number of groups when a user cancelled the automatic ADD SHARD.
+    /// The number of groups when a user cancelled the automatic ADD SHARD. It is not tried again
+    /// while that number stays the same.
     cancelled_at_groups: usize,
+    /// The number of duties so far, which gives each a session of its own.
     started: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Heartbeat {
+    /// The task ID in the call, by which its reply is recognized.
+    task: u64,
+    sent_at: Time,
+}
+
+/// Bounds the age of a timestamp, which is a counter and says nothing about time by itself.
+#[derive(Clone, Copy, Debug)]
+struct TimestampSample {
+    /// A time at which `timestamp` had not been issued yet.
+    requested_at: Time,
+    timestamp: Timestamp,
 }
 
 impl Gateway {
@@ -45,13 +68,14 @@ impl Gateway {
         self.update_stale_snapshot(ctx.now);
         let id = CallId { task: self.next_task_id(), ..CallId::default() };
         let heartbeats = &mut self.duties.heartbeats;
+        // An unanswered heartbeat suggests that the controllers have a new leader.
         if !heartbeats.is_empty() {
             self.router.forget_controller_leader();
         }
         if heartbeats.len() == MAX_UNANSWERED_HEARTBEATS {
             heartbeats.pop_front();
         }
-        heartbeats.push_back((id.task, ctx.now));
+        heartbeats.push_back(Heartbeat { task: id.task, sent_at: ctx.now });
         // A heartbeat has no task, so this also gives up on the previous one.
         self.router.calls.retain_tasks(|task| self.tasks.contains_key(&task));
         let call = self.router.calls.open(id, [self.engine.heartbeat()].into(), Timestamp::ZERO);
@@ -73,24 +97,40 @@ impl Gateway {
         else {
             return;
         };
-        let Some(&(_, sent_at)) = self.duties.heartbeats.iter().find(|(task, _)| *task == id.task)
+        let heartbeats = &mut self.duties.heartbeats;
+        let Some(&Heartbeat { sent_at, .. }) =
+            heartbeats.iter().find(|heartbeat| heartbeat.task == id.task)
         else {
             return;
         };
-        self.duties.heartbeats.retain(|(task, _)| *task > id.task);
-        self.duties.timestamps.extend(self.config.spec.max_staleness.map(|_| (sent_at, reply.now)));
+        // Late replies to this heartbeat and to earlier ones will be ignored.
+        heartbeats.retain(|heartbeat| heartbeat.task > id.task);
+        if self.config.spec.max_staleness.is_some() {
+            let sample = TimestampSample { requested_at: sent_at, timestamp: reply.now };
+            self.duties.timestamps.push_back(sample);
+        }
         self.engine.observe(reply);
-        self.finish_decided(if *is_worker { decided } else { &[] }, sent_at, ctx);
-        let needed = if *is_worker { self.needed_statements() } else { BTreeMap::new() };
+        if *is_worker {
+            self.finish_decided(decided, sent_at, ctx);
+            self.start_due_duties(sent_at, ctx);
+        } else {
+            self.duties.finish_at.clear();
+            self.duties.due.clear();
+        }
+    }
+
+    /// Starts each needed statement whose interval has passed, unless it is still running.
+    fn start_due_duties(&mut self, now: Time, ctx: &mut ProcessContext<'_>) {
+        let needed = self.needed_statements();
         self.duties.due.retain(|text, _| needed.contains_key(text));
         for (text, interval) in needed {
             let is_running = self
                 .tasks
                 .values()
-                .any(|task| matches!(&task.origin, Origin::Duty(it) if *it.text == text));
-            let due = self.duties.due.entry(text.clone()).or_insert(sent_at + interval);
-            if *due <= sent_at && !is_running {
-                *due = sent_at + interval;
+                .any(|task| matches!(&task.origin, Origin::Duty(duty) if *duty.text == text));
+            let due = self.duties.due.entry(text.clone()).or_insert(now + interval);
+            if *due <= now && !is_running {
+                *due = now + interval;
                 self.start_duty(&text, ctx);
             }
         }
@@ -114,13 +154,14 @@ impl Gateway {
     pub(super) fn update_stale_snapshot(&mut self, now: Time) {
         let Some(bound) = self.config.spec.max_staleness else { return };
         let (timestamps, lag) = (&mut self.duties.timestamps, self.config.ticks(CLOSED_LAG_TICKS));
-        let is_older = |sample: Option<&(Time, Timestamp)>, age| {
-            sample.is_some_and(|(at, _)| now.since(*at) > age)
+        let is_older = |sample: Option<&TimestampSample>, age| {
+            sample.is_some_and(|sample| now.since(sample.requested_at) > age)
         };
+        // The first sample goes if it is too stale, or if followers probably have the next one too.
         while is_older(timestamps.front(), bound) || is_older(timestamps.get(1), lag) {
             timestamps.pop_front();
         }
-        self.engine.stale_snapshot = timestamps.front().map(|(_, timestamp)| *timestamp);
+        self.engine.stale_snapshot = timestamps.front().map(|sample| sample.timestamp);
     }
 
     /// The statements that the cluster needs, each with the delay before and between attempts.
@@ -135,7 +176,7 @@ impl Gateway {
         // A new group would stay empty if there were no logical shard to spare.
         let groups = self.router.ready_groups();
         // A user's resharding may be about to provide one.
-        let is_idle = self.resharding().is_none_or(|(text, _)| text == ADD_SHARD);
+        let is_idle = self.resharding().is_none_or(|running| running.statement == ADD_SHARD);
         if is_idle
             && groups > catalog.layout.shard_count()
             && groups != self.duties.cancelled_at_groups
@@ -157,6 +198,7 @@ impl Gateway {
             limits: None,
             client: SYSTEM_CLIENT.into(),
             text: text.into(),
+            // The user sees a new shard in the history, like a statement of their own.
             is_scripted: text == ADD_SHARD,
         };
         if let Ok(job) = new_job(&request, &self.config) {
@@ -173,7 +215,8 @@ impl Gateway {
     ) {
         self.engine.close_session(request.connection);
         if *request.text == *ADD_SHARD {
-            if matches!(&outcome.result, StatementResult::Error(error) if error.state == SqlState::QueryCanceled)
+            if let StatementResult::Error(error) = &outcome.result
+                && error.state == SqlState::QueryCanceled
             {
                 self.duties.cancelled_at_groups = self.router.ready_groups();
             }
@@ -181,21 +224,23 @@ impl Gateway {
         }
     }
 
+    /// Starts a task for each transaction that this gateway is not resolving already.
     pub(super) fn resolve_abandoned(
         &mut self,
-        txns: &[(ShardId, TxnRef)],
+        txns: &[AbandonedTxn],
         ctx: &mut ProcessContext<'_>,
     ) {
-        for (shard, txn) in txns {
-            let key = (*shard, txn.id);
-            if !self
-                .tasks
-                .values()
-                .any(|task| matches!(task.origin, Origin::Resolver(other) if other == key))
-            {
+        for AbandonedTxn { shard, txn } in txns {
+            let is_resolving = self.tasks.values().any(|task| match task.origin {
+                Origin::Resolver { shard: other_shard, txn: other_txn } => {
+                    other_shard == *shard && other_txn == txn.id
+                }
+                _ => false,
+            });
+            if !is_resolving {
                 ctx.trace(SqlEvent::Resolving(*shard, txn.clone()));
                 let job = self.engine.resolver(shard.index(), txn);
-                self.start_task(job, Origin::Resolver(key), ctx);
+                self.start_task(job, Origin::Resolver { shard: *shard, txn: txn.id }, ctx);
             }
         }
     }

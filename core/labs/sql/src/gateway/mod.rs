@@ -1,4 +1,10 @@
-//! A gateway node: runs the engine's jobs over the network. It never writes to its disk.
+//! A gateway node, which runs the SQL engine's jobs over the network. It never writes to its disk.
+//!
+//! A statement arrives on one of the `connections` and becomes a `task`. The task asks the engine
+//! for the job's next `round`, passes it through `admission`, and sends its requests to the nodes
+//! that the `router` suggests. When all have been answered, the job takes its next step, until it
+//! has a result. `duties` starts the tasks that no client has asked for. `lib.rs` defines the
+//! terms.
 
 mod admission;
 mod calls;
@@ -9,6 +15,7 @@ mod round;
 mod router;
 mod task;
 
+pub(crate) use connections::OpenTransaction;
 pub(crate) use round::RequestSlot;
 
 use crate::config::ClusterConfig;
@@ -25,6 +32,7 @@ use shardlab_sql::gateway::{Gateway as Engine, ReshardProgress};
 use shardlab_sql::metadata::Caller;
 use task::{Origin, Task};
 
+/// The state of a gateway node, all of which a crash destroys.
 #[derive(Clone, Debug)]
 pub struct Gateway {
     config: Rc<ClusterConfig>,
@@ -40,7 +48,24 @@ pub struct Gateway {
     work: WorkQueue<u64>,
 }
 
+/// The number of a gateway's tasks, by who has started them.
+#[derive(Clone, Copy, Debug)]
+pub struct TaskCounts {
+    /// The statements of clients.
+    pub statements: usize,
+    pub background: usize,
+}
+
+/// A resharding that a gateway is running.
+#[derive(Clone, Copy, Debug)]
+pub struct RunningResharding<'a> {
+    /// The SQL that started it.
+    pub statement: &'a str,
+    pub progress: ReshardProgress,
+}
+
 impl Gateway {
+    /// Starts the gateway that is at position `index` in `config.gateways`.
     pub(crate) fn boot(
         config: &Rc<ClusterConfig>,
         index: usize,
@@ -58,6 +83,7 @@ impl Gateway {
             duties: duties::Duties::default(),
             admission: admission::Admission::new(ctx.now),
             tasks: BTreeMap::new(),
+            // Halving leaves room to count upwards.
             last_task_id: nonce / 2,
             work: WorkQueue::new(),
         };
@@ -74,6 +100,8 @@ impl Gateway {
             Input::Timer(Timer::Task(id)) => self.on_task_timer(id, ctx),
             Input::Timer(_) | Input::Request { .. } | Input::WriteFailed(_) => {}
         }
+        // Any input may have ended a transaction, which frees pooled connections and leaves
+        // clean-up to do. The metadata calls of the whole step then leave as one batch.
         self.serve_pool_queue(ctx);
         while let Some(job) = self.engine.take_background_job() {
             self.start_task(job, Origin::Background, ctx);
@@ -144,19 +172,18 @@ impl Gateway {
         &self.engine
     }
 
-    /// The number of running statements, and of background tasks.
     #[must_use]
-    pub fn task_counts(&self) -> (usize, usize) {
+    pub fn task_counts(&self) -> TaskCounts {
         let statements =
             self.tasks.values().filter(|task| matches!(task.origin, Origin::Client(_))).count();
-        (statements, self.tasks.len() - statements)
+        TaskCounts { statements, background: self.tasks.len() - statements }
     }
 
-    /// The statement and progress of the resharding that this gateway runs, if any.
     #[must_use]
-    pub fn resharding(&self) -> Option<(&str, ReshardProgress)> {
-        self.tasks
-            .values()
-            .find_map(|task| Some((&*task.origin.statement()?.text, task.job.progress()?)))
+    pub fn resharding(&self) -> Option<RunningResharding<'_>> {
+        self.tasks.values().find_map(|task| {
+            let statement = &*task.origin.statement()?.text;
+            Some(RunningResharding { statement, progress: task.job.progress()? })
+        })
     }
 }

@@ -6,6 +6,7 @@ use shardlab_sql::gateway::Round;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::{SchemaOp, ShardRequest};
 
+/// With `Bug::RollbackPreparedCommits`, turns ROLLBACK PREPARED into COMMIT PREPARED.
 pub(super) fn corrupt_statement(mut statement: Statement, config: &ClusterConfig) -> Statement {
     if let Statement::Transaction(TransactionControl::FinishPrepared { commit, .. }) =
         &mut statement
@@ -15,6 +16,7 @@ pub(super) fn corrupt_statement(mut statement: Statement, config: &ClusterConfig
     statement
 }
 
+/// With `Bug::RewriteLosesRow`, drops the last row that a schema change loads into each shard.
 pub(super) fn corrupt_round(mut round: Round, config: &ClusterConfig) -> Round {
     if config.has_bug(Bug::RewriteLosesRow) {
         for (_, request) in &mut round.shards {

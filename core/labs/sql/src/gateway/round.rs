@@ -1,6 +1,16 @@
 //! One round of a job's requests: routing, redirects, retransmission and hedging.
+//!
+//! A job wants one answer to each request of a round, but messages get lost, leaders change and
+//! shards move. Each request therefore has a *slot*, which schedules its next attempt until it is
+//! answered. The first attempt goes to the presumed leader, or for a follower read to the nearest
+//! replica. A rejection redirects the request, and silence makes it go to every replica that may
+//! have the shard. Shards recognize duplicates, so sending too often is harmless.
+//!
+//! For example, if n1 has crashed and n2 now leads its group, a request goes to n1, times out, and
+//! is broadcast to n1, n2 and n3. The rejection by n3 is ignored, and n2's reply teaches the router
+//! the new leader. The round never gives up; `task` enforces the deadline.
 
-use super::router::Router;
+use super::router::{Replica, Router};
 use crate::Message;
 use crate::event::Peer;
 use crate::machine::ProcessContext;
@@ -9,7 +19,6 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
 use shardlab_sql::gateway::{Responses, Round};
 use shardlab_sql::metadata::{MetadataReply, MetadataResponse};
@@ -18,16 +27,32 @@ use shardlab_sql::txn::TxnId;
 
 /// Added to the delay with each further rejection of a request.
 const REDIRECT_BACKOFF: Duration = Duration::millis(2);
-/// A lock wait is expected to be long, so it is retransmitted after this percentage of the timeout.
+/// A lock wait is expected to be long, so it is retransmitted only after this percentage of the
+/// usual retransmission timeout.
 pub(super) const LOCK_WAIT_PERCENT: u32 = 300;
 
+/// A round that has been sent, and the answers that have arrived so far.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRound {
     pub(super) started_at: Time,
     pub(super) slots: Vec<RequestSlot>,
-    /// The unanswered metadata call, and when to retransmit it.
-    metadata_call: Option<(MetadataCall, Time)>,
+    /// `None` once the call has been answered, or if the round has none.
+    metadata_call: Option<AwaitedMetadata>,
     metadata_replies: Vec<MetadataReply>,
+}
+
+#[derive(Clone, Debug)]
+struct AwaitedMetadata {
+    call: MetadataCall,
+    retransmit_at: Time,
+}
+
+impl AwaitedMetadata {
+    /// Adds the call to the router's next batch.
+    fn queue(call: MetadataCall, router: &mut Router, now: Time) -> Self {
+        router.queued_metadata.push(call.clone());
+        Self { call, retransmit_at: now + router.config.retransmit_timeout() }
+    }
 }
 
 /// One shard request of a round.
@@ -38,30 +63,43 @@ pub(crate) struct RequestSlot {
     pub(super) planned_shard: ShardId,
     /// The stage of the distributed plan that the request executes, if any.
     pub(crate) stage: Option<u32>,
-    /// The reply and its latency.
-    pub(crate) reply: Option<(Rc<ShardReply>, Duration)>,
+    pub(crate) reply: Option<Rc<ShardReply>>,
+    /// The time from the start of the round to the reply; `None` without a reply.
+    pub(crate) latency: Option<Duration>,
     /// Whether the second replica answered first; `None` if the read was not hedged.
     pub(super) hedge_won: Option<bool>,
     /// Every copy of the request that was sent.
-    pub(crate) sent_to: Vec<(GroupId, NodeId)>,
-    /// The next attempt and its time; `None` once the slot is answered or skipped.
-    next: Option<(Attempt, Time)>,
+    pub(crate) sent_to: Vec<Replica>,
+    /// `None` once the slot is answered or skipped.
+    next: Option<NextAttempt>,
     /// The last attempt went to all replicas, so the followers' rejections are no news.
     was_broadcast: bool,
     rejections: u32,
 }
 
+/// Where to send a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
     Leader,
+    /// The nearest replica, for a follower read.
     Nearest,
+    /// The second nearest replica, because the nearest is slow.
     Hedge,
-    /// No leader is known, or the presumed one is silent.
+    /// Every replica that may have the shard, because no leader is known or the presumed one is
+    /// silent.
     Broadcast,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct NextAttempt {
+    attempt: Attempt,
+    due_at: Time,
+}
+
 impl RequestSlot {
+    /// Makes an attempt, and schedules the next one in case it gets no answer.
     fn send(&mut self, attempt: Attempt, router: &Router, ctx: &mut ProcessContext<'_>) {
+        // Any shard can serve a read of reference tables, so a silent one is replaced by the next.
         if attempt == Attempt::Broadcast
             && matches!(self.call.request, ShardRequest::Run { any_shard: true, .. })
         {
@@ -71,45 +109,46 @@ impl RequestSlot {
         let already_sent = self.sent_to.len();
         match attempt {
             Attempt::Leader => self.sent_to.extend(router.presumed_leader(self.call.shard)),
-            Attempt::Nearest => self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, 0)),
-            Attempt::Hedge => self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, 1)),
+            Attempt::Nearest => {
+                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 0))
+            }
+            Attempt::Hedge => {
+                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 1))
+            }
             Attempt::Broadcast => self.sent_to.extend(router.candidates(self.call.shard)),
         }
-        for (group, node) in &self.sent_to[already_sent..] {
+        for Replica { group, node } in &self.sent_to[already_sent..] {
             ctx.send(*node, Message::Shard(*group, Rc::clone(&self.call)));
         }
         self.was_broadcast = attempt == Attempt::Broadcast;
-        self.hedge_won = self.hedge_won.or((attempt == Attempt::Hedge).then_some(false));
-        let percent = if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
-            LOCK_WAIT_PERCENT
-        } else {
-            100
-        };
+        if attempt == Attempt::Hedge {
+            self.hedge_won.get_or_insert(false);
+        }
+        let mut timeout = router.config.retransmit_timeout();
+        if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
+            timeout = timeout.scaled(LOCK_WAIT_PERCENT);
+        }
         self.next = Some(match router.hedge_delay().filter(|_| attempt == Attempt::Nearest) {
-            Some(delay) => (Attempt::Hedge, ctx.now + delay),
-            None => {
-                (Attempt::Broadcast, ctx.now + router.config.retransmit_timeout().scaled(percent))
-            }
+            Some(delay) => NextAttempt { attempt: Attempt::Hedge, due_at: ctx.now + delay },
+            None => NextAttempt { attempt: Attempt::Broadcast, due_at: ctx.now + timeout },
         });
     }
 
     /// Schedules another attempt after a rejection: at once the first time, then ever later.
     fn redirect(&mut self, attempt: Attempt, router: &Router, now: Time) {
-        let (delay, limit) = (
-            Duration(REDIRECT_BACKOFF.0 * u64::from(self.rejections)),
-            router.config.retransmit_timeout().scaled(25),
-        );
+        let delay = Duration(REDIRECT_BACKOFF.0 * u64::from(self.rejections));
+        let max_delay = router.config.retransmit_timeout().scaled(/* percent */ 25);
         self.rejections += 1;
-        // Hints can lead in a circle, so a long chase includes the configured owner.
-        self.next = Some((
-            if delay > limit { Attempt::Broadcast } else { attempt },
-            now + delay.min(limit),
-        ));
+        // Hints can form a cycle, so a long chase ends in a broadcast, which includes the shard's
+        // owner.
+        let attempt = if delay > max_delay { Attempt::Broadcast } else { attempt };
+        self.next = Some(NextAttempt { attempt, due_at: now + delay.min(max_delay) });
     }
 }
 
 impl PendingRound {
-    /// Sends a round, except for its requests to `skipped` shards.
+    /// Sends a round, except for its requests to `skipped` shards. `stages` has the plan stage of
+    /// each request, if the round belongs to a query.
     pub(super) fn start(
         id: CallId,
         round: Round,
@@ -135,6 +174,7 @@ impl PendingRound {
                 planned_shard: shard,
                 stage,
                 reply: None,
+                latency: None,
                 hedge_won: None,
                 sent_to: Vec::new(),
                 next: None,
@@ -147,30 +187,34 @@ impl PendingRound {
             slot
         };
         let slots = round.shards.into_iter().enumerate().map(start_slot).collect();
-        let call = (!round.metadata.is_empty())
-            .then(|| router.calls.open(id, round.metadata.into(), round.sent_after));
-        router.queued_metadata.extend(call.clone());
-        let metadata_call = call.map(|call| (call, ctx.now + router.config.retransmit_timeout()));
+        let mut metadata_call = None;
+        if !round.metadata.is_empty() {
+            let call = router.calls.open(id, round.metadata.into(), round.sent_after);
+            metadata_call = Some(AwaitedMetadata::queue(call, router, ctx.now));
+        }
         Self { started_at: ctx.now, slots, metadata_call, metadata_replies: Vec::new() }
     }
 
     /// The time of the next retransmission; `None` if the round is complete.
     pub(super) fn next_attempt(&self) -> Option<Time> {
-        let slots = self.slots.iter().filter_map(|slot| slot.next).map(|(_, at)| at);
-        slots.chain(self.metadata_call.as_ref().map(|(_, at)| *at)).min()
+        let shard_attempts = self.slots.iter().filter_map(|slot| slot.next).map(|next| next.due_at);
+        let metadata_attempt = self.metadata_call.as_ref().map(|awaited| awaited.retransmit_at);
+        shard_attempts.chain(metadata_attempt).min()
     }
 
+    /// Makes the attempts that are due.
     pub(super) fn retransmit(&mut self, router: &mut Router, ctx: &mut ProcessContext<'_>) {
         for slot in &mut self.slots {
-            if let Some((attempt, _)) = slot.next.filter(|(_, at)| *at <= ctx.now) {
-                slot.send(attempt, router, ctx);
+            if let Some(next) = slot.next.filter(|next| next.due_at <= ctx.now) {
+                slot.send(next.attempt, router, ctx);
             }
         }
-        if let Some((call, at)) = self.metadata_call.as_mut().filter(|(_, at)| *at <= ctx.now) {
-            *at = ctx.now + router.config.retransmit_timeout();
+        if let Some(awaited) =
+            self.metadata_call.take_if(|awaited| awaited.retransmit_at <= ctx.now)
+        {
             router.forget_controller_leader();
-            router.queued_metadata.retain(|queued| queued.id != call.id);
-            router.queued_metadata.push(call.clone());
+            router.queued_metadata.retain(|queued| queued.id != awaited.call.id);
+            self.metadata_call = Some(AwaitedMetadata::queue(awaited.call, router, ctx.now));
         }
     }
 
@@ -193,13 +237,14 @@ impl PendingRound {
             router.set_leader(slot.call.shard, reply.group, from);
         }
         if let Some(won) = &mut slot.hedge_won {
-            *won = slot.sent_to.first().is_some_and(|(_, first)| *first != from);
-            slot.sent_to
-                .iter()
-                .filter(|(_, node)| *node != from)
-                .for_each(|(_, node)| ctx.send(*node, Message::Cancel(reply.id)));
+            *won = slot.sent_to.first().is_some_and(|first| first.node != from);
+            for loser in slot.sent_to.iter().filter(|replica| replica.node != from) {
+                ctx.send(loser.node, Message::Cancel(reply.id));
+            }
         }
-        (slot.reply, slot.next) = (Some((reply, latency)), None);
+        slot.reply = Some(reply);
+        slot.latency = Some(latency);
+        slot.next = None;
     }
 
     pub(super) fn on_not_leader(
@@ -210,14 +255,11 @@ impl PendingRound {
         ctx: &ProcessContext<'_>,
     ) {
         let Some(slot) = self.unanswered(id).filter(|slot| !slot.was_broadcast) else { return };
-        if let Some(((group, _), leader)) = slot.sent_to.last().zip(leader) {
-            router.set_leader(slot.call.shard, *group, leader);
+        if let Some((rejecter, leader)) = slot.sent_to.last().zip(leader) {
+            router.set_leader(slot.call.shard, rejecter.group, leader);
         }
-        slot.redirect(
-            if leader.is_some() { Attempt::Leader } else { Attempt::Broadcast },
-            router,
-            ctx.now,
-        );
+        let attempt = if leader.is_some() { Attempt::Leader } else { Attempt::Broadcast };
+        slot.redirect(attempt, router, ctx.now);
     }
 
     pub(super) fn on_not_served(
@@ -232,6 +274,9 @@ impl PendingRound {
         slot.redirect(Attempt::Leader, router, ctx.now);
     }
 
+    /// Takes the replies to the metadata call. The service answers `Outdated` if the call might be
+    /// a late copy, which only its sender can rule out. The requests are then sent again as a new
+    /// call.
     pub(super) fn on_metadata(
         &mut self,
         id: CallId,
@@ -239,13 +284,15 @@ impl PendingRound {
         router: &mut Router,
         ctx: &ProcessContext<'_>,
     ) {
-        let is_answer = |(call, _): &mut (MetadataCall, Time)| call.id == id && !replies.is_empty();
-        let Some((call, _)) = self.metadata_call.take_if(is_answer) else { return };
+        let is_answer =
+            |awaited: &mut AwaitedMetadata| awaited.call.id == id && !replies.is_empty();
+        let Some(AwaitedMetadata { call, .. }) = self.metadata_call.take_if(is_answer) else {
+            return;
+        };
         if let [MetadataReply { now, response: Ok(MetadataResponse::Outdated), .. }] = replies {
             let renewed =
                 router.calls.open(CallId { slot: id.slot + 1, ..id }, call.requests, *now);
-            router.queued_metadata.push(renewed.clone());
-            self.metadata_call = Some((renewed, ctx.now + router.config.retransmit_timeout()));
+            self.metadata_call = Some(AwaitedMetadata::queue(renewed, router, ctx.now));
         } else {
             self.metadata_replies = replies.to_vec();
         }
@@ -259,21 +306,19 @@ impl PendingRound {
         })
     }
 
+    /// The shards and the controller, as far as they have not answered.
     pub(super) fn unresponsive(&self) -> Vec<Peer> {
-        let shards = self
-            .slots
-            .iter()
-            .filter(|slot| slot.next.is_some())
-            .map(|slot| Peer::Shard(slot.call.shard));
+        let unanswered = self.slots.iter().filter(|slot| slot.next.is_some());
+        let shards = unanswered.map(|slot| Peer::Shard(slot.call.shard));
         let peers: BTreeSet<Peer> =
             shards.chain(self.metadata_call.as_ref().map(|_| Peer::Controller)).collect();
         peers.into_iter().collect()
     }
 
-    /// A shard that has not answered contributes no rows.
+    /// The answers for the job. A shard that has not answered contributes no rows.
     pub(super) fn into_responses(self) -> Responses {
         let response = |slot: RequestSlot| {
-            slot.reply.map_or(ShardResponse::Rows(Vec::new()), |(reply, _)| {
+            slot.reply.map_or(ShardResponse::Rows(Vec::new()), |reply| {
                 Rc::unwrap_or_clone(reply).response
             })
         };

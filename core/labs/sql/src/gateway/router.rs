@@ -1,4 +1,9 @@
 //! A gateway's cached knowledge of where shards and leaders are, and its batches of metadata calls.
+//!
+//! A request must reach the leader of the group that holds its shard, and both change without
+//! notice. The router only guesses, starting from the shard map, and `round` corrects it with every
+//! answer. For example, after s0 has moved from g1 to g2, g1 rejects a request and names g2, which
+//! the router then remembers as the holder. A wrong guess costs time, but never correctness.
 
 use super::calls::Calls;
 use crate::Message;
@@ -21,21 +26,40 @@ const MAX_BATCHES_IN_FLIGHT: usize = 2;
 /// Samples required before hedging on a latency percentile.
 const MIN_LATENCY_SAMPLES: u64 = 50;
 
+/// Chooses the recipients of a gateway's requests.
 #[derive(Clone, Debug)]
 pub(super) struct Router {
     pub(super) config: Rc<ClusterConfig>,
+    /// The latest shard map that the controllers have sent.
     configuration: Rc<Configuration>,
     /// The nodes of every group seen so far. A group that has left may still hold shards.
     replicas: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// The group that last served each shard. The configuration runs ahead of a migration.
     holders: BTreeMap<ShardId, GroupId>,
     leaders: BTreeMap<GroupId, NodeId>,
+    /// `None` if unknown, in which case calls go to all controllers.
     controller_leader: Option<NodeId>,
     pub(super) calls: Calls,
+    /// The calls for the next batch.
     pub(super) queued_metadata: Vec<MetadataCall>,
-    /// The first call and the send time of each unanswered batch.
-    batches: Vec<(CallId, Time)>,
+    /// The batches that have not been answered.
+    batches: Vec<SentBatch>,
+    /// The latencies of follower reads, for hedging on a percentile.
     pub(super) read_latencies: Histogram,
+}
+
+/// A recipient of shard calls. One node can host replicas of several groups.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Replica {
+    pub(super) group: GroupId,
+    pub(super) node: NodeId,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SentBatch {
+    /// Identifies the batch, because replies keep the order of the calls.
+    first_call: CallId,
+    sent_at: Time,
 }
 
 impl Router {
@@ -43,7 +67,11 @@ impl Router {
         let configuration = Rc::clone(&config.layout.initial_config);
         Self {
             config: Rc::clone(config),
-            replicas: configuration.groups.iter().map(|it| (it.id, it.machines.clone())).collect(),
+            replicas: configuration
+                .groups
+                .iter()
+                .map(|group| (group.id, group.machines.clone()))
+                .collect(),
             configuration,
             holders: BTreeMap::new(),
             leaders: BTreeMap::new(),
@@ -55,6 +83,7 @@ impl Router {
         }
     }
 
+    /// The number of groups that accept shards.
     pub(super) fn ready_groups(&self) -> usize {
         self.configuration.groups.iter().filter(|group| group.capacity > 0).count()
     }
@@ -63,6 +92,7 @@ impl Router {
         self.holders.get(&shard).copied().or(self.configuration.owner(shard))
     }
 
+    /// Follows a group's hint about where a shard has gone. Without one, the shard map applies.
     pub(super) fn set_holder(&mut self, shard: ShardId, holder: Option<&ReplicaGroup>) {
         self.holders.remove(&shard);
         if let Some(holder) = holder {
@@ -76,18 +106,21 @@ impl Router {
         self.leaders.insert(group, leader);
     }
 
-    pub(super) fn presumed_leader(&self, shard: ShardId) -> Option<(GroupId, NodeId)> {
+    /// The last known leader of the shard's holder, or else its first replica.
+    pub(super) fn presumed_leader(&self, shard: ShardId) -> Option<Replica> {
         let group = self.holder(shard)?;
-        Some((group, *self.leaders.get(&group).or(self.replicas.get(&group)?.first())?))
+        let node = *self.leaders.get(&group).or(self.replicas.get(&group)?.first())?;
+        Some(Replica { group, node })
     }
 
-    /// The shard's replica with this rank by distance from `gateway`. Ties rotate between tasks.
+    /// The shard's replica with this rank by distance from `gateway`, where 0 is the nearest. Ties
+    /// rotate between tasks, which spreads the load.
     pub(super) fn nearby_replica(
         &self,
         gateway: NodeId,
         call: &ShardCall,
         rank: usize,
-    ) -> Option<(GroupId, NodeId)> {
+    ) -> Option<Replica> {
         let group = self.holder(call.shard)?;
         let mut nodes = self.replicas.get(&group)?.to_vec();
         let rotation = (call.id.task + u64::from(call.shard.0)) % nodes.len() as u64;
@@ -95,21 +128,16 @@ impl Router {
         nodes.sort_by_key(|node| {
             self.config.distances.get(&(gateway, *node)).unwrap_or(&self.config.round_trip)
         });
-        Some((group, *nodes.get(rank)?))
+        Some(Replica { group, node: *nodes.get(rank)? })
     }
 
-    /// Every replica that may serve the shard.
-    pub(super) fn candidates(&self, shard: ShardId) -> impl Iterator<Item = (GroupId, NodeId)> {
+    /// Every replica that may serve the shard: those of its presumed holder and of its owner.
+    pub(super) fn candidates(&self, shard: ShardId) -> impl Iterator<Item = Replica> {
         let holder = self.holder(shard);
-        let groups = holder
-            .into_iter()
-            .chain(self.configuration.owner(shard).filter(|it| Some(*it) != holder));
-        groups.flat_map(|group| {
-            self.replicas
-                .get(&group)
-                .into_iter()
-                .flat_map(|it| it.iter())
-                .map(move |node| (group, *node))
+        let owner = self.configuration.owner(shard).filter(|owner| Some(*owner) != holder);
+        holder.into_iter().chain(owner).flat_map(|group| {
+            let nodes = self.replicas.get(&group).into_iter().flat_map(|nodes| nodes.iter());
+            nodes.map(move |node| Replica { group, node: *node })
         })
     }
 
@@ -117,9 +145,10 @@ impl Router {
     pub(super) fn hedge_delay(&self) -> Option<Duration> {
         match self.config.spec.hedge? {
             HedgePolicy::After(delay) => Some(delay),
-            HedgePolicy::Quantile(permille) => (self.read_latencies.sample_count()
-                >= MIN_LATENCY_SAMPLES)
-                .then(|| self.read_latencies.quantile(permille.into())),
+            HedgePolicy::Quantile(permille) => {
+                let has_samples = self.read_latencies.sample_count() >= MIN_LATENCY_SAMPLES;
+                has_samples.then(|| self.read_latencies.quantile(permille.into()))
+            }
         }
     }
 
@@ -127,12 +156,13 @@ impl Router {
         self.controller_leader = None;
     }
 
+    /// Sends the queued calls as one batch, unless too many batches are in flight.
     pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
         let Some(first) = self.queued_metadata.first() else { return };
         self.batches
-            .retain(|(_, sent_at)| ctx.now.since(*sent_at) < self.config.retransmit_timeout());
+            .retain(|batch| ctx.now.since(batch.sent_at) < self.config.retransmit_timeout());
         if self.batches.len() < MAX_BATCHES_IN_FLIGHT {
-            self.batches.push((first.id, ctx.now));
+            self.batches.push(SentBatch { first_call: first.id, sent_at: ctx.now });
             let calls = core::mem::take(&mut self.queued_metadata).into();
             self.send_metadata(&calls, ctx);
         }
@@ -150,11 +180,14 @@ impl Router {
     pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies) {
         self.controller_leader = Some(from);
         batch.replies.iter().for_each(|(id, _)| self.calls.on_answered(*id));
-        self.batches.retain(|(first, _)| batch.replies.first().is_none_or(|(id, _)| id != first));
+        if let Some((first_call, _)) = batch.replies.first() {
+            self.batches.retain(|sent| sent.first_call != *first_call);
+        }
         if batch.configuration.epoch > self.configuration.epoch {
             self.configuration = Rc::clone(&batch.configuration);
-            self.replicas
-                .extend(self.configuration.groups.iter().map(|it| (it.id, it.machines.clone())));
+            self.replicas.extend(
+                self.configuration.groups.iter().map(|group| (group.id, group.machines.clone())),
+            );
         }
     }
 }

@@ -1,7 +1,15 @@
 //! Drives one job: sends its rounds, charges its computation and enforces its timeout.
 //!
-//! Waiting for a lock or a schema change restarts the timeout, which only detects silent nodes.
-//! A lock wait does time out if the lock is abandoned, and a silent node prevents its release.
+//! The engine does no I/O and knows no time, so a *task* supplies both. It steps the job, waits
+//! until the CPU time of that step has passed, and does what the step asks for: send a round,
+//! sleep, or reply to the client. The answers to a round are the input of the next step. For
+//! example, a SELECT typically needs one round for its snapshot and one for the shards' rows.
+//!
+//! The timeout only detects silent nodes, so waiting for a lock or a schema change restarts it. A
+//! lock wait does time out if the lock is abandoned and a silent node prevents its release.
+//!
+//! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
+//! function here either puts it back with its new state or finishes it.
 
 use super::Gateway;
 use super::admission::{self, Decision};
@@ -9,7 +17,7 @@ use super::round::{LOCK_WAIT_PERCENT, PendingRound};
 use super::router::Router;
 use crate::bugs::Bug;
 use crate::cost::StatementCost;
-use crate::event::{HedgeStats, Peer, StatementOutcome, StatementResult};
+use crate::event::{HedgeStats, HedgedRead, Peer, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, StatementRequest};
 use crate::{SqlEvent, Timer};
@@ -27,16 +35,23 @@ const MIN_SLEEP: Duration = Duration::millis(5);
 /// Resharding outlasts an outage of this many ticks, except while it holds back other transactions.
 const RESHARD_PATIENCE_TICKS: u64 = 100;
 
+/// The reason why a task runs, which decides who gets its result.
 #[derive(Clone, Debug)]
 pub(super) enum Origin {
     Client(Rc<StatementRequest>),
+    /// A statement that the cluster needs; see `duties`.
     Duty(Rc<StatementRequest>),
     /// Resolves an abandoned transaction on a shard.
-    Resolver((ShardId, TxnId)),
+    Resolver {
+        shard: ShardId,
+        txn: TxnId,
+    },
+    /// Clean-up for which nobody waits, such as informing the participants of a commit.
     Background,
 }
 
 impl Origin {
+    /// The SQL statement that the task runs, if it runs one.
     pub(super) fn statement(&self) -> Option<&StatementRequest> {
         if let Self::Client(request) | Self::Duty(request) = self { Some(request) } else { None }
     }
@@ -46,6 +61,7 @@ impl Origin {
     }
 }
 
+/// A running job with its deadline and its costs so far.
 #[derive(Clone, Debug)]
 pub(super) struct Task {
     /// The task's ID and its current round.
@@ -55,6 +71,7 @@ pub(super) struct Task {
     state: State,
     started_at: Time,
     deadline: Time,
+    /// How often the job has asked to wait, which lengthens each further sleep.
     sleeps: u64,
     /// The clients that the statement last had to wait for.
     pub(super) blockers: Option<Rc<[Rc<str>]>>,
@@ -64,12 +81,15 @@ pub(super) struct Task {
     hedge_stats: HedgeStats,
 }
 
+/// What a task is waiting for.
 #[derive(Clone, Debug, Default)]
 enum State {
+    /// The job has asked to be stepped again later, as when a schema change holds it back.
     #[default]
     Sleeping,
     /// The step takes effect once its CPU time has been charged.
     Computing(Box<SqlResult<JobStep>>),
+    /// The round has been sent, and some of its answers are missing.
     Awaiting(PendingRound),
     /// The round waits for pooled connections.
     Queued(Box<Round>),
@@ -81,13 +101,16 @@ impl Task {
         if self.origin.scripted().is_some() && !round.slots.is_empty() {
             self.cost.add_round(&round.slots, now.since(round.started_at));
             self.hedge_stats.reads +=
-                round.slots.iter().filter(|it| it.call.request.is_read()).count() as u32;
+                round.slots.iter().filter(|slot| slot.call.request.is_read()).count() as u32;
         }
-        let slots = round.slots.iter();
-        let hedges = slots.filter_map(|slot| Some((u32::from(slot.call.shard.0), slot.hedge_won?)));
-        self.hedge_stats.hedges.extend(hedges);
+        for slot in &round.slots {
+            if let Some(won) = slot.hedge_won {
+                self.hedge_stats.hedges.push(HedgedRead { shard: slot.call.shard.0.into(), won });
+            }
+        }
     }
 
+    /// Traces that a scripted statement waits, unless it has already said so for the same clients.
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
         if let Some(request) =
             self.origin.scripted().filter(|_| self.blockers.as_ref() != Some(&blockers))
@@ -127,20 +150,20 @@ impl Gateway {
         round: Option<PendingRound>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        round.iter().for_each(|round| task.record_round(round, ctx.now));
-        round.iter().for_each(|round| admission::report_served(&task.origin, round, ctx));
-        let received_rows: u64 = round
-            .iter()
-            .flat_map(|it| &it.slots)
-            .flat_map(|it| &it.reply)
-            .map(|(reply, _)| reply.size.rows)
-            .sum();
+        let mut received_rows: u64 = 0;
+        if let Some(round) = &round {
+            task.record_round(round, ctx.now);
+            admission::report_served(&task.origin, round, ctx);
+            let replies = round.slots.iter().flat_map(|slot| &slot.reply);
+            received_rows = replies.map(|reply| reply.size.rows).sum();
+        }
+
         self.engine.settings.keep_explain_trees = task.origin.scripted().is_some();
         let old_progress = task.job.progress();
-        let step = task.job.step(
-            &mut self.engine,
-            round.map_or_else(Responses::default, PendingRound::into_responses),
-        );
+        let responses = round.map_or_else(Responses::default, PendingRound::into_responses);
+        let step = task.job.step(&mut self.engine, responses);
+
+        // Resharding takes many rounds, so each of its steps extends the deadline.
         if let Some((progress, request)) = task.job.progress().zip(task.origin.statement()) {
             let patience =
                 if progress.phase == ReshardPhase::CutOver { 0 } else { RESHARD_PATIENCE_TICKS };
@@ -150,11 +173,11 @@ impl Gateway {
                 ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
             }
         }
-        if self
-            .work
-            .charge(received_rows + task.job.take_rows_processed(), task.id.task, ctx)
-            .is_some()
-        {
+
+        // The step has been computed, but takes effect only when its CPU time has passed.
+        let rows = received_rows + task.job.take_rows_processed();
+        let is_charged = self.work.charge(rows, task.id.task, ctx).is_some();
+        if is_charged {
             return self.perform(task, step, ctx);
         }
         ctx.cancel_timer(Timer::Task(task.id.task));
@@ -177,6 +200,7 @@ impl Gateway {
         }
     }
 
+    /// Does what the job's latest step asks for.
     fn perform(
         &mut self,
         mut task: Box<Task>,
@@ -207,7 +231,7 @@ impl Gateway {
         task.sleeps += 1;
         let delay = Duration::millis(task.sleeps).clamp(MIN_SLEEP, self.config.tick());
         if ctx.now.since(task.started_at) > self.config.tick() && delay > MIN_SLEEP {
-            task.report_blocked(Rc::default(), ctx);
+            task.report_blocked(/* blockers */ Rc::default(), ctx);
         }
         task.deadline = ctx.now + delay + self.config.statement_timeout();
         ctx.set_timer(Timer::Task(task.id.task), delay);
@@ -245,7 +269,10 @@ impl Gateway {
             task.deadline = ctx.now
                 + self.config.retransmit_timeout().scaled(LOCK_WAIT_PERCENT)
                 + self.config.statement_timeout();
-            task.report_blocked(blockers.iter().map(|it| Rc::clone(&it.client)).collect(), ctx);
+            task.report_blocked(
+                blockers.iter().map(|blocker| Rc::clone(&blocker.client)).collect(),
+                ctx,
+            );
         }
         task.id.round += 1;
         let round = PendingRound::start(
@@ -259,6 +286,8 @@ impl Gateway {
         self.await_round(task, round, ctx);
     }
 
+    /// Steps the job if the round is complete, and otherwise waits for the next attempt or the
+    /// deadline.
     fn await_round(
         &mut self,
         mut task: Box<Task>,
@@ -280,9 +309,11 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
         update: impl FnOnce(&mut PendingRound, &mut Router, &mut ProcessContext<'_>),
     ) {
-        if self.tasks.get(&id.task).is_some_and(|task| {
+        let is_awaited = self.tasks.get(&id.task).is_some_and(|task| {
             task.id.round == id.round && matches!(task.state, State::Awaiting(_))
-        }) && let Some(mut task) = self.tasks.remove(&id.task)
+        });
+        if is_awaited
+            && let Some(mut task) = self.tasks.remove(&id.task)
             && let State::Awaiting(mut round) = core::mem::take(&mut task.state)
         {
             update(&mut round, &mut self.router, ctx);
@@ -304,6 +335,8 @@ impl Gateway {
         }
     }
 
+    /// Handles a round that is incomplete at the deadline. With `partial`, a query continues
+    /// without the silent shards, and any other task fails.
     fn time_out(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
         let unresponsive = round.unresponsive();
         let allows_partial =
@@ -311,13 +344,13 @@ impl Gateway {
         let is_autocommit = task
             .origin
             .statement()
-            .is_some_and(|it| !self.engine.in_transaction_block(it.connection));
+            .is_some_and(|request| !self.engine.in_transaction_block(request.connection));
         if allows_partial && is_autocommit && task.job.is_plain_query() {
             task.skipped.extend(unresponsive);
             task.deadline = ctx.now + self.config.statement_timeout();
             return self.step_task(task, Some(round), ctx);
         }
-        if let Origin::Resolver((_, txn)) = task.origin {
+        if let Origin::Resolver { txn, .. } = task.origin {
             self.time_out_waiters(txn, &unresponsive, ctx);
         }
         task.record_round(&round, ctx.now);
@@ -332,7 +365,10 @@ impl Gateway {
         unresponsive: &[Peer],
         ctx: &mut ProcessContext<'_>,
     ) {
-        let is_waiter = |_: &u64, task: &mut Box<Task>| matches!(&task.state, State::Awaiting(round) if round.is_blocked_by(txn));
+        let is_waiter = |_: &u64, task: &mut Box<Task>| match &task.state {
+            State::Awaiting(round) => round.is_blocked_by(txn),
+            _ => false,
+        };
         let waiters: Vec<_> = self.tasks.extract_if(.., is_waiter).collect();
         for (_, waiter) in waiters {
             self.give_up(*waiter, unresponsive.to_vec(), ctx);
@@ -340,9 +376,11 @@ impl Gateway {
     }
 
     fn give_up(&mut self, mut task: Task, unresponsive: Vec<Peer>, ctx: &mut ProcessContext<'_>) {
-        let result = match task.job.cancel(&mut self.engine) {
-            true => StatementResult::Unknown(unresponsive),
-            false => StatementResult::TimedOut(unresponsive),
+        let may_have_committed = task.job.cancel(&mut self.engine);
+        let result = if may_have_committed {
+            StatementResult::Unknown(unresponsive)
+        } else {
+            StatementResult::TimedOut(unresponsive)
         };
         self.finish_task(task, result, ctx);
     }
@@ -350,7 +388,8 @@ impl Gateway {
     fn finish_task(&mut self, task: Task, result: StatementResult, ctx: &mut ProcessContext<'_>) {
         ctx.cancel_timer(Timer::Task(task.id.task));
         let Some(request) = task.origin.statement() else { return };
-        if matches!(&result, StatementResult::Error(error) if error.state == SqlState::DeadlockDetected)
+        if let StatementResult::Error(error) = &result
+            && error.state == SqlState::DeadlockDetected
         {
             ctx.trace(SqlEvent::Deadlock(request.client.clone()));
         }

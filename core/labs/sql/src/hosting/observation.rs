@@ -1,4 +1,8 @@
 //! Describes the cluster's events, messages and disks to the observers of parts.
+//!
+//! The parts' crate cannot name this lab's types, so each function here converts one of them to a
+//! borrowed description that the observers understand. `metrics` calls them for every event and
+//! message.
 
 use crate::event::StatementResult;
 use crate::parts::{
@@ -12,6 +16,7 @@ use shardlab_sharding::app::{ApplyResult, ShardCommand, ShardsApp};
 use shardlab_sharding::message::{ShardingEvent, ShardingMessage};
 use shardlab_sql::shard::ValueVisitor;
 
+/// Shows a trace event to the observers.
 pub(crate) fn report_event(observers: &mut Observers, meta: EventMeta, event: &SqlEvent) {
     let observation = match event {
         SqlEvent::Deployed(deployment) => return observers.on_deployed(meta, deployment),
@@ -50,6 +55,7 @@ fn applied_request(applied: &AppliedCall) -> AppliedRequest<'_> {
     }
 }
 
+/// The contents of a message, for observers that check which data leaves a node.
 pub(crate) fn sent_message(message: &Message) -> SentMessage<'_> {
     match message {
         Message::Statement(request) => {
@@ -86,12 +92,17 @@ pub(crate) fn sent_message(message: &Message) -> SentMessage<'_> {
 }
 
 /// The Raft logs and snapshots of a cluster's servers.
-pub(crate) struct ServerDisks<'a, 'w>(pub(crate) &'a ClusterView<'w, Process>);
+pub(crate) struct ServerDisks<'a, 'w> {
+    pub(crate) cluster: &'a ClusterView<'w, Process>,
+}
 
 impl Disks for ServerDisks<'_, '_> {
+    /// Visits the values that have reached any disk since the call that last updated `positions`.
     fn visit_new_values(&self, positions: &mut LogPositions, visit: DiskVisitor<'_>) {
-        for node in self.0.nodes() {
-            for (group, storage) in self.0.durable(node).into_iter().flat_map(|disk| &disk.groups) {
+        for node in self.cluster.nodes() {
+            for (group, storage) in
+                self.cluster.durable(node).into_iter().flat_map(|disk| &disk.groups)
+            {
                 let last = storage.disk.log.last();
                 let seen = positions.insert((node, *group), last);
                 if seen != Some(last) {
@@ -110,14 +121,15 @@ fn visit_disk(
     seen: Option<EntryId>,
     visit: ValueVisitor<'_>,
 ) {
-    let seen = seen.filter(|it| disk.log.term(it.index) == Some(it.term));
+    let seen = seen.filter(|entry| disk.log.term(entry.index) == Some(entry.term));
     if let (None, Some(snapshot)) = (seen, &disk.snapshot) {
         let store = &snapshot.state.store;
-        store.shards().for_each(|(_, it)| it.data.visit_values(visit));
-        store.outgoing_shards().for_each(|it| it.data.visit_values(visit));
-        store.incoming.values().for_each(|it| it.data.visit_values(visit));
+        store.shards().for_each(|(_, shard)| shard.data.visit_values(visit));
+        store.outgoing_shards().for_each(|outgoing| outgoing.data.visit_values(visit));
+        store.incoming.values().for_each(|incoming| incoming.data.visit_values(visit));
     }
-    for (_, entry) in disk.log.iter_from(Index(seen.unwrap_or(disk.log.base()).index.0 + 1)) {
+    let last_skipped = seen.unwrap_or(disk.log.base());
+    for (_, entry) in disk.log.iter_from(Index(last_skipped.index.0 + 1)) {
         match &entry.data {
             EntryData::Command(ShardCommand::Service(LogCommand::Shard { call, .. })) => {
                 call.request.visit_values(visit);

@@ -1,4 +1,7 @@
-//! Recent requests to shards, read from the trace.
+//! The current load on the shards and the rows that resharding is copying, for the cluster diagram.
+//!
+//! Both are read from the shard requests in the last second of the trace, so that they cost nothing
+//! unless the page asks for them.
 
 use crate::{Message, Process};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -15,6 +18,7 @@ const WINDOW_MICROS: u64 = 1_000_000;
 /// Shortens the window under heavy load, which bounds the cost of a refresh.
 const MAX_SCANNED_EVENTS: u32 = 20_000;
 
+/// The shard requests of the last second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ActivityView {
     /// By shard ID; idle shards are absent.
@@ -34,12 +38,15 @@ pub struct RowCopyView {
 /// The activity of the last second.
 #[must_use]
 pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
+    // Find the range of events to read, and the time that it covers.
     let (now, trace) = (session.now(), session.timeline().trace());
     let end = session.seq_after(now);
     let window_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
     let start = window_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
-    let oldest = trace.get(start).filter(|_| start > window_start);
-    let micros = oldest.map_or(WINDOW_MICROS, |it| now.since(it.at).0.max(1));
+    let is_shortened = start > window_start;
+    let oldest = trace.get(start).filter(|_| is_shortened);
+    let micros = oldest.map_or(WINDOW_MICROS, |event| now.since(event.at).0.max(1));
+
     let nodes = session.cluster_nodes::<Process>(cluster);
     let (mut counts, mut copies) = (BTreeMap::<usize, u64>::new(), BTreeSet::new());
     let mut seen = BTreeSet::new();
@@ -50,6 +57,8 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
         // Retransmissions and lock waits are not further load.
         let is_new = !matches!(call.request, ShardRequest::AwaitLock(_)) && seen.insert(call.id);
         *counts.entry(call.shard.index()).or_default() += u64::from(is_new);
+        // Each copy is a source, a destination and a target shard. Exported rows flow against the
+        // direction of the request.
         copies.extend(match call.request {
             ShardRequest::Export { .. } => Some((*to, event.node, None)),
             ShardRequest::Import(_) => {

@@ -1,4 +1,8 @@
 //! View models of a SQL cluster, read from the memory of its running nodes.
+//!
+//! No single node knows the whole cluster, so `state` first collects the newest copy of each part.
+//! The other modules turn that into one section of the page each, and [`cluster_view`] assembles
+//! them. Reading sends no messages and cannot change a run.
 
 mod activity;
 mod parts;
@@ -22,7 +26,7 @@ pub use workload::{WorkloadView, workload_view};
 
 use crate::Process;
 use crate::config::ClusterConfig;
-use crate::gateway::Gateway;
+use crate::gateway::{Gateway, OpenTransaction, TaskCounts};
 use crate::machine::Durable;
 use crate::server::SqlServer;
 use alloc::rc::Rc;
@@ -36,6 +40,7 @@ use shardlab_runtime::lab::LabView;
 use shardlab_sharding::configuration::CONTROLLER;
 use shardlab_sharding::display::group_name;
 
+/// The nodes, shards, tables and ongoing operations of a cluster at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SqlClusterView {
     pub name: String,
@@ -69,7 +74,10 @@ impl SqlClusterView {
 
     #[must_use]
     pub fn node(&self, name: &str) -> Option<&NodeView> {
-        self.machines().chain(&self.gateways).chain(&self.controllers).find(|it| it.name == name)
+        self.machines()
+            .chain(&self.gateways)
+            .chain(&self.controllers)
+            .find(|node| node.name == name)
     }
 
     /// Restricts a scenario command to this cluster.
@@ -85,6 +93,7 @@ impl SqlClusterView {
     }
 }
 
+/// The cluster's current state; `None` until it has been built.
 #[must_use]
 pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let state = ClusterState::new(view)?;
@@ -105,14 +114,14 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         moves: state.move_views(),
         resharding: running_gateways(view).find_map(ReshardingView::of),
         open_transaction_descriptions: running_gateways(view)
-            .flat_map(Gateway::clients_with_blockers)
-            .map(|(client, blockers)| describe_open_transaction(&client, &blockers))
+            .flat_map(Gateway::open_transactions)
+            .map(|transaction| describe_open_transaction(&transaction))
             .collect(),
     })
 }
 
-fn describe_open_transaction(client: &str, blockers: &[Rc<str>]) -> String {
-    match blockers {
+fn describe_open_transaction(OpenTransaction { client, blockers }: &OpenTransaction) -> String {
+    match &blockers[..] {
         [] => format!("{client} is in a transaction"),
         _ => format!("{client} waits for {}", blockers.join(" and ")),
     }
@@ -123,7 +132,7 @@ fn describe_open_transaction(client: &str, blockers: &[Rc<str>]) -> String {
 pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
         Process::Gateway(gateway) => {
-            let (statements, background) = gateway.task_counts();
+            let TaskCounts { statements, background } = gateway.task_counts();
             vec![
                 ("In flight".into(), pluralize(statements, "statement")),
                 ("Background".into(), pluralize(background, "task")),
@@ -136,6 +145,7 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
     }
 }
 
+/// The pending requests, followed by a label and a line for each hosted replica.
 fn describe_server(server: &SqlServer) -> Vec<(String, String)> {
     let mut lines =
         vec![("Pending".into(), pluralize(server.handler.pending_requests(), "request"))];
@@ -152,6 +162,7 @@ fn describe_server(server: &SqlServer) -> Vec<(String, String)> {
     lines
 }
 
+/// A summary of a node's disk; `None` if it is empty.
 #[must_use]
 pub fn describe_disk(_: &Rc<ClusterConfig>, durable: &Durable) -> Option<String> {
     (!durable.groups.is_empty()).then(|| pluralize(durable.groups.len(), "Raft log"))

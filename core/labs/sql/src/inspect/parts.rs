@@ -1,4 +1,5 @@
-//! The status of the deployed parts.
+//! The status of the deployed parts, such as caches, as their observers report it. A limit on the
+//! storage nodes' memory is listed like a part.
 
 use crate::Process;
 use alloc::string::{String, ToString};
@@ -7,15 +8,19 @@ use serde::Serialize;
 use shardlab_base::number::Number;
 use shardlab_runtime::lab::LabView;
 
+/// One part's card on the page.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PartView {
+    /// The kind of part.
     pub title: &'static str,
     pub name: String,
+    /// Labels and their current values, such as a hit rate.
     pub status: Vec<(&'static str, String)>,
 }
 
+/// `memory` is the cluster's memory per storage node in bytes, if that is limited.
 pub(super) fn part_views(view: LabView<'_, Process>, memory: Option<u64>) -> Vec<PartView> {
-    let parts = view.lab_metrics().into_iter().flat_map(|it| it.parts.iter());
+    let parts = view.lab_metrics().into_iter().flat_map(|metrics| metrics.parts.iter());
     parts
         .map(|(deployment, observer)| PartView {
             title: deployment.kind().title,
@@ -28,7 +33,7 @@ pub(super) fn part_views(view: LabView<'_, Process>, memory: Option<u64>) -> Vec
 
 fn memory_view(view: LabView<'_, Process>, bytes: u64) -> Option<PartView> {
     let load = &view.lab_metrics()?.shard_load;
-    let hit_rate = load.get("memory-hit-rate").map_or_else(|| "–".into(), |it| it.format());
+    let hit_rate = load.get("memory-hit-rate").map_or_else(|| "–".into(), |rate| rate.format());
     let misses = Number::count(load.memory_misses()).format();
     Some(PartView {
         title: "Memory per machine",

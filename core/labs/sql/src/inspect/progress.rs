@@ -1,8 +1,11 @@
-//! The progress of shard moves and of resharding.
+//! The progress of shard moves and of resharding, for the page's progress bars.
+//!
+//! A gateway reports its resharding itself. A move has no single owner, so it is inferred: a shard
+//! is moving if the shard map assigns it to a group that does not hold it yet.
 
 use super::state::ClusterState;
 use crate::display;
-use crate::gateway::Gateway;
+use crate::gateway::{Gateway, RunningResharding};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -12,6 +15,7 @@ use shardlab_sharding::display::group_name;
 use shardlab_sql::gateway::ReshardPhase;
 use shardlab_sql::shard::ShardStore;
 
+/// A shard on its way from one group to another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct MoveView {
     pub shard: usize,
@@ -24,6 +28,7 @@ pub struct MoveView {
     pub can_cancel: bool,
 }
 
+/// A running statement that copies rows between shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ReshardingView {
     pub statement: String,
@@ -34,16 +39,17 @@ pub struct ReshardingView {
 
 impl ReshardingView {
     pub(super) fn of(gateway: &Gateway) -> Option<Self> {
-        let (text, progress) = gateway.resharding()?;
+        let RunningResharding { statement, progress } = gateway.resharding()?;
         let scanned = (progress.scanned_rows * 100 / progress.total_rows.max(1)).min(100);
         Some(Self {
-            statement: display::abbreviate(text),
+            statement: display::abbreviate(statement),
             status: display::describe_progress(&progress),
             percent_copied: if progress.phase == ReshardPhase::Copy { scanned } else { 100 },
         })
     }
 }
 
+/// The source and target of a shard's move.
 pub(super) struct Move<'w> {
     pub(super) from: GroupId,
     to: GroupId,
@@ -55,10 +61,12 @@ impl ClusterState<'_> {
     /// The shard's latest move, unless its target already serves it.
     pub(super) fn unfinished_move(&self, shard: ShardId) -> Option<Move<'_>> {
         let to = self.configuration().owner(shard)?;
-        let change = self.configurations.windows(2).rfind(|it| it[0].owner(shard) != Some(to))?;
+        // The last two consecutive shard maps of which the first has another owner.
+        let change =
+            self.configurations.windows(2).rfind(|pair| pair[0].owner(shard) != Some(to))?;
         let (from, configuration) = (change[0].owner(shard)?, &*change[1]);
         let is_unfinished = match self.holders.get(&shard) {
-            Some((holder, _)) => *holder != to,
+            Some(holder) => holder.group != to,
             // The holder is down, so a running target has not received the shard.
             None => self.stores.contains_key(&to) && !self.stores.contains_key(&from),
         };
@@ -71,15 +79,14 @@ impl ClusterState<'_> {
 
     fn move_view(&self, shard: ShardId) -> Option<MoveView> {
         let Move { from, to, configuration } = self.unfinished_move(shard)?;
-        let copy = self
-            .stores
-            .get(&to)
-            .and_then(|it| it.incoming.get(&MigrationId { shard, epoch: configuration.epoch }));
+        let copy = self.stores.get(&to).and_then(|store| {
+            store.incoming.get(&MigrationId { shard, epoch: configuration.epoch })
+        });
         Some(MoveView {
             shard: shard.index(),
             from: group_name(from),
             to: group_name(to),
-            copied_rows: copy.map_or(0, |it| it.data.row_count()),
+            copied_rows: copy.map_or(0, |copy| copy.data.row_count()),
             total_rows: self.shard(shard).map(ShardStore::row_count),
             can_cancel: !matches!(configuration.reason, ConfigChange::Cancel(..))
                 && self.configuration().group(from).is_some(),

@@ -1,4 +1,4 @@
-//! The columns and indexes of a table.
+//! Describes the columns and indexes of a table, for the page's list of tables.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,6 +7,7 @@ use serde::Serialize;
 use shardlab_sql::catalog::{Index, Table};
 use shardlab_sql::parse::statement::IndexScope;
 
+/// One column of a table, with its constraints in words.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ColumnView {
     pub name: String,
@@ -27,13 +28,17 @@ pub(super) fn column_views(table: &Table) -> Vec<ColumnView> {
 }
 
 fn constraints(table: &Table, position: usize) -> Vec<String> {
-    let is_primary = table.indexes.iter().any(|it| it.primary && it.columns.contains(&position));
+    let is_primary =
+        table.indexes.iter().any(|index| index.primary && index.columns.contains(&position));
     let not_null = table.columns[position].not_null.then_some("not null");
-    let own = is_primary.then_some("primary key").or(not_null).map(String::from);
-    let keys = table.foreign_keys.iter().filter(|it| it.columns.contains(&position));
-    own.into_iter().chain(keys.map(|it| format!("→ {}", it.referenced_table))).collect()
+    // A primary key implies NOT NULL, so only one of them is shown.
+    let strongest = is_primary.then_some("primary key").or(not_null).map(String::from);
+    let foreign_keys = table.foreign_keys.iter().filter(|key| key.columns.contains(&position));
+    let references = foreign_keys.map(|key| format!("→ {}", key.referenced_table));
+    strongest.into_iter().chain(references).collect()
 }
 
+/// One line for each secondary index, such as `Global unique index on email`.
 pub(super) fn describe_indexes(table: &Table) -> Vec<String> {
     let describe = |index: &Index| {
         let scope = match index.scope {
@@ -44,5 +49,5 @@ pub(super) fn describe_indexes(table: &Table) -> Vec<String> {
         let unique = if index.unique { " unique" } else { "" };
         format!("{scope}{unique} index on {}", table.format_column_names(&index.columns))
     };
-    table.indexes.iter().filter(|it| !it.primary).map(describe).collect()
+    table.indexes.iter().filter(|index| !index.primary).map(describe).collect()
 }

@@ -1,4 +1,8 @@
-//! The newest state that any running node has of each part of the cluster.
+//! Assembles the state of a cluster from the memory of its running nodes.
+//!
+//! Replicas lag, and some are down. For each group, the replica that has applied the most of its
+//! log therefore stands for all. Likewise, the longest history of shard maps and the newest catalog
+//! win, whichever node has them. The result may be ahead of what any single node knows.
 
 use crate::Process;
 use crate::config::ClusterConfig;
@@ -19,25 +23,35 @@ use shardlab_sql::shard::ShardStore;
 
 type Stores<'w> = BTreeMap<GroupId, &'w GroupStore<SqlService>>;
 
+/// The newest state that any running node has of each part of the cluster.
 pub(crate) struct ClusterState<'w> {
     pub(super) view: LabView<'w, Process>,
     pub(super) config: &'w ClusterConfig,
-    /// Oldest first.
+    /// Every shard map so far, oldest first.
     pub(super) configurations: &'w [Rc<Configuration>],
-    /// Lacks the groups whose replicas are all down.
+    /// The replicated state of each group, except for those whose replicas are all down.
     pub(super) stores: Stores<'w>,
-    /// Each shard's data, and the group that serves it or is handing it off.
-    pub(super) holders: BTreeMap<ShardId, (GroupId, &'w ShardStore)>,
+    /// Lacks the shards that no running node has.
+    pub(super) holders: BTreeMap<ShardId, Holder<'w>>,
+}
+
+/// A shard's data, and the group that serves it or is handing it off.
+pub(super) struct Holder<'w> {
+    pub(super) group: GroupId,
+    data: &'w ShardStore,
 }
 
 impl<'w> ClusterState<'w> {
     /// `None` until the cluster has been built.
     pub(crate) fn new(view: LabView<'w, Process>) -> Option<Self> {
         let config = view.cluster.nodes().find_map(|node| view.cluster.config(node))?;
+        // Every server polls the controllers for shard maps, which helps while those are down.
         let polled = running_servers(view).map(|(_, server)| server.configurations());
-        let controllers = running_servers(view).filter_map(|(_, it)| it.replica(CONTROLLER));
-        let histories = polled.chain(controllers.map(|it| it.state().controller.configs_after(0)));
-        let configurations = histories.max_by_key(|it| it.len()).unwrap_or_default();
+        let controllers =
+            running_servers(view).filter_map(|(_, server)| server.replica(CONTROLLER));
+        let histories =
+            polled.chain(controllers.map(|replica| replica.state().controller.configs_after(0)));
+        let configurations = histories.max_by_key(|history| history.len()).unwrap_or_default();
         let stores = latest_stores(view);
         Some(Self { view, config, configurations, holders: holders(&stores), stores })
     }
@@ -51,23 +65,29 @@ impl<'w> ClusterState<'w> {
         self.stores.get(&CONTROLLER)?.state.metadata.as_ref()
     }
 
+    /// The newest catalog of the controllers and the gateways, which cache it.
     pub(crate) fn catalog(&self) -> Option<&'w Rc<Catalog>> {
-        let cached = running_gateways(self.view).map(|it| it.engine().catalog());
-        cached.chain(self.metadata().map(|it| &it.catalog)).max_by_key(|it| it.version)
+        let cached = running_gateways(self.view).map(|gateway| gateway.engine().catalog());
+        cached
+            .chain(self.metadata().map(|metadata| &metadata.catalog))
+            .max_by_key(|catalog| catalog.version)
     }
 
+    /// The shards that hold rows. The shard map may also list one that resharding is still filling.
     pub(super) fn shard_ids(&self) -> impl Iterator<Item = ShardId> + use<> {
         let assigned = self.configuration().owners.len();
-        (0..self.catalog().map_or(assigned, |it| it.layout.shard_count()) as u16).map(ShardId)
+        (0..self.catalog().map_or(assigned, |catalog| catalog.layout.shard_count()) as u16)
+            .map(ShardId)
     }
 
     pub(crate) fn shard(&self, shard: ShardId) -> Option<&'w ShardStore> {
-        self.holders.get(&shard).map(|(_, data)| *data)
+        self.holders.get(&shard).map(|holder| holder.data)
     }
 }
 
 fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
-    let mut replicas: Vec<_> = running_servers(view).flat_map(|(_, it)| it.replicas()).collect();
+    let mut replicas: Vec<_> =
+        running_servers(view).flat_map(|(_, server)| server.replicas()).collect();
     replicas.sort_by_key(|(_, replica)| replica.node().applied_index());
     // A later entry replaces an earlier one of the same group.
     let mut stores = Stores::new();
@@ -75,12 +95,18 @@ fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
     stores
 }
 
-fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, (GroupId, &'w ShardStore)> {
+/// Finds each shard. A group that serves it takes precedence over one that keeps a frozen copy from
+/// handing it off.
+fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, Holder<'w>> {
     let frozen = stores.values().flat_map(|store| store.outgoing_shards());
-    let mut holders: BTreeMap<_, _> = frozen.map(|it| (it.shard, (it.from, &*it.data))).collect();
+    let mut holders: BTreeMap<_, _> = frozen
+        .map(|outgoing| (outgoing.shard, Holder { group: outgoing.from, data: &*outgoing.data }))
+        .collect();
     for (group, store) in stores {
         let served = store.shards().filter(|(shard, _)| store.serves(*shard));
-        holders.extend(served.map(|(shard, local)| (shard, (*group, &*local.data))));
+        holders.extend(
+            served.map(|(shard, local)| (shard, Holder { group: *group, data: &*local.data })),
+        );
     }
     holders
 }

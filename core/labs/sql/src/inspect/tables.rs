@@ -1,4 +1,7 @@
-//! The distribution of tables. A *partition* is the part of one table that one shard stores.
+//! The distribution of each table over the shards, for the page's list and chart of tables.
+//!
+//! A *partition* is the part of one table that one shard stores. A global index is stored as a
+//! table of its own, so it is listed as one, after the real tables.
 
 use super::schema::{ColumnView, column_views, describe_indexes};
 use super::state::ClusterState;
@@ -9,6 +12,7 @@ use serde::Serialize;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::{ShardStore, ShardingRule};
 
+/// A table or global index: its definition, and its size on each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct TableView {
     pub name: String,
@@ -30,6 +34,7 @@ pub struct TableView {
     pub total_rows: u64,
 }
 
+/// The rows of one table on one shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PartitionSize {
     pub rows: u64,
@@ -40,9 +45,10 @@ impl ClusterState<'_> {
     pub(super) fn table_views(&self) -> Vec<TableView> {
         let Some(catalog) = self.catalog() else { return Vec::new() };
         let shards: Vec<_> = self.shard_ids().map(|shard| self.shard(shard)).collect();
-        let mut views: Vec<_> = catalog.tables.values().map(|it| table_view(it, &shards)).collect();
+        let mut views: Vec<_> =
+            catalog.tables.values().map(|table| table_view(table, &shards)).collect();
         for table in catalog.tables.values() {
-            let indexes = table.indexes.iter().filter_map(|it| it.backing_table.as_ref());
+            let indexes = table.indexes.iter().filter_map(|index| index.backing_table.as_ref());
             views.extend(indexes.map(|index| TableView {
                 columns: Vec::new(),
                 indexes: [format!("Global index of {}", table.name)].into(),
@@ -55,16 +61,17 @@ impl ClusterState<'_> {
     }
 }
 
+/// `shards` is indexed by shard ID, and has `None` where no running node has the shard.
 fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let size = |shard: &ShardStore| {
         let partition = shard.partition(&table.name);
         partition
-            .map(|it| PartitionSize { rows: it.len() as u64, bytes: it.bytes })
+            .map(|partition| PartitionSize { rows: partition.len() as u64, bytes: partition.bytes })
             .unwrap_or_default()
     };
     let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
-    let rows = partitions.iter().flatten().map(|it| it.rows);
-    let columns: Vec<String> = table.columns.iter().map(|it| it.name.clone()).collect();
+    let rows = partitions.iter().flatten().map(|size| size.rows);
+    let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
     let tenant_column = table.sharding.columns.first().filter(|_| table.sharding.rule.has_key());
     TableView {
         name: table.name.clone(),

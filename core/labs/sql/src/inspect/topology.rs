@@ -1,4 +1,4 @@
-//! Nodes, Raft groups and the placement of logical shards.
+//! Nodes, Raft groups and the placement of logical shards, for the cluster diagram.
 
 use super::state::{ClusterState, running_servers};
 use alloc::string::String;
@@ -10,6 +10,7 @@ use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
 use shardlab_sharding::display::group_name;
 use shardlab_sql::shard::ShardStore;
 
+/// A node's name and status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct NodeView {
     /// The name in scenario commands, such as `n3` or `a.n3`.
@@ -17,9 +18,11 @@ pub struct NodeView {
     pub is_up: bool,
     /// Whether the node leads the group under which it is listed.
     pub is_leader: bool,
+    /// Whether an operator has asked to move all replicas off the node.
     pub is_marked_for_drain: bool,
 }
 
+/// A Raft group, with its nodes and the shards that it holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct GroupView {
     pub name: String,
@@ -30,6 +33,7 @@ pub struct GroupView {
     pub shards: Vec<usize>,
 }
 
+/// The location and size of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ShardView {
     /// A moving shard stays in its source group until the target serves it.
@@ -49,7 +53,7 @@ impl ClusterState<'_> {
     }
 
     pub(super) fn replica_views(&self, group: GroupId, members: &[NodeId]) -> Vec<NodeView> {
-        // A deposed leader may not know of its successor yet.
+        // A deposed leader may not know of its successor yet, so the highest term wins.
         let claims = running_servers(self.view)
             .filter_map(|(node, server)| Some((server.leader_term(group)?, node)));
         let leader = claims.max().map(|(_, node)| node);
@@ -61,8 +65,8 @@ impl ClusterState<'_> {
 
     pub(super) fn shard_views(&self) -> Vec<ShardView> {
         let view = |shard: ShardId| {
-            let holder = self.holders.get(&shard).map(|(group, _)| *group);
-            let source = || self.unfinished_move(shard).map(|it| it.from);
+            let holder = self.holders.get(&shard).map(|holder| holder.group);
+            let source = || self.unfinished_move(shard).map(|unfinished| unfinished.from);
             let group = holder.or_else(source).or(self.configuration().owner(shard));
             ShardView {
                 group: group.map(group_name).unwrap_or_default(),
@@ -75,9 +79,12 @@ impl ClusterState<'_> {
     /// The configured groups, then those that have left but still hold a shard.
     fn groups(&self) -> Vec<&ReplicaGroup> {
         let mut groups: Vec<_> = self.configuration().groups.iter().collect();
-        for (id, _) in self.holders.values() {
-            if groups.iter().all(|group| group.id != *id) {
-                groups.extend(self.configurations.iter().rev().find_map(|it| it.group(*id)));
+        for holder in self.holders.values() {
+            if groups.iter().all(|group| group.id != holder.group) {
+                let mut newest_first = self.configurations.iter().rev();
+                groups.extend(
+                    newest_first.find_map(|configuration| configuration.group(holder.group)),
+                );
             }
         }
         groups
@@ -90,7 +97,7 @@ impl ClusterState<'_> {
                 accepts_shards: self
                     .configuration()
                     .group(group.id)
-                    .is_some_and(|it| it.capacity > 0),
+                    .is_some_and(|configured| configured.capacity > 0),
                 replicas: self.replica_views(group.id, &group.machines),
                 shards: (0..shards.len()).filter(|shard| shards[*shard].group == name).collect(),
                 name,
@@ -102,7 +109,7 @@ impl ClusterState<'_> {
     pub(super) fn spare_machines(&self) -> Vec<NodeView> {
         let (cluster, groups) = (self.view.cluster, self.groups());
         let is_spare = |node: &NodeId| {
-            cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Storage)
+            cluster.node_table().get(*node).is_some_and(|entry| entry.role == Role::Storage)
                 && groups.iter().all(|group| !group.machines.contains(node))
         };
         cluster.nodes().filter(is_spare).map(|node| self.node_view(node)).collect()

@@ -1,4 +1,4 @@
-//! The status and live metrics of a workload.
+//! The status and live metrics of a workload, for the page's workload panel.
 
 use crate::Process;
 use alloc::string::String;
@@ -7,7 +7,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::LabView;
 use shardlab_workload::Phase;
 
-/// The counts cover all workloads of the run so far.
+/// The latest workload. The counts cover all workloads of the run so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct WorkloadView {
     pub summary: String,
@@ -21,7 +21,9 @@ pub struct WorkloadView {
     pub commits: u64,
     pub retries: u64,
     pub failed: u64,
+    /// Requests whose commit may or may not have happened.
     pub unknown: u64,
+    /// Arrivals that were dropped because the clients could not keep up.
     pub shed: u64,
     /// The latest failure of the set-up, a transaction or an audit.
     pub last_error: Option<(Time, String)>,
@@ -35,12 +37,13 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         _ => None,
     })?;
     let (metrics, now) = (&view.lab_metrics()?.workload, view.cluster.now());
-    let whole =
-        |keyword| metrics.get(keyword, now).map_or(0, |it| it.millionths as u64 / 1_000_000);
+    let whole_number =
+        |keyword| metrics.get(keyword, now).map_or(0, |value| value.millionths as u64 / 1_000_000);
     let (totals, is_running) = (metrics.totals(), traffic.phase() == Phase::Running);
-    let (commits_per_second, latencies) = match is_running {
-        true => (metrics.recent_throughput(now), metrics.recent_latencies(now)),
-        false => (whole("throughput"), metrics.latencies(now)),
+    let (commits_per_second, latencies) = if is_running {
+        (metrics.recent_throughput(now), metrics.recent_latencies(now))
+    } else {
+        (whole_number("throughput"), metrics.latencies(now))
     };
     let (status, can_stop) = match traffic.phase() {
         Phase::New | Phase::Setup => ("setting up", true),
@@ -54,12 +57,12 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         can_stop,
         is_running,
         commits_per_second,
-        p99: (latencies.sample_count() > 0).then(|| latencies.quantile(990)),
+        p99: (latencies.sample_count() > 0).then(|| latencies.quantile(/* permille */ 990)),
         commits: totals.committed,
         retries: totals.retries,
         failed: totals.failed,
         unknown: totals.unknown,
-        shed: whole("shed-operations"),
+        shed: whole_number("shed-operations"),
         last_error: metrics.last_error().map(|(at, event)| (*at, event.describe())),
     })
 }

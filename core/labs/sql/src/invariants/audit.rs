@@ -45,8 +45,9 @@ impl Audit {
     ) -> Check {
         let mut check = Ok(());
         for &ShardCommit { txn, shard } in missing {
-            for (_, change) in commits.changes(txn).filter(|(other, _)| *other == shard) {
-                if self.damaged_tables.insert(String::from(&*change.table)) && check.is_ok() {
+            for lost in commits.changes(txn).filter(|committed| committed.shard == shard) {
+                let is_new = self.damaged_tables.insert(String::from(&*lost.change.table));
+                if is_new && check.is_ok() {
                     check = Err(format!("s{shard} lost transaction {txn} after committing it"));
                 }
             }
@@ -98,8 +99,8 @@ fn check_catalog(history: &History, metadata: Option<&Metadata>) -> Check {
     Err(format!("no controller's disk has the catalog that was committed at {committed}"))
 }
 
-/// Every schema change commits on all shards, so a shard with an older version has lost one. The rows
-/// need not show that loss, as after CREATE INDEX. `copies` must have been settled.
+/// Every schema change commits on all shards, so a shard with an older version has lost one. The
+/// rows need not show that loss, as after CREATE INDEX. `copies` must have been settled.
 pub(super) fn check_schema_versions(history: &History, copies: &ShardCopies) -> Check {
     let catalog = &history.current.catalog;
     for (shard, stores) in copies.range(..catalog.layout.shard_count()) {
@@ -111,16 +112,19 @@ pub(super) fn check_schema_versions(history: &History, copies: &ShardCopies) -> 
     Ok(())
 }
 
+/// Checks that every shard with committed rows of the table still exists somewhere.
 fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
-    let mut lost = versions.latest().filter(|(_, shard, _)| !copies.contains_key(shard));
-    let Some((_, first, _)) = lost.next() else { return Ok(()) };
-    let rows = pluralize(1 + lost.filter(|(_, shard, _)| *shard == first).count(), "committed row");
+    let mut lost = versions.latest().filter(|stored| !copies.contains_key(&stored.shard));
+    let Some(first) = lost.next().map(|stored| stored.shard) else { return Ok(()) };
+    let rows = pluralize(1 + lost.filter(|stored| stored.shard == first).count(), "committed row");
     Err(format!("no disk has s{first} any more, which held {rows} of {}", versions.table.name))
 }
 
+/// Checks the table's rows, all their copies if it is a reference table, and its global indexes.
 fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let TableVersions { table, shard_count, .. } = versions;
-    check_rows(&table.name, versions.latest().map(|(_, shard, row)| (shard, row.clone())), copies)?;
+    let stored_rows = versions.latest().map(|stored| (stored.shard, stored.row.clone()));
+    check_rows(&table.name, stored_rows, copies)?;
     if table.is_reference() {
         let everywhere =
             versions.rows().flat_map(|row| (0..*shard_count).map(|shard| (shard, row.clone())));
@@ -128,14 +132,15 @@ fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     }
     for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
         let Some(backing) = &index.backing_table else { continue };
-        let entries = versions.latest().filter_map(|(.., row)| index.global_entry(table, row));
+        let entries = versions.latest().filter_map(|stored| index.global_entry(table, stored.row));
         let placed = entries.map(|entry| (backing.sharding.shard(&entry, *shard_count), entry));
         check_rows(&backing.name, placed, copies)?;
     }
     Ok(())
 }
 
-/// `expected` has each row with its shard, in the order of row IDs.
+/// Checks that every copy of every shard stores exactly the `expected` rows, which come with their
+/// shards and in the order of row IDs.
 fn check_rows(
     table: &str,
     expected: impl Iterator<Item = (usize, Row)>,
@@ -150,6 +155,7 @@ fn check_rows(
         for store in stores {
             let expected = by_shard.get(shard).into_iter().flatten();
             let actual = store.partition(table).into_iter().flat_map(TablePartition::rows);
+            // A final `None` on each side makes a missing or an extra row a difference too.
             let mut pairs = actual.map(Some).chain([None]).zip(expected.map(Some).chain([None]));
             if let Some((actual, expected)) = pairs.find(|(actual, expected)| actual != expected) {
                 let [actual, expected] = [actual, expected].map(|row| {

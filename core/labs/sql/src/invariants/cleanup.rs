@@ -1,21 +1,22 @@
 //! Checks that locks, prepared transactions and migrations do not stay behind (`cleaned-up`).
 //!
 //! A busy database always holds some locks, so a lock in the final state proves nothing by itself.
-//! The checker notes when each piece of work last made progress, and sorts what is unfinished at the
-//! end of the run into three classes:
+//! The checker notes when each piece of work last made progress, and sorts what is unfinished at
+//! the end of the run into three classes:
 //!
 //! - Work that has just made progress was merely cut short, and is no violation.
-//! - Work is a leftover if its client has left it open, or if it has stood still for longer than the
-//!   database needs to detect and resolve an abandoned transaction.
+//! - Work is a leftover if its client has left it open, or if it has stood still for longer than
+//!   the database needs to detect and resolve an abandoned transaction.
 //! - Anything else might still have been cleaned up, which leaves the invariant untested.
 //!
 //! For example, the locks of a gateway that crashed 100 ms before the end are in the third class,
 //! because its lease has not expired yet. Five seconds later they are leftovers.
 //!
-//! Slow work can stand still for just as long, for instance behind a disk that takes seconds to sync.
-//! Before it reports such work, the checker therefore lets a copy of the cluster run on for up to a
-//! minute. Whatever ends in the copy belongs to the third class. So does work that is visibly waiting
-//! for something that ends by itself, such as a throttle or a backup, because that can take longer.
+//! Slow work can stand still for just as long, for instance behind a disk that takes seconds to
+//! sync. Before it reports such work, the checker therefore lets a copy of the cluster run on for
+//! up to a minute. Whatever ends in the copy belongs to the third class. So does work that is
+//! visibly waiting for something that ends by itself, such as a throttle or a backup, because that
+//! can take longer.
 //!
 //! A migration that never began leaves nothing behind either, so the invariant is also untested if
 //! the controllers did not execute an operator's command. The same goes for a replica that has not
@@ -77,6 +78,7 @@ struct Script {
 /// Follows the progress of all work during the run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanupChecker {
+    /// When each piece of work last made progress.
     progress: BTreeMap<Work, Time>,
     scripts: BTreeMap<Rc<str>, Script>,
     /// The latest fault, repair or decision on a prepared transaction. Any of them may start a
@@ -91,9 +93,11 @@ pub(super) struct CleanupChecker {
     /// The limit of `throttle-moves` in bytes per second.
     rate_limit: Option<u64>,
     configuration: Option<Rc<Configuration>>,
+    /// The operator's commands that a controller has received, by ID.
     commands: BTreeMap<u64, Rc<ControllerCommand>>,
     /// The commands that were sent while every controller was paused or down.
     deferred_commands: BTreeSet<u64>,
+    /// A command was sent while all controllers were down.
     has_undelivered_command: bool,
 }
 
@@ -107,7 +111,7 @@ impl CleanupChecker {
         self.disturbed_at = now;
     }
 
-    /// A client has sent COMMIT PREPARED or ROLLBACK PREPARED.
+    /// Notes that a client has sent COMMIT PREPARED or ROLLBACK PREPARED for the identifier `gid`.
     pub(super) fn on_decision(&mut self, gid: &str, now: Time) {
         self.progress.entry(Work::Prepared(gid.into())).and_modify(|at| *at = now);
         self.on_disturbance(now);
@@ -145,8 +149,9 @@ impl CleanupChecker {
         }
     }
 
-    /// Whether a schema change is waiting for a transaction that ends by itself. Those of the workload
-    /// and of parts do, however long they take, whereas an idle script has to be told to go on.
+    /// Whether a schema change is waiting for a transaction that ends by itself. Those of the
+    /// workload and of parts do, however long they take, whereas an idle script has to be told to
+    /// go on.
     fn is_wait_finite(&self, cluster: &ClusterView<'_, Process>) -> bool {
         let mut awaited = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
             Process::Server(server) => server.handler.awaited_txn(),
@@ -162,8 +167,9 @@ impl CleanupChecker {
     /// Notes progress of a transaction on all of its shards.
     fn touch(&mut self, txn: Option<TxnId>, now: Time) {
         let Some(txn) = txn else { return };
-        for (_, at) in self.progress.range_mut(Work::Txn(txn, 0)..=Work::Txn(txn, usize::MAX)) {
-            *at = now;
+        let on_all_shards = Work::Txn { txn, shard: 0 }..=Work::Txn { txn, shard: usize::MAX };
+        for (_, progressed_at) in self.progress.range_mut(on_all_shards) {
+            *progressed_at = now;
         }
     }
 
@@ -174,7 +180,7 @@ impl CleanupChecker {
                     return;
                 }
                 let txn = &applied.call.context.txn;
-                let work = Work::Txn(txn.id, applied.call.shard.index());
+                let work = Work::Txn { txn: txn.id, shard: applied.call.shard.index() };
                 self.touch(Some(txn.id), now);
                 self.last_txn_progress = Some(now);
                 if applied.effects.ended.is_some() {
@@ -191,7 +197,7 @@ impl CleanupChecker {
             ApplyResult::Service(LogOutput::Metadata(metadata)) => {
                 let held: BTreeSet<Work> = metadata_work(metadata).collect();
                 self.progress.retain(|work, _| {
-                    matches!(work, Work::Txn(..) | Work::Migration(_)) || held.contains(work)
+                    matches!(work, Work::Txn { .. } | Work::Migration(_)) || held.contains(work)
                 });
                 for work in held {
                     self.progress.entry(work).or_insert(now);
@@ -201,6 +207,7 @@ impl CleanupChecker {
         }
     }
 
+    /// Notes progress for the shards whose migrations a log entry begins, advances or ends.
     fn on_migration_step(&mut self, result: &ApplyResult<SqlService>, now: Time) {
         let shards: Vec<ShardId> = match result {
             ApplyResult::Configured(new) => {
@@ -243,6 +250,7 @@ impl CleanupChecker {
         self.next_copy = self.next_copy.max(Some(now + Duration(pause)));
     }
 
+    /// Sorts the unfinished work of the final state into the three classes.
     pub(super) fn finish(
         &self,
         state: &FinalState,
@@ -271,6 +279,7 @@ impl CleanupChecker {
                 cleanup.doubtful.push(description);
             }
         }
+        // Overdue work is a leftover only if it does not end in the lookahead either.
         let stuck = stuck_work(overdue.keys().cloned().collect(), state, cluster);
         for (work, description) in overdue {
             if stuck.contains(&work) {
@@ -282,6 +291,7 @@ impl CleanupChecker {
         if let Some(configuration) = state.configuration() {
             cleanup.doubtful.extend(unfinished_replica_moves(configuration, cluster));
         }
+        // Nothing would ever release a lock that belongs to no transaction.
         for (shard, store) in state.running_shards() {
             if store.lock_count() > 0 && store.active_txns().next().is_none() {
                 let description = format!("s{shard} has a lock without a transaction");
@@ -292,7 +302,8 @@ impl CleanupChecker {
     }
 
     /// Whether the work is waiting for something that advances. The lookahead cannot decide these
-    /// cases: they may take more than its minute, and a busy cluster uses up its events much sooner.
+    /// cases: they may take more than its minute, and a busy cluster uses up its events much
+    /// sooner.
     fn may_outlast_lookahead(
         &self,
         work: &Work,
@@ -307,23 +318,24 @@ impl CleanupChecker {
         match (work, owner) {
             (Work::Prepared(_), _) => false,
             (Work::Migration(_), _) => is_queue_moving(self.next_copy),
-            (Work::Txn(..), Some(txn)) if txn.primary.is_some() => {
+            (Work::Txn { .. }, Some(txn)) if txn.primary.is_some() => {
                 is_running(cluster, txn)
                     && (is_queue_moving(self.last_txn_progress) || is_computing(cluster))
             }
             // A schema change waits only for older transactions, so newer ones do not excuse it.
-            (Work::SchemaChange | Work::Txn(..), _) => {
+            (Work::SchemaChange | Work::Txn { .. }, _) => {
                 self.is_wait_finite(cluster) || is_copying_rows(cluster) || is_computing(cluster)
             }
         }
     }
 
     /// Whether only a client could end the work, and its script has nothing more to say. After a
-    /// fault, the session of an ordinary transaction may be gone, so that the database is responsible.
+    /// fault, the session of an ordinary transaction may be gone, so that the database is
+    /// responsible.
     fn is_left_open(&self, work: &Work, is_undisturbed: bool, prepared: &PreparedChecker) -> bool {
         let are_all_idle = self.scripts.values().all(|script| !script.is_running);
         match work {
-            Work::Txn(txn, _) => {
+            Work::Txn { txn, .. } => {
                 let is_idle_in =
                     |script: &Script| !script.is_running && script.open_txn == Some(*txn);
                 is_undisturbed && self.scripts.values().any(is_idle_in)
@@ -333,6 +345,7 @@ impl CleanupChecker {
         }
     }
 
+    /// Describes the operator's commands that the controllers neither executed nor rejected.
     fn lost_commands(&self, state: &FinalState) -> Vec<String> {
         let lost = self.commands.iter().filter(|(id, _)| !state.has_processed(**id));
         let names = lost.map(|(_, command)| format!("\"{}\"", controller_command(command)));
@@ -366,15 +379,16 @@ fn stuck_work(
     suspects
 }
 
-/// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's lease
-/// expires, the controllers and the shard elect leaders, and one attempt to resolve it times out.
+/// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's
+/// lease expires, the controllers and the shard elect leaders, and one attempt to resolve it times
+/// out.
 fn cleanup_time(config: &ClusterConfig) -> Duration {
     let (_, election) = config.spec.timing.config(config.layout.round_trip).election_timeout;
     config.service_config().gateway_lease + election + election + config.statement_timeout()
 }
 
-/// Whether a request to end a transaction ended nothing. Gateways repeat such requests for as long as
-/// another shard is unreachable, so they are a sign of a blocked commit rather than of progress.
+/// Whether a request to end a transaction ended nothing. Gateways repeat such requests for as long
+/// as another shard is unreachable, so they are a sign of a blocked commit rather than of progress.
 fn is_futile_ending(applied: &AppliedCall) -> bool {
     let is_ending = matches!(
         applied.call.request,
@@ -399,13 +413,13 @@ fn is_computing(cluster: &ClusterView<'_, Process>) -> bool {
     })
 }
 
-/// Whether a resharding is preparing its cut-over. Its scans and checksums leave no trace in the logs,
-/// and its gateway gives up by itself if a shard stops answering.
+/// Whether a resharding is preparing its cut-over. Its scans and checksums leave no trace in the
+/// logs, and its gateway gives up by itself if a shard stops answering.
 fn is_copying_rows(cluster: &ClusterView<'_, Process>) -> bool {
     cluster.nodes().any(|node| match cluster.machine(node) {
         Some(Process::Gateway(gateway)) => gateway
             .resharding()
-            .is_some_and(|(_, progress)| progress.phase != ReshardPhase::CutOver),
+            .is_some_and(|running| running.progress.phase != ReshardPhase::CutOver),
         _ => false,
     })
 }

@@ -1,4 +1,8 @@
 //! The state that a scripted client's connection keeps between transactions.
+//!
+//! Checking a statement can require knowledge of earlier ones. `execute q(1)` can only be replayed
+//! with the text of `prepare q`, and a session's default isolation level decides how old a snapshot
+//! may be. `results` keeps one [`ClientState`] for each client to remember both.
 
 use crate::event::StatementOutcome;
 use alloc::collections::BTreeMap;
@@ -20,24 +24,36 @@ pub(super) struct Prepared {
     pub(super) catalog_version: Timestamp,
 }
 
+/// The prepared statements and the isolation setting of one scripted client.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientState {
-    /// The latest PREPARE of each name, with the version of the catalog at that time.
-    statements: BTreeMap<String, (Rc<Prepare>, Timestamp)>,
+    /// The latest PREPARE of each name.
+    statements: BTreeMap<String, Declaration>,
     /// The client has set an isolation level outside BEGIN and SET TRANSACTION, so the statements
     /// of any block may share one snapshot.
     pub(super) may_keep_snapshot: bool,
 }
 
+/// A PREPARE, and the version of the catalog at that time.
+#[derive(Clone, Debug)]
+struct Declaration {
+    prepare: Rc<Prepare>,
+    catalog_version: Timestamp,
+}
+
 impl ClientState {
+    /// Notes the effect of a completed statement on the connection.
     pub(super) fn observe(&mut self, statement: &Statement, outcome: &StatementOutcome) {
         // Only a successful statement carries the catalog.
         let Some(catalog) = &outcome.catalog else { return };
         match statement {
             Statement::Prepare(prepare) => {
                 self.may_keep_snapshot |= names_isolation_setting(&prepare.text);
-                let entry = (Rc::new(prepare.clone()), catalog.version);
-                self.statements.insert(prepare.name.text.clone(), entry);
+                let declaration = Declaration {
+                    prepare: Rc::new(prepare.clone()),
+                    catalog_version: catalog.version,
+                };
+                self.statements.insert(prepare.name.text.clone(), declaration);
             }
             Statement::Session(SessionCommand::SetCharacteristics(modes)) => {
                 self.may_keep_snapshot |= modes.level.is_some();
@@ -56,7 +72,8 @@ impl ClientState {
     /// `None` unless `statement` executes a known prepared statement.
     pub(super) fn prepared_for(&self, statement: &Statement) -> Option<Rc<Prepared>> {
         let Statement::Execute(execute) = statement else { return None };
-        let (prepare, catalog_version) = self.statements.get(&execute.name.text)?.clone();
+        let Declaration { prepare, catalog_version } =
+            self.statements.get(&execute.name.text)?.clone();
         let untyped = PreparedStatement {
             text: prepare.text.clone(),
             dialect: Dialect::Postgres,

@@ -35,6 +35,14 @@ pub(super) const UNKNOWN_TABLE: &str = "its name is unknown";
 
 type RecordPage = Rc<BTreeMap<TxnId, TxnRecord>>;
 
+/// A range of `PAGE_TICKS` transaction IDs within one term of the timestamp oracle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PageId {
+    term: u32,
+    number: u32,
+}
+
+/// What is known of a transaction that has ended.
 #[derive(Clone, Debug)]
 struct TxnRecord {
     /// The first outcome reported.
@@ -42,17 +50,48 @@ struct TxnRecord {
     /// The shard that reported it; `None` for the client.
     witness: Option<usize>,
     /// The shards that have applied the commit, with their changes.
-    applied: Vec<(usize, Rc<[Rc<Change>]>)>,
+    applied: Vec<AppliedCommit>,
 }
 
+/// The changes that a transaction has committed on one shard.
+#[derive(Clone, Debug)]
+struct AppliedCommit {
+    shard: usize,
+    changes: Rc<[Rc<Change>]>,
+}
+
+/// A client was told at the time `at` of a commit with this timestamp.
+#[derive(Clone, Copy, Debug)]
+struct Acknowledgement {
+    at: Time,
+    timestamp: Timestamp,
+}
+
+/// A transaction that changed rows, ordered by its commit timestamp.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Writer {
+    timestamp: Timestamp,
+    txn: TxnId,
+}
+
+/// A change to a row, and the transaction and shard that committed it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CommittedChange<'a> {
+    pub(super) txn: TxnId,
+    pub(super) shard: usize,
+    pub(super) change: &'a Change,
+}
+
+/// The outcomes of all transactions so far, and the history that their commits have built.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CommitChecker {
     pub(super) history: History,
     pub(super) violations: Violations,
+    /// The number of committed transactions.
     pub(super) count: u64,
-    records: Rc<BTreeMap<(u32, u32), RecordPage>>,
+    records: Rc<BTreeMap<PageId, RecordPage>>,
     /// The shards that have yet to end a prepared or acknowledged transaction.
-    in_flight: BTreeSet<(TxnId, usize)>,
+    in_flight: BTreeSet<ShardCommit>,
     /// The commits that the history has and a shard lacks. Either the shard lost them with the end
     /// of its log, or `anticipate` added them before the shard applied them. A shard that still has
     /// the intents can apply them later.
@@ -60,13 +99,14 @@ pub(super) struct CommitChecker {
     /// The tables that have lost a committed write, even if a later write has replaced the row.
     pub(super) damaged_tables: BTreeSet<String>,
     /// Each increase of the highest commit timestamp that a client has been told.
-    acknowledged: CowLog<(Time, Timestamp)>,
-    /// The two latest transactions that changed rows, by commit timestamp.
-    last_writers: BTreeSet<(Timestamp, TxnId)>,
+    acknowledged: CowLog<Acknowledgement>,
+    /// The two latest transactions that changed rows. Two suffice to find the latest one other than
+    /// a given transaction.
+    last_writers: BTreeSet<Writer>,
 }
 
-fn page_of(txn: TxnId) -> (u32, u32) {
-    (txn.term, txn.tick / PAGE_TICKS)
+fn page_of(txn: TxnId) -> PageId {
+    PageId { term: txn.term, number: txn.tick / PAGE_TICKS }
 }
 
 fn describe(outcome: Outcome, witness: Option<usize>) -> String {
@@ -106,10 +146,12 @@ impl CommitChecker {
     }
 
     fn has_applied(&self, txn: TxnId, shard: usize) -> bool {
-        self.record(txn).is_some_and(|it| it.applied.iter().any(|(other, _)| *other == shard))
+        let Some(record) = self.record(txn) else { return false };
+        record.applied.iter().any(|applied| applied.shard == shard)
     }
 
-    /// Fails if the transaction already has another outcome.
+    /// Records the outcome that a shard, or with `None` the client, reports. Fails if the
+    /// transaction already has another one.
     fn report(
         &mut self,
         txn: TxnId,
@@ -135,12 +177,13 @@ impl CommitChecker {
         if let (ShardRequest::Prepare, ShardResponse::Receipt(receipt)) = (&call.request, response)
             && receipt.outcome.is_none()
         {
-            self.in_flight.insert((txn, shard));
+            self.in_flight.insert(ShardCommit { txn, shard });
         }
         self.on_effects(txn, shard, effects)
     }
 
-    /// Adds a commit that a shard has yet to apply to the history, if it precedes the catalog `version`.
+    /// Adds a commit that a shard has yet to apply to the history, if it precedes the catalog
+    /// `version`.
     pub(super) fn anticipate(&mut self, applied: &AppliedCall, version: Timestamp) -> Check {
         let (txn, shard) = (applied.call.context.txn.id, applied.call.shard.index());
         let is_earlier = applied.effects.changes.iter().any(|change| change.timestamp < version);
@@ -152,20 +195,23 @@ impl CommitChecker {
         check
     }
 
+    /// Checks the outcome with which a shard has ended a transaction, if it has, and adds the
+    /// changes to the history.
     fn on_effects(&mut self, txn: TxnId, shard: usize, effects: &Effects) -> Check {
         let Some(outcome) = effects.ended else { return Ok(()) };
-        if !effects.changes.is_empty() && self.lost.remove(&ShardCommit { txn, shard }) {
+        let commit = ShardCommit { txn, shard };
+        let was_in_flight = self.in_flight.remove(&commit);
+        if !effects.changes.is_empty() && self.lost.remove(&commit) {
             // The history has the changes already, but the shard has numbered them anew.
-            self.in_flight.remove(&(txn, shard));
             let record = self.report(txn, outcome, Some(shard))?;
-            if let Some((_, changes)) = record.applied.iter_mut().find(|(other, _)| *other == shard)
+            if let Some(applied) = record.applied.iter_mut().find(|applied| applied.shard == shard)
             {
-                *changes = effects.changes[..].into();
+                applied.changes = effects.changes[..].into();
             }
             return Ok(());
         }
         // A shard that holds only locks may release them without learning of a commit.
-        if !self.in_flight.remove(&(txn, shard)) && outcome == Outcome::Aborted {
+        if !was_in_flight && outcome == Outcome::Aborted {
             return Ok(());
         }
         let mut writes = Ok(());
@@ -175,51 +221,55 @@ impl CommitChecker {
         if self.has_applied(txn, shard) && !effects.changes.is_empty() {
             return Err(format!("s{shard} committed transaction {txn} twice"));
         }
-        self.report(txn, outcome, Some(shard))?.applied.push((shard, effects.changes[..].into()));
+        let record = self.report(txn, outcome, Some(shard))?;
+        record.applied.push(AppliedCommit { shard, changes: effects.changes[..].into() });
         writes
     }
 
     fn apply_change(&mut self, txn: TxnId, shard: usize, change: &Change) -> Check {
+        // Refreshing an asynchronous index changes no row of a table.
         let feed = self.history.current.catalog.feeds.get(&*change.table);
-        if feed.is_none_or(|it| !it.is_for_index)
-            && self.last_writers.insert((change.timestamp, txn))
-            && self.last_writers.len() > 2
-        {
-            self.last_writers.pop_first();
+        if feed.is_none_or(|feed| !feed.is_for_index) {
+            self.last_writers.insert(Writer { timestamp: change.timestamp, txn });
+            if self.last_writers.len() > 2 {
+                self.last_writers.pop_first();
+            }
         }
         let check = self.history.apply(shard, change);
         self.damaged_tables.extend(check.is_err().then(|| String::from(&*change.table)));
         check
     }
 
+    /// Notes that a client was told of a commit, which is in flight on the shards that lack it.
     pub(super) fn on_acknowledged(&mut self, trace: &TxnTrace, now: Time) -> Check {
         let (Some(txn), Some(commit)) = (trace.txn, &trace.commit) else { return Ok(()) };
-        if self.acknowledged.last().is_none_or(|(_, last)| *last < commit.timestamp) {
-            self.acknowledged.push((now, commit.timestamp));
+        if self.acknowledged.last().is_none_or(|last| last.timestamp < commit.timestamp) {
+            self.acknowledged.push(Acknowledgement { at: now, timestamp: commit.timestamp });
         }
-        self.report(txn, Outcome::Committed(commit.timestamp), None)?;
+        self.report(txn, Outcome::Committed(commit.timestamp), /* witness */ None)?;
         for shard in &commit.shards {
             if !self.has_applied(txn, *shard) {
-                self.in_flight.insert((txn, *shard));
+                self.in_flight.insert(ShardCommit { txn, shard: *shard });
             }
         }
         Ok(())
     }
 
     pub(super) fn on_rolled_back(&mut self, txn: TxnId) -> Check {
-        self.report(txn, Outcome::Aborted, None).map(|_| ())
+        self.report(txn, Outcome::Aborted, /* witness */ None).map(|_| ())
     }
 
-    /// The commits that a shard has applied but one of its `copies` lacks, other than those in `lost`.
+    /// The commits that a shard has applied but one of its `copies` lacks, other than those in
+    /// `lost`.
     ///
     /// `Logs` notices a loss only at the group's next entry, which an idle shard never writes. The
-    /// rows need not show the loss either, for example if one commit undid the other. A shard numbers
-    /// its changes, however, so a copy lacks all that are beyond its counter. This must be checked
-    /// before `settle`, which advances the counters.
+    /// rows need not show the loss either, for example if one commit undid the other. A shard
+    /// numbers its changes, however, so a copy lacks all that are beyond its counter. This must be
+    /// checked before `settle`, which advances the counters.
     pub(super) fn missing_commits(&self, copies: &ShardCopies) -> Vec<ShardCommit> {
         let mut missing = Vec::new();
         for (txn, record) in self.records.values().flat_map(|page| page.iter()) {
-            for (shard, changes) in &record.applied {
+            for AppliedCommit { shard, changes } in &record.applied {
                 let (Some(last), Some(stores)) = (changes.last(), copies.get(shard)) else {
                     continue;
                 };
@@ -236,15 +286,19 @@ impl CommitChecker {
     /// history, as the shards would have. It is a violation if a shard no longer has the intents of
     /// a transaction that it prepared or acknowledged.
     pub(super) fn settle(&mut self, copies: &mut ShardCopies) {
-        if let Some((txn, _)) = self.history.current.author {
+        // The latest schema change has committed with its catalog, even if a shard does not know
+        // yet.
+        if let Some(author) = &self.history.current.author {
             let outcome = Outcome::Committed(self.history.current.catalog.version);
-            copies.values_mut().flatten().for_each(|store| _ = finish(store, txn, outcome));
+            for store in copies.values_mut().flatten() {
+                finish(store, author.txn, outcome);
+            }
         }
         let mut in_flight = core::mem::take(&mut self.in_flight);
-        in_flight.extend(self.lost.iter().map(|commit| (commit.txn, commit.shard)));
+        in_flight.extend(self.lost.iter().copied());
         let mut in_flight = Vec::from_iter(in_flight);
-        in_flight.sort_by_key(|(txn, _)| self.commit_timestamp(*txn));
-        for (txn, shard) in in_flight {
+        in_flight.sort_by_key(|commit| self.commit_timestamp(commit.txn));
+        for ShardCommit { txn, shard } in in_flight {
             let check = self.settle_on_shard(txn, shard, copies);
             // The audit finds the tables of a shard that is gone altogether.
             if check.is_err() && copies.contains_key(&shard) {
@@ -254,16 +308,19 @@ impl CommitChecker {
         }
     }
 
+    /// Marks the tables that `txn` wrote on `shard` as damaged.
     fn note_lost_commit(&mut self, txn: TxnId, shard: usize) {
-        let lost = self.changes(txn).filter(|(other, _)| *other == shard);
+        let lost = self.changes(txn).filter(|committed| committed.shard == shard);
         let mut tables: Vec<String> =
-            lost.map(|(_, change)| String::from(&*change.table)).collect();
+            lost.map(|committed| String::from(&*committed.change.table)).collect();
         if tables.is_empty() && self.commit_timestamp(txn).is_some() {
             tables.push(UNKNOWN_TABLE.into());
         }
         self.damaged_tables.extend(tables);
     }
 
+    /// Ends `txn` on every copy of `shard`. Without a known outcome it is aborted, as a resolver
+    /// would do.
     fn settle_on_shard(&mut self, txn: TxnId, shard: usize, copies: &mut ShardCopies) -> Check {
         let outcome = self.record(txn).map_or(Outcome::Aborted, |record| record.outcome);
         let stores = copies.get_mut(&shard).into_iter().flatten();
@@ -276,13 +333,16 @@ impl CommitChecker {
 
     /// The highest commit timestamp acknowledged at or before `time`.
     pub(super) fn acknowledged_by(&self, time: Time) -> Timestamp {
-        let latest = self.acknowledged.iter_from(0).rfind(|(at, _)| *at <= time);
-        latest.map_or(Timestamp::ZERO, |(_, timestamp)| *timestamp)
+        let latest =
+            self.acknowledged.iter_from(0).rfind(|acknowledgement| acknowledgement.at <= time);
+        latest.map_or(Timestamp::ZERO, |acknowledgement| acknowledgement.timestamp)
     }
 
     /// Whether a transaction other than `txn` has changed rows after `snapshot`.
     pub(super) fn has_other_writer(&self, txn: Option<TxnId>, snapshot: Timestamp) -> bool {
-        self.last_writers.iter().any(|(at, other)| *at > snapshot && Some(*other) != txn)
+        self.last_writers
+            .iter()
+            .any(|writer| writer.timestamp > snapshot && Some(writer.txn) != txn)
     }
 
     /// Whether the asynchronous index `index` may lack a change that `snapshot` includes.
@@ -304,48 +364,57 @@ impl CommitChecker {
         else {
             return true;
         };
-        let refreshes = self.changes_to(index, snapshot).map(|(txn, _)| txn);
+        let refreshes = self.changes_to(index, snapshot).map(|committed| committed.txn);
         let complete_until = refreshes.fold(feed.created_at, Timestamp::max);
         let may_have_entry = |row: &Row| {
             let has_other_columns = row.len() != table.columns.len() + 1;
             has_other_columns || definition.global_entry(table, row).is_some()
         };
-        self.changes_to(&feed.table, snapshot).any(|(_, change)| {
+        self.changes_to(&feed.table, snapshot).any(|CommittedChange { change, .. }| {
             change.timestamp > complete_until && change.images().any(may_have_entry)
         })
     }
 
-    /// The committed changes to a table or global index up to `snapshot`, each with its transaction.
+    /// The committed changes to a table or global index up to `snapshot`.
     fn changes_to(
         &self,
         table: &str,
         snapshot: Timestamp,
-    ) -> impl Iterator<Item = (TxnId, &Change)> {
+    ) -> impl Iterator<Item = CommittedChange<'_>> {
         let txns = self.records.values().flat_map(|page| page.keys().copied());
-        txns.flat_map(move |txn| self.changes(txn).map(move |(_, change)| (txn, change)))
-            .filter(move |(_, change)| *change.table == *table && change.timestamp <= snapshot)
+        let changes = txns.flat_map(move |txn| self.changes(txn));
+        changes.filter(move |committed| {
+            *committed.change.table == *table && committed.change.timestamp <= snapshot
+        })
     }
 
     /// Whether some shard has yet to end `txn`.
     pub(super) fn is_in_flight(&self, txn: TxnId) -> bool {
-        self.in_flight.range((txn, 0)..=(txn, usize::MAX)).next().is_some()
+        let on_all_shards = ShardCommit { txn, shard: 0 }..=ShardCommit { txn, shard: usize::MAX };
+        self.in_flight.range(on_all_shards).next().is_some()
     }
 
     /// The earliest commit that some shard has yet to apply. The history is complete below it.
     pub(super) fn first_unapplied(&self) -> Timestamp {
-        let commits = self.in_flight.iter().filter_map(|(txn, _)| self.commit_timestamp(*txn));
+        let commits = self.in_flight.iter().filter_map(|commit| self.commit_timestamp(commit.txn));
         commits.min().unwrap_or(Timestamp::MAX)
     }
 
     /// Whether no commit in flight can change the history up to `snapshot`.
     pub(super) fn is_settled(&self, snapshot: Timestamp) -> bool {
-        let mut earlier = self.in_flight.range(..(snapshot, 0));
-        earlier.all(|(txn, _)| self.record(*txn).is_some()) && snapshot < self.first_unapplied()
+        // A transaction's ID is its start timestamp, so only those below `snapshot` can commit
+        // below it.
+        let mut earlier = self.in_flight.range(..ShardCommit { txn: snapshot, shard: 0 });
+        let are_all_decided = earlier.all(|commit| self.record(commit.txn).is_some());
+        are_all_decided && snapshot < self.first_unapplied()
     }
 
-    /// A transaction's committed changes, each with its shard.
-    pub(super) fn changes(&self, txn: TxnId) -> impl Iterator<Item = (usize, &Change)> {
-        let applied = self.record(txn).into_iter().flat_map(|it| &it.applied);
-        applied.flat_map(|(shard, changes)| changes.iter().map(|change| (*shard, &**change)))
+    /// A transaction's committed changes on all shards.
+    pub(super) fn changes(&self, txn: TxnId) -> impl Iterator<Item = CommittedChange<'_>> {
+        let applied = self.record(txn).into_iter().flat_map(|record| &record.applied);
+        applied.flat_map(move |applied| {
+            let (shard, changes) = (applied.shard, applied.changes.iter());
+            changes.map(move |change| CommittedChange { txn, shard, change })
+        })
     }
 }

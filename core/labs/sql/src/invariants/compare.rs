@@ -1,4 +1,9 @@
-//! Compares rows, with a tolerance for floats because shards sum them in a different order.
+//! Compares rows and multisets of rows, with a tolerance for floats.
+//!
+//! Shards add floats in another order than the reference does, so 0.3 must match
+//! 0.30000000000000004. Such a match is not an equivalence, so rows cannot simply be counted in a
+//! map. Both sides are instead sorted and merged, which pairs almost all rows, and the few that
+//! rounding has moved out of order are found by a search.
 
 use super::Check;
 use alloc::format;
@@ -7,6 +12,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_sql::{Dialect, Value};
 
+/// The largest relative difference between two floats that match.
 const FLOAT_TOLERANCE: f64 = 1e-9;
 
 pub(super) fn values_match(left: &Value, right: &Value) -> bool {
@@ -29,7 +35,7 @@ pub(super) fn are_identical(left: &[Value], right: &[Value]) -> bool {
 }
 
 pub(super) fn format_row(row: &[Value]) -> String {
-    let values: Vec<String> = row.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+    let values: Vec<String> = row.iter().map(|value| value.to_text(Dialect::Postgres)).collect();
     if let [value] = &values[..] { value.clone() } else { format!("({})", values.join(", ")) }
 }
 
@@ -40,6 +46,7 @@ pub(super) fn check_count(actual: usize, expected: usize) -> Check {
     Err(format!("{} instead of {expected}", pluralize(actual, "row")))
 }
 
+/// Checks that both sides have matching rows, in any order.
 pub(super) fn check_same_rows(actual: Vec<&[Value]>, expected: Vec<&[Value]>) -> Check {
     check_count(actual.len(), expected.len())?;
     check_subset(actual, expected)
@@ -49,23 +56,33 @@ pub(super) fn check_same_rows(actual: Vec<&[Value]>, expected: Vec<&[Value]>) ->
 pub(super) fn check_subset(mut actual: Vec<&[Value]>, mut candidates: Vec<&[Value]>) -> Check {
     actual.sort_unstable();
     candidates.sort_unstable();
+    let mut candidates = candidates.into_iter().peekable();
     // Rounding can reorder rows, so a skipped candidate may still match a later row.
-    let (mut candidates, mut skipped) = (candidates.into_iter().peekable(), Vec::new());
-    for row in actual {
-        skipped.extend(core::iter::from_fn(|| {
-            candidates.next_if(|it| *it < row && !rows_match(it, row))
-        }));
-        if candidates.next_if(|it| rows_match(it, row)).is_some() {
+    let mut skipped: Vec<&[Value]> = Vec::new();
+    'rows: for row in actual {
+        // Normally the match is the first candidate that is not smaller.
+        while let Some(smaller) =
+            candidates.next_if(|candidate| *candidate < row && !rows_match(candidate, row))
+        {
+            skipped.push(smaller);
+        }
+        if candidates.next_if(|candidate| rows_match(candidate, row)).is_some() {
             continue;
         }
-        if let Some(position) = skipped.iter().rposition(|it| rows_match(it, row)) {
+        // Otherwise search backwards, and then forwards.
+        if let Some(position) = skipped.iter().rposition(|candidate| rows_match(candidate, row)) {
             skipped.swap_remove(position);
-        } else if candidates.by_ref().inspect(|it| skipped.push(it)).any(|it| rows_match(it, row)) {
-            skipped.pop();
-        } else {
-            let expected = skipped.first().map_or_else(|| "no row".into(), |it| format_row(it));
-            return Err(format!("{} instead of {expected}", format_row(row)));
+            continue;
         }
+        for candidate in candidates.by_ref() {
+            if rows_match(candidate, row) {
+                continue 'rows;
+            }
+            skipped.push(candidate);
+        }
+        let expected =
+            skipped.first().map_or_else(|| "no row".into(), |unmatched| format_row(unmatched));
+        return Err(format!("{} instead of {expected}", format_row(row)));
     }
     Ok(())
 }

@@ -4,6 +4,10 @@
 //! on the plan, on the order of rows or on session state may differ there without being wrong, and
 //! is left unchecked. The tests are conservative: they look at the statement's tokens, and do not
 //! ask whether the construct matters in this case. Only `write_may_vary` looks at the data.
+//!
+//! For example, `insert into u select * from t limit 1` may copy any row, so the word LIMIT in a
+//! write is enough to leave it unchecked. A query with LIMIT is still checked, because `ordering`
+//! can tell which results are possible.
 
 use super::replay::Step;
 use super::variation::Analysis;
@@ -46,6 +50,13 @@ const FILTERING_WORDS: [&str; 11] =
 /// Each of these starts a query that can read a table. `TABLE t` is short for `SELECT * FROM t`.
 const QUERY_WORDS: [&str; 2] = ["select", "table"];
 
+/// The SQLSTATE codes of a numeric and of a datetime overflow.
+const OVERFLOW_ERRORS: [&str; 2] = ["22003", "22008"];
+
+/// The SQLSTATE classes of errors that particular rows cause: cardinality violations and data
+/// exceptions.
+const ROW_ERROR_CLASSES: [&str; 2] = ["21", "22"];
+
 /// The keywords and identifiers of a step, including those of the statement that it executes.
 #[derive(Debug)]
 pub(super) struct StatementText {
@@ -62,8 +73,9 @@ impl StatementText {
         let tokens: Vec<Token<'_>> = prepared.chain([&*step.outcome.text]).flat_map(scan).collect();
         let calls = tokens.windows(2).filter(|pair| pair[1].is("("));
         let chooses_among_ties = tokens.windows(2).any(|pair| {
-            pair[0].is(")") && pair[1].is("over")
-                || pair[1].is("distinct") && !pair[0].is_any(&["is", "not"])
+            let is_window = pair[0].is(")") && pair[1].is("over");
+            let is_distinct = pair[1].is("distinct") && !pair[0].is_any(&["is", "not"]);
+            is_window || is_distinct
         });
         Self {
             tokens: tokens.iter().filter_map(Token::name).collect(),
@@ -94,14 +106,14 @@ impl StatementText {
     pub(super) fn may_avoid(&self, error: &SqlError, catalog: &Catalog) -> bool {
         let code = error.state.code();
         // Whether a partial sum overflows depends on the order of its terms.
-        let is_sum_overflow = ["22003", "22008"].contains(&code) && self.calls_any(&["sum", "avg"]);
+        let is_sum_overflow = OVERFLOW_ERRORS.contains(&code) && self.calls_any(&["sum", "avg"]);
         let may_skip_rows = self.has_any(&FILTERING_WORDS) || self.names_view(catalog);
         // An expression may fail for only some of the values that the order of rows can produce.
         let may_choose_values = self.chooses_among_ties
             || self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
             || self.calls_any(&["array"]);
-        is_sum_overflow
-            || ["21", "22"].contains(&&code[..2]) && (may_skip_rows || may_choose_values)
+        let is_row_error = ROW_ERROR_CLASSES.contains(&&code[..2]);
+        is_sum_overflow || (is_row_error && (may_skip_rows || may_choose_values))
     }
 
     /// Whether the order of rows in a subquery may change the effect of a write on `cluster`, as it
@@ -126,65 +138,84 @@ impl StatementText {
             || has_exact_input(statement, cluster) != Some(true)
     }
 
-    /// `statement` is the step's own, or the one that it executes.
+    /// Whether the reference can be expected to reproduce the step. `statement` is the step's own,
+    /// or the one that it executes.
     pub(super) fn is_deterministic(
         &self,
         step: &Step,
         statement: &Statement,
         catalog: &Catalog,
     ) -> bool {
+        match statement {
+            Statement::Transaction(_) => true,
+            Statement::Execute(_) => false,
+            _ if self.is_beyond_reference(step, statement, catalog) => false,
+            // The IDs of a transaction's own new rows differ on the reference.
+            Statement::Query(_) => !(step.outcome.trace.had_writes && self.has_any(&["rowid"])),
+            Statement::Truncate(truncate) => !truncate.restart_identity,
+            _ => {
+                // The replay neither commits nor repeats SET CONSTRAINTS.
+                let mut foreign_keys =
+                    catalog.tables.values().flat_map(|table| &table.foreign_keys);
+                let may_defer = foreign_keys.any(|key| key.deferral != Deferral::NotDeferrable);
+                !may_defer
+                    && !self.may_generate_values(statement, catalog)
+                    && !self.may_write_by_row_order(statement, catalog)
+            }
+        }
+    }
+
+    /// Whether a query or write depends on something that the reference does not reproduce.
+    fn is_beyond_reference(&self, step: &Step, statement: &Statement, catalog: &Catalog) -> bool {
+        // The reference sees the temporary relations of all sessions.
+        let may_miss_temporary = step.outcome.result.reply().is_none()
+            && self.tokens.iter().any(|name| catalog.temporary_id(name).is_some());
+        // Any part of a compound statement may generate values or depend on row order.
+        let is_compound = statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_)));
+        let skips_locked = self.tokens.windows(2).any(|pair| pair == ["skip", "locked"]);
+        may_miss_temporary || self.calls_session_function() || is_compound || skips_locked
+    }
+
+    /// Whether a write may draw values for an identity column. Each gateway takes those from its
+    /// own block of the sequence.
+    fn may_generate_values(&self, statement: &Statement, catalog: &Catalog) -> bool {
         let has_identity = |name: &str| {
             let table = catalog.table(name);
             table.is_some_and(|table| table.columns.iter().any(|column| column.is_identity))
         };
-        let mut foreign_keys = catalog.tables.values().flat_map(|table| &table.foreign_keys);
         let sets_generated_default = |table: &Table| {
             let mut actions =
                 table.foreign_keys.iter().flat_map(|key| [key.on_delete, key.on_update]);
             actions.any(|action| action == ReferentialAction::SetDefault)
                 && has_identity(&table.name)
         };
-        match statement {
-            Statement::Transaction(_) => true,
-            Statement::Execute(_) => false,
-            // The reference sees the temporary relations of all sessions.
-            _ if step.outcome.result.reply().is_none()
-                && self.tokens.iter().any(|name| catalog.temporary_id(name).is_some()) =>
-            {
-                false
+        let generates_directly = match statement {
+            Statement::Insert(insert) => has_identity(&insert.table.text),
+            Statement::Update(update) => {
+                has_identity(&update.table.text) && self.has_any(&["default"])
             }
-            _ if self.calls_session_function() => false,
-            // Any part of a compound statement may generate values or depend on row order.
-            _ if statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) => false,
-            _ if self.tokens.windows(2).any(|pair| pair == ["skip", "locked"]) => false,
-            Statement::Query(_) => !(step.outcome.trace.had_writes && self.has_any(&["rowid"])),
-            Statement::Truncate(truncate) => !truncate.restart_identity,
-            // The replay neither commits nor repeats SET CONSTRAINTS.
-            _ if foreign_keys.any(|key| key.deferral != Deferral::NotDeferrable) => false,
-            // Each gateway generates values from its own block of the sequence.
-            _ if catalog.tables.values().any(|table| sets_generated_default(table)) => false,
-            Statement::Insert(insert) if has_identity(&insert.table.text) => false,
-            Statement::Update(update)
-                if has_identity(&update.table.text) && self.has_any(&["default"]) =>
-            {
-                false
+            _ => false,
+        };
+        generates_directly || catalog.tables.values().any(|table| sets_generated_default(table))
+    }
+
+    /// Whether the effect of a write may depend on the order in which it reads rows.
+    fn may_write_by_row_order(&self, statement: &Statement, catalog: &Catalog) -> bool {
+        // The first of several conflicting or joined rows wins.
+        let has_competing_rows = match statement {
+            Statement::Insert(_) => {
+                self.has_any(&["conflict", "ignore", "replace", "duplicate"])
+                    && self.has_any(&["from", "table"])
             }
-            // The first of several conflicting or joined rows wins.
-            Statement::Insert(_)
-                if self.has_any(&["conflict", "ignore", "replace", "duplicate"])
-                    && self.has_any(&["from", "table"]) =>
-            {
-                false
-            }
-            Statement::Update(update) if !update.from.is_empty() => false,
-            _ => {
-                !self.has_any(&ORDER_SENSITIVE_WORDS)
-                    && !self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
-                    && !self.chooses_among_ties
-                    && !self.calls_any(&["array"])
-                    && !self.names_view(catalog)
-            }
-        }
+            Statement::Update(update) => !update.from.is_empty(),
+            _ => false,
+        };
+        has_competing_rows
+            || self.has_any(&ORDER_SENSITIVE_WORDS)
+            || self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
+            || self.chooses_among_ties
+            || self.calls_any(&["array"])
+            || self.names_view(catalog)
     }
 }
 
@@ -193,11 +224,11 @@ impl StatementText {
 /// inserted.
 pub(super) fn reads_unknown_values(step: &Step, query: &Query, cluster: &Cluster) -> bool {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(/* session */ 0));
     let query = Query { locks: Vec::new(), ..query.clone() };
     let Ok(bound) = binder.bind(&query) else { return false };
     is_volatile_plan(&bound.plan)
-        || step.outcome.trace.had_writes && reads_row_id(&bound.plan, &mut Vec::new())
+        || (step.outcome.trace.had_writes && reads_row_id(&bound.plan, &mut Vec::new()))
 }
 
 /// Whether an expression of the plan reads a row ID. `row_ids` collects the columns that hold one.
@@ -220,7 +251,7 @@ fn expr_reads_row_id(expr: &PlanExpr, row_ids: &mut Vec<ColumnId>) -> bool {
 /// Whether everything that a write reads has only one correct value. `None` if it cannot be bound.
 fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool> {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(/* session */ 0));
     let (table, alias, joined, exprs) = match statement {
         Statement::Insert(insert) => {
             let rows = insert.rows.as_ref()?;
@@ -230,12 +261,8 @@ fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool>
         }
         Statement::Update(update) => {
             let values = update.assignments.iter().map(|(_, value)| value);
-            (
-                &update.table,
-                &update.alias,
-                &update.from,
-                Vec::from_iter(values.chain(&update.filter)),
-            )
+            let exprs = Vec::from_iter(values.chain(&update.filter));
+            (&update.table, &update.alias, &update.from, exprs)
         }
         Statement::Delete(delete) => {
             (&delete.table, &delete.alias, &delete.using, Vec::from_iter(&delete.filter))

@@ -5,12 +5,13 @@
 //! That alone loses nothing, because the entry is still in the log. At those two moments the
 //! checkers therefore run the rest of each log on a copy of the replica.
 //!
-//! For example, an INSERT waits for a slow disk while the following ALTER TABLE commits its catalog.
-//! The shard will apply both in order, so the history must add the row before it adds the column.
+//! For example, an INSERT waits for a slow disk while the following ALTER TABLE commits its
+//! catalog. The shard will apply both in order, so the history must add the row before it adds the
+//! column.
 //!
-//! An entry that is not applied has normally promised nothing, and may yet be overwritten. The logs are
-//! therefore run only on evidence of an early acknowledgement: a transaction or schema change has
-//! committed, although a shard has yet to apply one of its writes.
+//! An entry that is not applied has normally promised nothing, and may yet be overwritten. The logs
+//! are therefore run only on evidence of an early acknowledgement: a transaction or schema change
+//! has committed, although a shard has yet to apply one of its writes.
 
 use super::commits::CommitChecker;
 use super::logs::{Logs, ShardCommit, shard_call};
@@ -84,6 +85,8 @@ impl EarlyAcks {
         if has_early_ack { prediction } else { Self::default() }
     }
 
+    /// Applies the rest of each group's best log to a copy of that replica, and keeps the calls
+    /// that the checkers have not seen.
     fn run_logs(logs: &Logs, cluster: &ClusterView<'_, Process>) -> Self {
         let mut prediction = Self::default();
         for (group, last_seen) in logs.last_indexes() {

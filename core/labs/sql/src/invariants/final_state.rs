@@ -1,9 +1,9 @@
 //! Collects what is left of the database at the end of a run, from memory or else from the disks.
 //!
-//! A shard that does not answer may merely be down, or its data may be gone. Clients cannot tell the
-//! difference, but a checker can: it recovers the shard's Raft group from the most up-to-date disk,
-//! as a restart would. For example, after `crash n2` the rows are all in n2's log, whereas after
-//! `wipe n2` no disk has them.
+//! A shard that does not answer may merely be down, or its data may be gone. Clients cannot tell
+//! the difference, but a checker can: it recovers the shard's Raft group from the most up-to-date
+//! disk, as a restart would. For example, after `crash n2` the rows are all in n2's log, whereas
+//! after `wipe n2` no disk has them.
 
 use crate::Process;
 use crate::service::SqlService;
@@ -72,7 +72,8 @@ impl FinalState {
         Self { replicas, applied: applied.clone() }
     }
 
-    /// The state of `cluster` at some time after this one, in which a replica may have fallen behind.
+    /// The state of `cluster` at some time after this one, in which a replica may have fallen
+    /// behind.
     pub(super) fn collect_later(&self, cluster: &ClusterView<'_, Process>) -> Self {
         let mut applied = self.applied.clone();
         for node in cluster.nodes() {
@@ -85,7 +86,8 @@ impl FinalState {
         Self::collect(cluster, &applied)
     }
 
-    /// Also includes the groups that are down, unless they have lost committed log entries.
+    /// The state of each running replica and each group that is down, unless its disk has lost
+    /// committed log entries.
     pub(super) fn complete_groups(&self) -> impl Iterator<Item = &GroupStore<SqlService>> {
         let complete =
             self.replicas.iter().filter(|replica| replica.source > Source::IncompleteDisk);
@@ -121,8 +123,9 @@ impl FinalState {
         self.replicas.iter().any(|replica| replica.state.controller.has_processed(command))
     }
 
-    /// During a migration's handover no group serves the shard, and the source's frozen copy counts.
-    /// An incomplete disk is the last resort, because it may predate the shard's departure.
+    /// The surviving copies of each shard. During a migration's handover no group serves the shard,
+    /// and the source's newest frozen copy counts. An incomplete disk is the last resort, because
+    /// it may predate the shard's departure.
     pub(super) fn shard_copies(&self) -> ShardCopies {
         let (complete, incomplete): (Vec<_>, Vec<_>) =
             self.replicas.iter().partition(|replica| replica.source > Source::IncompleteDisk);
@@ -144,6 +147,7 @@ impl FinalState {
     }
 }
 
+/// The shards that a group serves, by index.
 fn served_shards(group: &GroupStore<SqlService>) -> impl Iterator<Item = (usize, &ShardStore)> {
     group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?)))
 }
@@ -158,6 +162,7 @@ fn best_disk(cluster: &ClusterView<'_, Process>, group: GroupId) -> Option<Durab
     disks.max_by_key(|disk| disk.log.last())
 }
 
+/// Rebuilds a replica from its snapshot and the log entries up to `committed`, as a restart would.
 fn replay(disk: &Durable<Application>, committed: Index) -> Replica {
     let (mut state, last_included) = match &disk.snapshot {
         Some(snapshot) => (Rc::clone(&snapshot.state), snapshot.last_included.index),

@@ -1,10 +1,17 @@
 //! The checker's copy of the database under each version of the catalog.
 //!
+//! To judge a query, the checker needs the rows at its snapshot, under the schema of that time. The
+//! history is therefore a list of *epochs*, one for each catalog, in which every table keeps all
+//! its row versions (`versions`). Commits add versions to the current epoch. A schema change starts
+//! a new one, which shares the tables that it leaves alone. For example, a snapshot from before
+//! `alter table t drop column a` still finds `a` in the previous epoch.
+//!
 //! ALTER TABLE and resharding log no row changes, so `schema_change` derives their effects. All
 //! earlier transactions have ended on every shard by the time that a schema change commits.
 //!
-//! Controllers that lose the end of their log go back to an older catalog. A schema change that starts
-//! from that catalog undoes committed ones, and must not be mistaken for a DROP of their tables.
+//! Controllers that lose the end of their log go back to an older catalog. A schema change that
+//! starts from that catalog undoes committed ones, and must not be mistaken for a DROP of their
+//! tables.
 
 use super::Check;
 use super::compare::format_row;
@@ -31,13 +38,27 @@ pub(super) struct Epoch {
     pub(super) catalog: Rc<Catalog>,
     /// Excludes global indexes.
     pub(super) tables: BTreeMap<String, TableVersions>,
-    /// The transaction and the client that committed the catalog.
-    pub(super) author: Option<(TxnId, Rc<str>)>,
+    /// `None` if no shard was seen to stage the schema change.
+    pub(super) author: Option<Author>,
     /// The tables that the schema change affected in some other way than by appending columns. A
     /// table that was renamed or dropped is also listed under its old name.
     pub(super) overwritten: Vec<String>,
     began_at: Time,
+    /// The lowest timestamp of a row change in this epoch.
     first_commit: Option<Timestamp>,
+}
+
+/// The transaction and the client that committed a catalog.
+#[derive(Clone, Debug)]
+pub(super) struct Author {
+    pub(super) txn: TxnId,
+    pub(super) client: Rc<str>,
+}
+
+/// A row that references a missing key.
+struct Orphan {
+    row_id: i64,
+    key: Row,
 }
 
 impl Epoch {
@@ -53,8 +74,9 @@ impl Epoch {
         self.tables.get(&partition.name)
     }
 
-    /// The ID and the key of each row of `child` that references no row.
-    fn orphans(&self, child: &TableVersions, key: &ForeignKeyConstraint) -> Vec<(i64, Row)> {
+    /// The rows of `child` whose foreign key references no row. A key with a NULL is never an
+    /// orphan.
+    fn orphans(&self, child: &TableVersions, key: &ForeignKeyConstraint) -> Vec<Orphan> {
         let project = |row: &Row, columns: &[usize]| -> Row {
             columns.iter().map(|position| row[*position].clone()).collect()
         };
@@ -62,18 +84,22 @@ impl Epoch {
         let parents = parent.into_iter().flat_map(TableVersions::rows);
         let parents: BTreeSet<Row> =
             parents.map(|row| project(row, &key.referenced_columns)).collect();
-        let references =
-            child.rows_by_id().map(|(row_id, row)| (row_id, project(row, &key.columns)));
         let has_parent = |values: &Row| {
             let converted = || to_parent_key(&child.table, &parent?.table, key, values);
             parents.contains(values) || converted().is_some_and(|key| parents.contains(&key))
         };
-        references
-            .filter(|(_, values)| !values.iter().any(Value::is_null) && !has_parent(values))
-            .collect()
+        let mut orphans = Vec::new();
+        for (row_id, row) in child.rows_by_id() {
+            let values = project(row, &key.columns);
+            if !values.iter().any(Value::is_null) && !has_parent(&values) {
+                orphans.push(Orphan { row_id, key: values });
+            }
+        }
+        orphans
     }
 }
 
+/// All epochs so far, and what the schema changes between them did.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     past: CowLog<Rc<Epoch>>,
@@ -82,8 +108,8 @@ pub(super) struct History {
     pub(super) pending: Rc<SchemaChange>,
     /// The controllers have stored an older catalog since they committed the current one.
     pub(super) is_catalog_lost: bool,
-    /// For each table name, the catalog version of the latest schema change that replaced or dropped
-    /// the table, added or dropped a column, or changed the values in its rows.
+    /// For each table name, the catalog version of the latest schema change that replaced or
+    /// dropped the table, added or dropped a column, or changed the values in its rows.
     pub(super) rewritten_at: BTreeMap<String, Timestamp>,
     pub(super) column_renames: Vec<ColumnRename>,
     /// The values that schema changes stored and that could not be predicted.
@@ -93,9 +119,12 @@ pub(super) struct History {
 }
 
 impl History {
+    /// Adds a committed change to its table. Entries of global indexes are not kept, because they
+    /// follow from the rows.
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
         let Epoch { catalog, tables, first_commit, .. } = &mut self.current;
         *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
+        // A stored row has one more value than its table has columns: the row ID.
         let has_width = |width: usize| change.images().all(|row| row.len() == width + 1);
         match tables.get_mut(&*change.table) {
             Some(versions) if has_width(versions.table.columns.len()) => {
@@ -106,13 +135,15 @@ impl History {
         }
     }
 
+    /// Starts a new epoch, unless the catalog is not newer than the current one.
     pub(super) fn set_catalog(&mut self, catalog: &Rc<Catalog>, now: Time) -> Check {
         if catalog.version <= self.current.catalog.version {
             return Ok(());
         }
         let is_staged = self.pending.version == catalog.version;
         let change = if is_staged { core::mem::take(&mut self.pending) } else { Rc::default() };
-        let author = is_staged.then(|| (change.txn, Rc::clone(&change.client)));
+        let author =
+            is_staged.then(|| Author { txn: change.txn, client: Rc::clone(&change.client) });
         let epoch =
             Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
         let before = Rc::new(core::mem::replace(&mut self.current, epoch));
@@ -126,28 +157,34 @@ impl History {
         for table in catalog.tables.values() {
             check = check.and(self.carry_over(&before, table, &change));
         }
-        for (name, old) in
-            before.tables.iter().filter(|(name, _)| !catalog.tables.contains_key(*name))
-        {
+        let dropped = before.tables.iter().filter(|(name, _)| !catalog.tables.contains_key(*name));
+        for (name, old) in dropped {
             self.rewritten_at.insert(name.clone(), catalog.version);
             self.current.overwritten.push(name.clone());
             check = check.and(old.check_unique(Timestamp::MAX));
         }
-        for new in
-            self.current.tables.values().filter(|new| change.skips_validation(&before, &new.table))
-        {
-            let orphans =
-                new.table.foreign_keys.iter().flat_map(|key| self.current.orphans(new, key));
-            let created_at = new.table.created_at;
-            Rc::make_mut(&mut self.exempt_rows)
-                .extend(orphans.map(|(row_id, _)| (created_at, row_id)));
-        }
+        self.exempt_orphans(&before, &change);
         self.inherit_exemptions(&before);
         check
     }
 
+    /// A NOT VALID foreign key applies only to later writes, so the rows that violate it now
+    /// are exempt.
+    fn exempt_orphans(&mut self, before: &Epoch, change: &SchemaChange) {
+        let tables = self.current.tables.values();
+        for child in tables.filter(|child| change.skips_validation(before, &child.table)) {
+            for key in &child.table.foreign_keys {
+                for orphan in self.current.orphans(child, key) {
+                    Rc::make_mut(&mut self.exempt_rows)
+                        .insert((child.table.created_at, orphan.row_id));
+                }
+            }
+        }
+    }
+
     /// A detached partition becomes a table with its own identity, but its foreign keys are not
-    /// validated again. Its rows therefore keep the exemptions that they had in the partitioned table.
+    /// validated again. Its rows therefore keep the exemptions that they had in the partitioned
+    /// table.
     fn inherit_exemptions(&mut self, before: &Epoch) {
         for (name, detached) in &self.current.tables {
             let Some(root) = before.root_of_partition(name) else { continue };
@@ -159,10 +196,11 @@ impl History {
         }
     }
 
-    /// Adds `table` to the current epoch.
+    /// Adds `table` to the current epoch, with the rows that it has after the schema change.
     fn carry_over(&mut self, before: &Epoch, table: &Rc<Table>, change: &SchemaChange) -> Check {
         let (name, catalog) = (&table.name, Rc::clone(&self.current.catalog));
         let (old, shard_count) = (before.tables.get(name), catalog.layout.shard_count());
+        // An unaffected table keeps its versions.
         if let Some(old) = old.filter(|old| old.table == *table && old.shard_count == shard_count)
             && !change.may_rewrite(before, table)
         {
@@ -176,6 +214,7 @@ impl History {
         self.current.tables.insert(name.clone(), new);
         self.unchecked_values += derived.unchecked_values;
 
+        // Other checkers need to know whether what they saw of the table earlier is still valid.
         let keeps_values =
             old.map_or(derived.rows.is_empty(), |old| extends(old, table, &derived.rows));
         let columns = old.map_or(&table.columns, |old| &old.table.columns);
@@ -192,14 +231,15 @@ impl History {
         derived.check.and(old.map_or(Ok(()), |old| old.check_unique(Timestamp::MAX)))
     }
 
+    /// Checks that the newest rows of `child` have their parents, unless they are exempt.
     pub(super) fn check_foreign_keys(&self, child: &TableVersions) -> Check {
         let Table { name, created_at, foreign_keys, .. } = &*child.table;
         for key in foreign_keys {
-            let mut orphans = self.current.orphans(child, key).into_iter();
-            if let Some((_, values)) =
-                orphans.find(|(row_id, _)| !self.exempt_rows.contains(&(*created_at, *row_id)))
-            {
-                let (values, parent) = (format_row(&values), &key.referenced_table);
+            let is_exempt =
+                |orphan: &Orphan| self.exempt_rows.contains(&(*created_at, orphan.row_id));
+            let orphans = self.current.orphans(child, key);
+            if let Some(orphan) = orphans.iter().find(|orphan| !is_exempt(orphan)) {
+                let (values, parent) = (format_row(&orphan.key), &key.referenced_table);
                 return Err(format!("{name} references the missing key {values} of {parent}"));
             }
         }
@@ -210,25 +250,30 @@ impl History {
         self.past.iter_from(0).map(Rc::as_ref).chain([&self.current])
     }
 
-    /// The epoch to which `snapshot` belongs, and the previous epoch if the statement may have used
-    /// that one instead. A schema change gets its version before it commits, so a statement can
-    /// have a later snapshot and still see the old schema. The snapshot was taken no earlier than
-    /// `earliest`.
-    pub(super) fn epochs_at(
-        &self,
-        snapshot: Timestamp,
-        earliest: Time,
-    ) -> (&Epoch, Option<&Epoch>) {
-        let mut epochs = self.epochs().rev().skip_while(|it| it.catalog.version > snapshot);
-        let epoch = epochs.next().unwrap_or(&self.current);
+    /// The epochs that had begun by `snapshot`, newest first.
+    fn epochs_until(&self, snapshot: Timestamp) -> impl Iterator<Item = &Epoch> {
+        self.epochs().rev().skip_while(move |epoch| epoch.catalog.version > snapshot)
+    }
+
+    /// The epoch to which `snapshot` belongs.
+    pub(super) fn epoch_at(&self, snapshot: Timestamp) -> &Epoch {
+        self.epochs_until(snapshot).next().unwrap_or(&self.current)
+    }
+
+    /// The epoch before that of `snapshot`, if a statement may have used it instead. A schema
+    /// change gets its version before it commits, so a statement can have a later snapshot and
+    /// still see the old schema. The snapshot was taken no earlier than `earliest`.
+    pub(super) fn alternative_epoch(&self, snapshot: Timestamp, earliest: Time) -> Option<&Epoch> {
+        let mut epochs = self.epochs_until(snapshot);
+        let epoch = epochs.next()?;
         let is_concurrent =
             earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
-        (epoch, epochs.next().filter(|_| is_concurrent))
+        epochs.next().filter(|_| is_concurrent)
     }
 }
 
-/// A foreign key compares in the parent's types, so the text 'x ' references the CHAR 'x', and a large
-/// integer references the nearest float. `None` if a value cannot be converted.
+/// A foreign key compares in the parent's types, so the text 'x ' references the CHAR 'x', and a
+/// large integer references the nearest float. `None` if a value cannot be converted.
 fn to_parent_key(
     child: &Table,
     parent: &Table,

@@ -43,6 +43,7 @@ pub(super) struct ShardCommit {
     pub(super) shard: usize,
 }
 
+/// The identity of a log entry.
 #[derive(Clone, Copy, Debug)]
 struct Position {
     index: Index,
@@ -50,11 +51,18 @@ struct Position {
     term: Option<Term>,
 }
 
+/// What the checkers have seen of one group's log.
 #[derive(Clone, Debug)]
 struct GroupLog {
     last: Position,
     /// The entries that committed changes to rows, oldest first.
-    commits: CowLog<(Position, ShardCommit)>,
+    commits: CowLog<CommitEntry>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct CommitEntry {
+    position: Position,
+    commit: ShardCommit,
 }
 
 /// An entry that left write intents on a shard.
@@ -72,7 +80,8 @@ struct Write {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Logs {
     groups: BTreeMap<GroupId, GroupLog>,
-    /// The writes of open transactions, and all that are lost, by the commit that must include them.
+    /// The writes of open transactions, and all that are lost, by the commit that must include
+    /// them.
     writes: BTreeMap<ShardCommit, Vec<Write>>,
     /// The transactions of parts in which a shard has executed a write twice.
     repetitions: BTreeMap<TxnId, PartId>,
@@ -98,6 +107,7 @@ impl Logs {
             self.groups.insert(group, GroupLog { last: position, commits: CowLog::default() });
             return Some(Vec::new());
         };
+        // An index that was seen before is new only if a later leader has written it again.
         let is_newer = |term: Option<Term>, seen: Position| {
             term.zip(seen.term).is_some_and(|(new, old)| new > old)
         };
@@ -112,6 +122,7 @@ impl Logs {
             return None;
         }
         log.last = position;
+        // An earlier entry is lost if the new one is not after it, or if it has been overwritten.
         let is_lost = |seen: Position| {
             has_new_term && (seen.index >= index || is_newer(term_at(seen.index), seen))
         };
@@ -120,8 +131,8 @@ impl Logs {
                 write.is_lost |= is_lost(write.position);
             }
         }
-        let lost = log.commits.iter_from(0).rev().take_while(|(seen, _)| is_lost(*seen));
-        Some(lost.map(|(_, commit)| *commit).collect())
+        let lost = log.commits.iter_from(0).rev().take_while(|entry| is_lost(entry.position));
+        Some(lost.map(|entry| entry.commit).collect())
     }
 
     /// Notes the commit or the write in the latest entry of `group`.
@@ -131,7 +142,7 @@ impl Logs {
         let context = &call.context;
         let commit = ShardCommit { txn: context.txn.id, shard: call.shard.index() };
         if !effects.changes.is_empty() {
-            log.commits.push((log.last, commit));
+            log.commits.push(CommitEntry { position: log.last, commit });
         }
         let mut writes = self.writes.remove(&commit).unwrap_or_default();
         if leaves_intents(applied)
@@ -142,6 +153,7 @@ impl Logs {
         }
         let is_schema_change = matches!(call.request, ShardRequest::StageSchema { .. });
         let is_write = is_schema_change || call.request.is_write();
+        // Forget the writes that have been repeated after a loss, rolled back or safely ended.
         writes.retain(|write| {
             let is_repeated = write.is_lost && is_write && write.seq == context.seq;
             let is_needed = write.is_lost || write.is_schema_change || effects.ended.is_none();
@@ -149,7 +161,7 @@ impl Logs {
         });
         // A retransmission must not stand in for the first entry, which may outlive it.
         let is_staged = writes.iter().any(|write| write.is_schema_change);
-        if is_schema_change && !is_staged || leaves_intents(applied) {
+        if (is_schema_change && !is_staged) || leaves_intents(applied) {
             let (seq, position) = (context.seq, log.last);
             writes.push(Write { seq, group, position, is_schema_change, is_lost: false });
         }
@@ -235,6 +247,7 @@ impl Logs {
         calls
     }
 
+    /// The index of the latest entry that has been seen in each group.
     pub(super) fn last_indexes(&self) -> BTreeMap<GroupId, Index> {
         self.groups.iter().map(|(group, log)| (*group, log.last.index)).collect()
     }
@@ -255,7 +268,8 @@ fn would_leave_intents(store: &ShardStore, call: &Rc<ShardCall>) -> bool {
     leaves_intents(&AppliedCall { call: Rc::clone(call), response, effects })
 }
 
-/// False for a retransmission, which the shard answers without processing any row.
+/// Whether the call wrote rows that are still uncommitted. This is false for a retransmission,
+/// which the shard answers without processing any row.
 fn leaves_intents(applied: &AppliedCall) -> bool {
     let AppliedCall { call, response, effects } = applied;
     let ShardResponse::Receipt(receipt) = response else { return false };

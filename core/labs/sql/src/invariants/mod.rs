@@ -13,8 +13,22 @@
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
 //! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
-//!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any row.
+//!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
+//!   row.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
+//!
+//! # Terms
+//!
+//! - The *history* is the checkers' own copy of the database, with every committed version of every
+//!   row. An *epoch* of it is the period between two schema changes.
+//! - The *reference* is a single-node database that is loaded from one snapshot of the history.
+//! - A write *intent* is an uncommitted row on a shard.
+//! - A commit is *in flight* while some shard has yet to apply it. The history is *settled* up to a
+//!   timestamp if no such commit can change it.
+//! - Every stored row ends in its *row ID*, which is not one of the table's columns.
+//! - A `seq` is the sequence number of a trace event, unless it is said to count something else.
+//! - An invariant is *untested* if the run could not have shown a violation. The reason is its
+//!   *gap*.
 
 mod audit;
 mod audit_scope;
@@ -44,6 +58,7 @@ mod workload_audit;
 
 pub use verdicts::SqlInvariant;
 
+use crate::event::StatementOutcome;
 use crate::message::{ShardCall, StatementRequest};
 use crate::parts::{ClientId, diversion};
 use crate::service::{AppliedCall, LogOutput};
@@ -87,28 +102,37 @@ use workload_audit::FinalTables;
 /// The error describes a violation.
 type Check = Result<(), String>;
 
+/// The number of violations of one invariant, and the first of them.
 #[derive(Clone, Debug, Default)]
 struct Violations {
     count: u64,
-    /// The description, and the trace event unless the final state showed the violation.
-    first: Option<(String, Option<u32>)>,
+    first: Option<Violation>,
+}
+
+#[derive(Clone, Debug)]
+struct Violation {
+    description: String,
+    /// `None` if the final state showed the violation.
+    seq: Option<u32>,
 }
 
 impl Violations {
+    /// Counts `check` if it has failed. `seq` is its trace event, or `None` at the end of the run.
     fn record(&mut self, seq: Option<u32>, check: Check) {
         if let Err(description) = check {
             self.count += 1;
-            self.first.get_or_insert((description, seq));
+            self.first.get_or_insert(Violation { description, seq });
         }
     }
 
     fn describe(&self, noun: &str) -> Option<String> {
-        let (first, _) = self.first.as_ref()?;
+        let first = &self.first.as_ref()?.description;
         Some(format!("{}; first: {first}", pluralize(self.count, noun)))
     }
 
+    /// The trace event of the first violation, if it has one.
     fn evidence(&self) -> Vec<u32> {
-        self.first.iter().filter_map(|(_, seq)| *seq).collect()
+        self.first.iter().filter_map(|violation| violation.seq).collect()
     }
 }
 
@@ -136,7 +160,8 @@ pub struct Checkers {
 }
 
 fn parse_one(text: &str) -> Option<Statement> {
-    Some(parse(text, Dialect::Postgres).ok()?.pop()?.0)
+    let (statement, _span) = parse(text, Dialect::Postgres).ok()?.pop()?;
+    Some(statement)
 }
 
 /// The DDL statement that `txn` is running. The shards receive only its effects, and the trace has
@@ -158,10 +183,12 @@ fn latest_request<'c>(
 }
 
 impl Checkers {
+    /// The committed rows, for the observers of parts.
     pub(crate) fn tables(&self, now: Time) -> CheckedTables<'_> {
         CheckedTables { commits: &self.commits, now }
     }
 
+    /// Whether each invariant that is checked during the run has been violated so far.
     fn violation_flags(&self) -> [bool; 3] {
         [
             self.commits.violations.count > 0,
@@ -170,6 +197,8 @@ impl Checkers {
         ]
     }
 
+    /// Passes an event to the checkers. The result is that for `atomic-commits`, since the other
+    /// checkers keep their own violations.
     fn on_event(
         &mut self,
         meta: EventMeta,
@@ -195,31 +224,8 @@ impl Checkers {
                 }
                 _ => {}
             },
-            SqlEvent::Started { client, text } => {
-                self.client_node = Some(meta.node);
-                let statement = parse_one(text).map(Rc::new);
-                if let Some(statement) = &statement {
-                    self.prepared.on_started(meta.seq, client, statement);
-                    if let Statement::Transaction(TransactionControl::FinishPrepared {
-                        gid, ..
-                    }) = &**statement
-                    {
-                        self.progress.on_decision(gid, meta.at);
-                    }
-                }
-                self.results.on_started(client, statement, meta.at);
-            }
-            SqlEvent::Completed(outcome) => {
-                if let Some(txn) = outcome.trace.txn.filter(|_| outcome.result.reply().is_some()) {
-                    self.logs.on_acknowledged(txn, cluster);
-                }
-                self.results.on_completed(meta.seq, outcome, &self.commits);
-                let decision = self.prepared.on_completed(meta.seq, outcome, &mut self.commits);
-                decision.and(match outcome.rolled_back_txn() {
-                    Some(txn) => self.commits.on_rolled_back(txn),
-                    None => self.commits.on_acknowledged(&outcome.trace, meta.at),
-                })?;
-            }
+            SqlEvent::Started { client, text } => self.on_started(meta, client, text),
+            SqlEvent::Completed(outcome) => self.on_completed(meta, outcome, cluster)?,
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.on_workload_event(meta, event),
@@ -233,6 +239,38 @@ impl Checkers {
             _ => {}
         }
         Ok(())
+    }
+
+    fn on_started(&mut self, meta: EventMeta, client: &Rc<str>, text: &str) {
+        self.client_node = Some(meta.node);
+        let statement = parse_one(text).map(Rc::new);
+        if let Some(statement) = statement.as_deref() {
+            self.prepared.on_started(meta.seq, client, statement);
+            if let Statement::Transaction(TransactionControl::FinishPrepared { gid, .. }) =
+                statement
+            {
+                self.progress.on_decision(gid, meta.at);
+            }
+        }
+        self.results.on_started(client, statement, meta.at);
+    }
+
+    fn on_completed(
+        &mut self,
+        meta: EventMeta,
+        outcome: &Rc<StatementOutcome>,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Check {
+        if let Some(txn) = outcome.trace.txn.filter(|_| outcome.result.reply().is_some()) {
+            self.logs.on_acknowledged(txn, cluster);
+        }
+        self.results.on_completed(meta.seq, outcome, &self.commits);
+        let decision_check = self.prepared.on_completed(meta.seq, outcome, &mut self.commits);
+        let outcome_check = match outcome.rolled_back_txn() {
+            Some(txn) => self.commits.on_rolled_back(txn),
+            None => self.commits.on_acknowledged(&outcome.trace, meta.at),
+        };
+        decision_check.and(outcome_check)
     }
 
     fn on_workload_event(&mut self, meta: EventMeta, event: &TrafficEvent) {
@@ -249,6 +287,8 @@ impl Checkers {
         self.workload.observe(meta.seq, meta.at, event);
     }
 
+    /// Tells the workload's checker that a part has begun to send writes somewhere else than the
+    /// table that the workload names, such as a standby.
     fn divert(&mut self, diversion: Option<Diversion>) {
         let Some(diversion) = diversion else { return };
         // Any view may read the table.
@@ -259,6 +299,7 @@ impl Checkers {
         self.workload.on_diversion(diversion);
     }
 
+    /// Collects the rows of a schema change as its shards stage them, before it commits.
     fn on_staged(&mut self, call: &ShardCall, cluster: &ClusterView<'_, Process>) {
         let ShardRequest::StageSchema { version, ops } = &call.request else { return };
         let (context, history) = (&call.context, &mut self.commits.history);
@@ -278,6 +319,7 @@ impl Checkers {
         }
     }
 
+    /// Handles a shard call that has been applied for the first time.
     fn on_applied(&mut self, meta: EventMeta, applied: &AppliedCall) -> Check {
         let (txn, effects) = (&applied.call.context.txn, &applied.effects);
         if let Some(change) = effects.changes.first() {
@@ -301,6 +343,7 @@ impl Checkers {
         self.commits.on_applied(applied).and(decision)
     }
 
+    /// Handles metadata that the controllers have committed. A newer catalog starts an epoch.
     fn on_catalog(
         &mut self,
         meta: EventMeta,
@@ -314,7 +357,8 @@ impl Checkers {
         }
         // A shard that acknowledges too early may still have its part of the change in its log.
         for call in self.logs.unapplied_calls(cluster) {
-            if matches!(call.request, ShardRequest::StageSchema { version, .. } if version == catalog.version)
+            if let ShardRequest::StageSchema { version, .. } = call.request
+                && version == catalog.version
             {
                 self.on_staged(&call, cluster);
             }
@@ -325,8 +369,10 @@ impl Checkers {
             check = check.and(self.commits.anticipate(&applied, catalog.version));
         }
         let check = check.and(self.commits.history.set_catalog(catalog, meta.at));
+
+        // To the workload's checker, a schema change is a write from outside the workload.
         let epoch = &self.commits.history.current;
-        let author = epoch.author.as_ref().map_or("a schema change", |(_, client)| client);
+        let author = epoch.author.as_ref().map_or("a schema change", |author| &*author.client);
         self.workload.invalidate_audits();
         for view in catalog.views.keys() {
             self.workload.on_view(view);
@@ -398,7 +444,9 @@ impl Monitor<Process> for Checkers {
         }
         let state = FinalState::collect(cluster, &self.logs.last_indexes());
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
-        // The parts' observers never see the commits that are settled here, so they keep the original.
+
+        // Complete the commits in flight, on copies of the shards and of the commit checker. The
+        // parts' observers never see these commits, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
         let catalog_version = self.commits.history.current.catalog.version;
         let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
@@ -409,17 +457,20 @@ impl Monitor<Process> for Checkers {
         }
         let missing_commits = settled.missing_commits(&copies);
         settled.settle(&mut copies);
+
+        // Compare the shards with the history, and look for losses that the rows do not show.
         let kept_writes = self.logs.check_writes(&settled);
-        settled
-            .damaged_tables
-            .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
+        if kept_writes.is_err() {
+            settled.damaged_tables.insert(String::from(commits::UNKNOWN_TABLE));
+        }
         let mut audit =
             audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
         let kept_schema = audit::check_schema_versions(&settled.history, &copies);
         let kept_commits = audit.check_missing_commits(&missing_commits, &settled);
-        settled
-            .violations
-            .record(self.disk_fault_seq, kept_writes.and(kept_schema).and(kept_commits));
+        let kept_everything = kept_writes.and(kept_schema).and(kept_commits);
+        settled.violations.record(self.disk_fault_seq, kept_everything);
+
+        // Run the checks that needed the outcome of every transaction.
         let mut violations = core::mem::take(&mut settled.violations);
         self.row_locks.check(&settled, &mut violations);
         self.results.finish(&settled);

@@ -19,7 +19,8 @@ use shardlab_sql::plan::{LogicalOp, LogicalPlan};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, SqlResult, Value};
 
-/// Checks an `actual` result that is not identical to the reference's, which had `expected_count` rows.
+/// Checks an `actual` result that is not identical to the reference's, which had `expected_count`
+/// rows.
 pub(super) fn check_query(
     cluster: &mut Cluster,
     query: &Query,
@@ -27,18 +28,19 @@ pub(super) fn check_query(
     expected_count: usize,
 ) -> SqlResult<Finding> {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(/* session */ 0));
     let plan = binder.bind(query)?.plan;
     let mut analysis = Analysis::new(cluster, binder.columns);
     if let Err(mismatch) = check_count(actual.len(), expected_count) {
         let is_fixed = row_count_source(&plan).is_none_or(|source| analysis.has_fixed_rows(source));
         return Ok(if is_fixed { Finding::Incorrect(mismatch) } else { Finding::Unchecked });
     }
-    let (source, offset) = without_limit(&plan);
+    let Unlimited { source, offset } = without_limit(&plan);
     let (rows, width) = (analysis.run(source)?, plan.columns.len());
     if check_page(actual, &rows, &analysis.reliable_sort_positions(source), offset, width).is_ok() {
         return Ok(Finding::Correct);
     }
+    // Ties in the outermost order do not explain the difference, so look inside the query.
     if !analysis.has_fixed_rows(source) {
         return Ok(Finding::Unchecked);
     }
@@ -62,16 +64,23 @@ fn hide_arbitrary(rows: &[Row], plan: &LogicalPlan, analysis: &Analysis<'_>) -> 
     rows.iter().map(hide).collect()
 }
 
-/// The plan below the outermost LIMIT, including the columns that only ORDER BY needs, and the offset.
-fn without_limit(plan: &LogicalPlan) -> (&LogicalPlan, usize) {
+/// A query without its outermost LIMIT and OFFSET.
+struct Unlimited<'p> {
+    /// The plan below the LIMIT, including the columns that only ORDER BY needs.
+    source: &'p LogicalPlan,
+    /// The number of its rows that the query skips.
+    offset: usize,
+}
+
+fn without_limit(plan: &LogicalPlan) -> Unlimited<'_> {
     match &plan.operation {
         LogicalOp::Project(input, _) if input.columns.starts_with(&plan.columns) => {
             without_limit(input)
         }
         LogicalOp::Limit { input, offset, .. } => {
-            (input, usize::try_from(*offset).unwrap_or(usize::MAX))
+            Unlimited { source: input, offset: usize::try_from(*offset).unwrap_or(usize::MAX) }
         }
-        _ => (plan, 0),
+        _ => Unlimited { source: plan, offset: 0 },
     }
 }
 
@@ -87,7 +96,8 @@ fn row_count_source(plan: &LogicalPlan) -> Option<&LogicalPlan> {
     }
 }
 
-/// Checks that `actual` is the first `width` columns of `sorted` from `offset` on, up to ties in `keys`.
+/// Checks that `actual` is the first `width` columns of `sorted` from `offset` on, up to ties in
+/// `keys`.
 fn check_page(
     mut actual: &[Row],
     sorted: &[Row],
@@ -95,6 +105,7 @@ fn check_page(
     mut offset: usize,
     width: usize,
 ) -> Check {
+    // Each group of tied rows fills the next positions of the result, with any of its rows.
     for peers in sorted.chunk_by(|left, right| is_tie(left, right, keys)) {
         let skipped = offset.min(peers.len());
         let (chosen, rest) = actual.split_at(actual.len().min(peers.len() - skipped));

@@ -42,6 +42,7 @@ impl Decision {
 /// A running COMMIT PREPARED or ROLLBACK PREPARED.
 #[derive(Clone, Debug)]
 struct Request {
+    /// The global identifier that names the transaction.
     gid: String,
     decision: Decision,
     start_seq: u32,
@@ -74,11 +75,15 @@ struct PreparedTxn {
     finished_seq: Option<u32>,
 }
 
+/// The prepared transactions of the scripted clients, and the requests that may decide them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PreparedChecker {
+    /// Each client's open block.
     blocks: BTreeMap<Rc<str>, Block>,
     txns: Vec<PreparedTxn>,
+    /// Each client's running request.
     running: BTreeMap<Rc<str>, Request>,
+    /// The identifiers and decisions of the requests whose outcomes are unknown.
     unresolved: BTreeSet<(String, Decision)>,
     /// The number of successful requests that matched a prepared transaction.
     pub(super) checked: u64,
@@ -120,10 +125,12 @@ impl PreparedChecker {
         self.blocks.clear();
     }
 
+    /// The position in `txns` of the transaction that `client` is preparing.
     fn awaited_by(&self, client: &Rc<str>) -> Option<usize> {
         self.txns.iter().position(|txn| txn.preparer.as_ref() == Some(client))
     }
 
+    /// Whether a request with this decision is running or may still arrive.
     fn is_outstanding(&self, gid: &str, decision: Decision) -> bool {
         self.unresolved.contains(&(gid.into(), decision))
             || self.running.values().any(|other| other.gid == gid && other.decision == decision)
@@ -139,7 +146,8 @@ impl PreparedChecker {
             && !self.is_outstanding(gid, Decision::Rollback)
     }
 
-    /// A shard has ended the transaction `id`.
+    /// Checks that a client asked for the outcome with which a shard has ended the transaction
+    /// `id`.
     pub(super) fn on_ended(&mut self, id: TxnId, outcome: Outcome) -> Check {
         let is_open = |txn: &PreparedTxn| txn.block.txn == Some(id) && txn.outcome.is_none();
         let Some(position) = self.txns.iter().position(is_open) else { return Ok(()) };
@@ -151,6 +159,7 @@ impl PreparedChecker {
         if is_outstanding || txn.decisions.contains(&decision) {
             return Ok(());
         }
+        // The database may abort a transaction whose PREPARE TRANSACTION has not succeeded yet.
         if decision == Decision::Rollback && txn.acknowledged_seq.is_none() {
             txn.is_abandoned = true;
             return Ok(());
@@ -159,6 +168,8 @@ impl PreparedChecker {
         Err(format!("transaction {id}, prepared as '{gid}', was {ended} without a {command}"))
     }
 
+    /// Follows the client's block, and checks the result if the statement prepared or decided a
+    /// transaction.
     pub(super) fn on_completed(
         &mut self,
         seq: u32,
@@ -186,19 +197,22 @@ impl PreparedChecker {
             StatementResult::Error(error) if error.state == SqlState::UndefinedObject => {
                 self.check_absent(&request)
             }
-            // The request was refused because the session is in a transaction block.
+            // SQLSTATE class 25 means that the request was refused because the session is in a
+            // block.
             StatementResult::Error(error) if error.state.code().starts_with("25") => Ok(()),
             _ => {
                 self.unresolved.insert((request.gid, request.decision));
                 Ok(())
             }
         };
+        // A finished transaction is kept while a concurrent request may still refer to it.
         if self.running.is_empty() {
             self.txns.retain(|txn| txn.finished_seq.is_none());
         }
         check
     }
 
+    /// Handles the result of PREPARE TRANSACTION for the transaction at `position` in `txns`.
     fn on_prepare_completed(
         &mut self,
         seq: u32,
@@ -217,10 +231,15 @@ impl PreparedChecker {
                 }
                 Ok(())
             }
-            _ => match self.txns.remove(position).block.txn.filter(|_| !outcome.in_block) {
-                Some(id) => commits.on_rolled_back(id),
-                None => Ok(()),
-            },
+            _ => {
+                // The statement failed, which rolls the transaction back unless its block is still
+                // open.
+                let failed = self.txns.remove(position);
+                match failed.block.txn {
+                    Some(id) if !outcome.in_block => commits.on_rolled_back(id),
+                    _ => Ok(()),
+                }
+            }
         }
     }
 
@@ -236,6 +255,8 @@ impl PreparedChecker {
         commits: &mut CommitChecker,
     ) -> Check {
         let Request { gid, decision, start_seq } = request;
+        // A candidate had not finished before the request began, and has not ended the other way.
+        // If it wrote and is to commit, a shard or the gateway must have reported that.
         let can_explain = |txn: &&mut PreparedTxn| {
             let is_reported = committed.is_some() && committed == txn.block.txn;
             let needs_commit =

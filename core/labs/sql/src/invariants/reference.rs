@@ -4,8 +4,13 @@
 //! distributed plan or commit protocol, so its answer serves as the *reference* for the cluster's.
 //! It runs the same SQL engine, however, and so cannot reveal a bug that is independent of
 //! sharding.
+//!
+//! A replay loads the snapshot, runs its steps in one transaction, compares each result and the
+//! written rows with the cluster's, and rolls back. For example, if the cluster answered `UPDATE 2`
+//! and the reference answers `UPDATE 3`, a shard has missed a row. Before a difference counts, the
+//! replay looks for a harmless cause, such as an undefined row order (`determinism`, `ordering`).
 
-use super::commits::CommitChecker;
+use super::commits::{CommitChecker, CommittedChange};
 use super::compare::check_same_rows;
 use super::determinism::{StatementText, reads_unknown_values};
 use super::history::Epoch;
@@ -27,12 +32,14 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Reply, SqlError, SqlResult, SqlState, Value};
 
+/// The result of checking one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Finding {
     Correct,
     Incorrect(String),
     /// The result differs, but was read from an asynchronous index that lagged.
     Stale,
+    /// The reference cannot tell what the right result is.
     Unchecked,
 }
 
@@ -42,7 +49,8 @@ impl From<Check> for Finding {
     }
 }
 
-/// Every replay rolls back, so the cluster always holds the rows of `loaded`.
+/// The single-shard database. Every replay rolls back, so `cluster` always holds the rows that
+/// `loaded` has at `snapshot`.
 #[derive(Debug)]
 pub(super) struct Reference {
     cluster: Cluster,
@@ -52,7 +60,8 @@ pub(super) struct Reference {
 }
 
 impl Reference {
-    /// Updates only the rows that differ from `cached`. Fails if the budget runs out.
+    /// A reference with the rows of `epoch` at `snapshot`. If `cached` has the same catalog, only
+    /// the rows that differ are updated. Fails if the budget runs out.
     pub(super) fn load(
         cached: Option<Self>,
         epoch: &Epoch,
@@ -60,21 +69,23 @@ impl Reference {
         budget: BudgetRef,
     ) -> SqlResult<Self> {
         let catalog = Rc::clone(&epoch.catalog);
-        let (mut cluster, mut loaded, old_snapshot) = match cached {
-            Some(it) if Rc::ptr_eq(&it.catalog, &catalog) => (it.cluster, it.loaded, it.snapshot),
-            _ => (Cluster::unsharded(&catalog), BTreeMap::new(), snapshot),
+        let reusable = cached.filter(|cached| Rc::ptr_eq(&cached.catalog, &catalog));
+        let (mut cluster, mut loaded, old_snapshot) = match reusable {
+            Some(cached) => (cached.cluster, cached.loaded, cached.snapshot),
+            None => (Cluster::unsharded(&catalog), BTreeMap::new(), snapshot),
         };
         cluster.set_budget(budget);
         for (name, versions) in &epoch.tables {
             let old = loaded.insert(name.clone(), versions.clone());
-            let old = old.unwrap_or_else(|| TableVersions::new(&versions.table, 1));
+            let old = old
+                .unwrap_or_else(|| TableVersions::new(&versions.table, /* shard_count */ 1));
             cluster.overwrite_rows(name, &versions.diff(snapshot, &old, old_snapshot))?;
         }
         Ok(Self { cluster, catalog, loaded, snapshot })
     }
 
-    /// One finding per step, up to the first that is incorrect or after which the reference may have
-    /// diverged. A wrong commit is attributed to the last step.
+    /// One finding per step, up to the first that is incorrect or after which the reference may
+    /// have diverged. A wrong commit is attributed to the last step.
     pub(super) fn replay(
         &mut self,
         replay: &Replay,
@@ -103,12 +114,13 @@ impl Reference {
             }
         }
         if can_continue
-            && let (Some((txn, _)), Some(last)) = (replay.commit, findings.last_mut())
-            && let Err(description) = self.check_effects(txn, commits)
+            && let (Some(commit), Some(last)) = (replay.commit, findings.last_mut())
+            && let Err(description) = self.check_effects(commit.txn, commits)
         {
             *last = Finding::Incorrect(description);
         }
         self.cluster.run("rollback")?;
+        // A difference is excused if an earlier write had more than one correct effect.
         let steps = &replay.steps[..findings.len()];
         if let Some(last @ Finding::Incorrect(_)) = findings.last_mut()
             && self.has_varying_write(steps)?
@@ -128,14 +140,12 @@ impl Reference {
     fn read_lagging_index(&self, step: &Step, commits: &CommitChecker) -> bool {
         let trace = &step.outcome.trace;
         let may_lag = |index: &str| {
+            let feed = self.catalog.feeds.get(index);
+            let shard = &self.cluster.shards()[0];
             let has_own_writes =
-                self.catalog.feeds.get(index).is_some_and(|feed| {
-                    self.cluster.shards()[0].intents(&feed.table).next().is_some()
-                });
-            has_own_writes
-                || trace
-                    .snapshot
-                    .is_some_and(|snapshot| commits.may_index_lag(&self.catalog, index, snapshot))
+                feed.is_some_and(|feed| shard.intents(&feed.table).next().is_some());
+            let lags_at = |snapshot| commits.may_index_lag(&self.catalog, index, snapshot);
+            has_own_writes || trace.snapshot.is_some_and(lags_at)
         };
         step.is_plain_query() && trace.async_indexes.iter().any(|index| may_lag(index))
     }
@@ -157,6 +167,7 @@ impl Reference {
         Ok(may_vary)
     }
 
+    /// Runs and checks a step, after replacing an EXECUTE with the statement that it executes.
     fn run(&mut self, step: &Step) -> Finding {
         self.cluster.set_wall_clock(step.outcome.trace.statement_started_at);
         let Some(prepared) = &step.prepared else {
@@ -164,7 +175,8 @@ impl Reference {
         };
         let expanded = self.cluster.expand_execute(&prepared.prepare, Rc::clone(&step.statement));
         match expanded.map(|statement| self.run_statement(step, &statement)) {
-            // The session inferred the parameters' types from an older schema than the reference did.
+            // The session inferred the parameters' types from an older schema than the reference
+            // did.
             Ok(Finding::Incorrect(_)) if prepared.catalog_version != self.catalog.version => {
                 Finding::Unchecked
             }
@@ -208,6 +220,7 @@ impl Reference {
         }
     }
 
+    /// Compares the replies to a statement that has succeeded on both databases.
     fn compare(&mut self, statement: &Statement, actual: &Reply, expected: &Reply) -> Finding {
         match statement {
             Statement::Query(_) if actual.rows == expected.rows => Finding::Correct,
@@ -222,7 +235,7 @@ impl Reference {
             )),
             _ => {
                 let [actual, expected] =
-                    [actual, expected].map(|it| it.rows.iter().map(|row| &row[..]).collect());
+                    [actual, expected].map(|reply| reply.rows.iter().map(|row| &row[..]).collect());
                 check_same_rows(actual, expected).into()
             }
         }
@@ -231,19 +244,20 @@ impl Reference {
     /// Compares the rows that the shards committed with the reference's uncommitted ones.
     fn check_effects(&self, txn: TxnId, commits: &CommitChecker) -> Check {
         for (name, versions) in &self.loaded {
-            let changes = commits
-                .changes(txn)
-                .filter(|(shard, it)| *it.table == **name && versions.is_original(*shard));
-            let (removed, written) = split_images(changes.map(|(_, change)| RowImages {
-                before: change.before.as_ref(),
-                after: change.after.row(),
-            }));
-            let (expected_removed, expected_written) =
-                split_images(self.cluster.shards()[0].intents(name));
-            check_same_rows(written, expected_written)
-                .map_err(|it| format!("the commit wrote {it} to {name}"))?;
-            check_same_rows(removed, expected_removed)
-                .map_err(|it| format!("the commit removed {it} from {name}"))?;
+            let mut actual = Images::default();
+            for CommittedChange { shard, change, .. } in commits.changes(txn) {
+                if *change.table == **name && versions.is_original(shard) {
+                    actual.add(change.before.as_ref(), change.after.row());
+                }
+            }
+            let mut expected = Images::default();
+            for RowImages { before, after } in self.cluster.shards()[0].intents(name) {
+                expected.add(before, after);
+            }
+            check_same_rows(actual.written, expected.written)
+                .map_err(|difference| format!("the commit wrote {difference} to {name}"))?;
+            check_same_rows(actual.removed, expected.removed)
+                .map_err(|difference| format!("the commit removed {difference} from {name}"))?;
         }
         Ok(())
     }
@@ -265,15 +279,18 @@ fn compare_errors(actual: &SqlError, expected: &SqlError) -> Finding {
     }
 }
 
-/// The before images and the after images, without their row IDs.
-fn split_images<'r>(
-    writes: impl Iterator<Item = RowImages<'r>>,
-) -> (Vec<&'r [Value]>, Vec<&'r [Value]>) {
-    let columns = |row: &'r Row| &row[..row.len() - 1];
-    let (mut removed, mut written) = (Vec::new(), Vec::new());
-    for RowImages { before, after } in writes {
-        removed.extend(before.map(columns));
-        written.extend(after.map(columns));
+/// The rows that a transaction has changed in one table, without their row IDs. An update removes
+/// one row and writes another.
+#[derive(Default)]
+struct Images<'r> {
+    removed: Vec<&'r [Value]>,
+    written: Vec<&'r [Value]>,
+}
+
+impl<'r> Images<'r> {
+    fn add(&mut self, before: Option<&'r Row>, after: Option<&'r Row>) {
+        let columns = |row: &'r Row| &row[..row.len() - 1];
+        self.removed.extend(before.map(columns));
+        self.written.extend(after.map(columns));
     }
-    (removed, written)
 }

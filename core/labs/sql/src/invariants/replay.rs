@@ -1,13 +1,13 @@
 //! Describes the work of checking one scripted query or transaction.
 //!
-//! A result cannot be checked when it arrives, because some shard may still have to apply a commit that
-//! the statement saw. `results` therefore records the statements and their outcomes as a [`Replay`].
-//! Once the history is complete up to the replay's horizon, `reference` runs the statements again on a
-//! single-node database that holds the same snapshot.
+//! A result cannot be checked when it arrives, because some shard may still have to apply a commit
+//! that the statement saw. `results` therefore records the statements and their outcomes as a
+//! [`Replay`]. Once the history is complete up to the replay's horizon, `reference` runs the
+//! statements again on a single-node database that holds the same snapshot.
 //!
 //! For example, `begin; update t set v = 0; select sum(v) from t; commit` becomes one replay of two
-//! steps, because the query must see the update. Its horizon is the commit timestamp, so that the rows
-//! which the shards committed can be compared too. A lone query needs only its snapshot.
+//! steps, because the query must see the update. Its horizon is the commit timestamp, so that the
+//! rows which the shards committed can be compared too. A lone query needs only its snapshot.
 
 use super::client_state::Prepared;
 use super::commits::CommitChecker;
@@ -23,6 +23,7 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 /// A scripted statement with the outcome that its client saw.
 #[derive(Clone, Debug)]
 pub(super) struct Step {
+    /// The trace event of the statement's completion.
     pub(super) seq: u32,
     pub(super) statement: Rc<Statement>,
     /// Set for EXECUTE.
@@ -40,8 +41,8 @@ impl Step {
         matches!(self.template(), Statement::Query(query) if query.is_read_only())
     }
 
-    /// Whether the statement is a query that neither wrote a row nor aborted its transaction. It may
-    /// have locked rows.
+    /// Whether the statement is a query that neither wrote a row nor aborted its transaction. It
+    /// may have locked rows.
     pub(super) fn is_successful_read(&self) -> bool {
         self.outcome.result.reply().is_some()
             && matches!(self.template(), Statement::Query(query) if !query.has_writing_cte())
@@ -53,16 +54,23 @@ impl Step {
 pub(super) struct Replay {
     pub(super) steps: Vec<Step>,
     /// Set if the steps include all writes of a committed transaction.
-    pub(super) commit: Option<(TxnId, Timestamp)>,
+    pub(super) commit: Option<Commit>,
     pub(super) snapshot: Timestamp,
     /// The snapshot was taken no earlier than this.
     pub(super) earliest: Time,
 }
 
+/// The committed transaction whose written rows a replay must reproduce.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Commit {
+    pub(super) txn: TxnId,
+    pub(super) timestamp: Timestamp,
+}
+
 impl Replay {
     /// The history must be complete up to this timestamp.
     pub(super) fn horizon(&self) -> Timestamp {
-        self.commit.map_or(self.snapshot, |(_, timestamp)| timestamp)
+        self.commit.map_or(self.snapshot, |commit| commit.timestamp)
     }
 }
 
@@ -74,7 +82,7 @@ pub(super) fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay>
     let query = create.query.as_deref().filter(|query| is_plain && query.is_read_only())?;
     let (reply, trace) = (step.outcome.result.reply()?, &step.outcome.trace);
     let snapshot = trace.snapshot?;
-    let table = commits.history.epochs_at(snapshot, Time::ZERO).0.table_created_at(trace.txn?)?;
+    let table = commits.history.epoch_at(snapshot).table_created_at(trace.txn?)?;
     let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
     let result = StatementResult::Done(Reply { rows, ..reply.clone() });
     let step = Step {

@@ -25,7 +25,7 @@ use super::commits::CommitChecker;
 use super::determinism::StatementText;
 use super::history::Epoch;
 use super::reference::{Finding, Reference};
-use super::replay::{Replay, Step, may_write_rows, table_fill};
+use super::replay::{Commit, Replay, Step, may_write_rows, table_fill};
 use crate::config::ClusterConfig;
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -46,6 +46,7 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 /// `SET scatter = off`, conflicts, resource limits, locks and cancellations.
 const ENVIRONMENT_ERRORS: [&str; 6] = ["08", "2F", "40", "53", "55", "57"];
 
+/// A scripted client's running statement and open transaction.
 #[derive(Clone, Debug, Default)]
 struct Session {
     running: Option<Rc<Statement>>,
@@ -57,9 +58,11 @@ struct Session {
     writer: Option<TxnId>,
     /// The rest of the transaction cannot be replayed.
     has_diverged: bool,
+    /// The steps since the transaction's first write or lock.
     replay: Replay,
 }
 
+/// The state and the counts of `correct-results`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ResultChecker {
     pub(super) violations: Violations,
@@ -73,10 +76,12 @@ pub(super) struct ResultChecker {
     unchecked: u64,
     /// Queries whose result differs, but was read from an asynchronous index that lagged.
     lagging: u64,
+    /// How old the snapshot of a follower read may be.
     max_staleness: Duration,
     pub(super) budget: BudgetRef,
     clients: BTreeMap<Rc<str>, ClientState>,
     sessions: BTreeMap<Rc<str>, Session>,
+    /// The replays that wait for the history to settle, oldest first.
     waiting: VecDeque<Rc<Replay>>,
     /// The transactions whose sessions have ended or moved on without learning whether they
     /// committed.
@@ -111,6 +116,8 @@ impl ResultChecker {
         }
     }
 
+    /// Adds a completed statement to its session, and queues the replay if the transaction has
+    /// ended.
     pub(super) fn on_completed(
         &mut self,
         seq: u32,
@@ -150,15 +157,21 @@ impl ResultChecker {
         if let Some(commit) = &outcome.trace.commit
             && !session.has_diverged
         {
-            session.replay.commit = session.writer.zip(Some(commit.timestamp));
+            session.replay.commit =
+                session.writer.map(|txn| Commit { txn, timestamp: commit.timestamp });
         }
         self.end_transaction(session);
     }
 
+    /// Queues the replay of a transaction that wrote or locked. Other queries have their own
+    /// replays.
     fn end_transaction(&mut self, session: Session) {
-        self.waiting.extend(session.writer.map(|_| Rc::new(session.replay)));
+        if session.writer.is_some() {
+            self.waiting.push_back(Rc::new(session.replay));
+        }
     }
 
+    /// Sets a transaction aside until the shards reveal whether it committed.
     fn await_outcome(&mut self, session: Session) {
         match session.writer {
             Some(txn) if !session.has_diverged => {
@@ -173,13 +186,16 @@ impl ResultChecker {
         self.undecided.retain(|txn, replay| {
             let is_decided = commits.outcome(*txn).is_some();
             if is_decided {
-                replay.commit = commits.commit_timestamp(*txn).map(|timestamp| (*txn, timestamp));
+                replay.commit =
+                    commits.commit_timestamp(*txn).map(|timestamp| Commit { txn: *txn, timestamp });
                 self.waiting.push_back(Rc::new(core::mem::take(replay)));
             }
             !is_decided
         });
     }
 
+    /// Sorts a completed statement: it is replayed, or counted as partial, interrupted or
+    /// unchecked.
     fn add_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
         use TransactionControl::{Begin, Release, RollbackTo, Savepoint, Set};
         match (&*step.statement, &step.outcome.result) {
@@ -201,7 +217,7 @@ impl ResultChecker {
             }
             (Statement::Transaction(control), StatementResult::Done(_)) => match control {
                 Begin(modes) | Set(modes)
-                    if modes.level.is_some_and(|it| it != IsolationLevel::ReadCommitted) =>
+                    if modes.level.is_some_and(|level| level != IsolationLevel::ReadCommitted) =>
                 {
                     session.began_at = session.began_at.or(session.started_at);
                 }
@@ -228,6 +244,7 @@ impl ResultChecker {
         }
     }
 
+    /// Adds a query or write to a replay of its own or to that of its transaction, if possible.
     fn add_data_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
         let (txn, Some(snapshot)) = (step.outcome.trace.txn, step.outcome.trace.snapshot) else {
             self.unchecked += 1;
@@ -238,6 +255,7 @@ impl ResultChecker {
         let start = session.began_at.or(session.started_at).unwrap_or_default();
         let earliest = Time(start.0.saturating_sub(staleness.0));
         self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
+        // The transaction has written in a statement that the replay does not contain.
         session.has_diverged |= step.outcome.trace.had_writes && session.writer.is_none();
         let may_see_other_commit =
             session.writer.is_some() && commits.has_other_writer(txn, session.replay.snapshot);
@@ -253,8 +271,10 @@ impl ResultChecker {
                 let replay = Replay { steps: vec![step], commit: None, snapshot, earliest };
                 return self.waiting.push_back(Rc::new(replay));
             }
-            (session.writer, session.replay.snapshot, session.replay.earliest) =
-                (txn, snapshot, earliest);
+            // This is the transaction's first write or lock, so its replay begins here.
+            session.writer = txn;
+            session.replay.snapshot = snapshot;
+            session.replay.earliest = earliest;
         }
         session.has_diverged |= commits.has_other_writer(txn, session.replay.snapshot);
         if session.has_diverged {
@@ -264,6 +284,7 @@ impl ResultChecker {
         }
     }
 
+    /// A snapshot must include every commit that was acknowledged before the statement began.
     fn check_freshness(&mut self, seq: u32, snapshot: Timestamp, required: Timestamp) {
         if snapshot < required {
             let description =
@@ -283,13 +304,17 @@ impl ResultChecker {
         }
     }
 
+    /// Checks the waiting replays whose part of the history is complete.
     pub(super) fn check_settled(&mut self, commits: &CommitChecker) {
         self.queue_decided(commits);
-        while let Some(replay) = self.waiting.pop_front_if(|it| commits.is_settled(it.horizon())) {
+        while let Some(replay) =
+            self.waiting.pop_front_if(|replay| commits.is_settled(replay.horizon()))
+        {
             self.check(&replay, commits);
         }
     }
 
+    /// Checks all remaining replays at the end of the run.
     pub(super) fn finish(&mut self, commits: &CommitChecker) {
         self.close_sessions();
         self.queue_decided(commits);
@@ -299,15 +324,22 @@ impl ResultChecker {
         }
     }
 
+    /// Runs a replay and counts its findings.
     fn check(&mut self, replay: &Rc<Replay>, commits: &CommitChecker) {
-        let (epoch, previous) = commits.history.epochs_at(replay.snapshot, replay.earliest);
+        let epoch = commits.history.epoch_at(replay.snapshot);
         let mut findings = self.evaluate(replay, epoch, commits).unwrap_or_default();
-        if let (Some(Finding::Incorrect(_)), Some(previous)) = (findings.last(), previous) {
-            let retried = self.evaluate(replay, previous, commits);
-            findings = retried
-                .filter(|it| !matches!(it.last(), Some(Finding::Incorrect(_))))
-                .unwrap_or(findings);
+        // A statement that overlapped a schema change may be right under the older schema.
+        let is_incorrect =
+            |findings: &[Finding]| matches!(findings.last(), Some(Finding::Incorrect(_)));
+        if is_incorrect(&findings)
+            && let Some(previous) =
+                commits.history.alternative_epoch(replay.snapshot, replay.earliest)
+            && let Some(retried) = self.evaluate(replay, previous, commits)
+            && !is_incorrect(&retried)
+        {
+            findings = retried;
         }
+        // A replay stops at the first step after which it cannot continue.
         findings.resize(replay.steps.len(), Finding::Unchecked);
         if findings == [Finding::Correct] && replay.steps[0].is_plain_query() {
             let key = (replay.snapshot, replay.steps[0].seq);
@@ -332,7 +364,8 @@ impl ResultChecker {
         }
     }
 
-    /// `None` if the history lacks a part of a commit, or the execution budget ran out.
+    /// The findings of a replay under the schema of `epoch`. Returns `None` if the history lacks a
+    /// part of a commit, or the execution budget ran out.
     fn evaluate(
         &self,
         replay: &Replay,
@@ -353,7 +386,7 @@ impl ResultChecker {
     /// correct result suffices only if no other statement went unchecked.
     pub(super) fn has_evidence(&self) -> bool {
         let is_all_checked = self.partial + self.unchecked + self.lagging + self.interrupted == 0;
-        self.has_correct_reply_from_shard || self.has_correct_reply && is_all_checked
+        self.has_correct_reply_from_shard || (self.has_correct_reply && is_all_checked)
     }
 
     pub(super) fn describe(&self) -> String {

@@ -1,8 +1,8 @@
 //! Follows the rounding error of floating-point sums through a plan.
 //!
-//! Adding `n` floats in another order changes their sum by at most about `n * EPSILON` times the sum
-//! of their magnitudes (Higham, "Accuracy and Stability of Numerical Algorithms", section 4.2). That
-//! is negligible unless the terms cancel, or a later expression magnifies it.
+//! Adding `n` floats in another order changes their sum by at most about `n * EPSILON` times the
+//! sum of their magnitudes (Higham, "Accuracy and Stability of Numerical Algorithms", section 4.2).
+//! That is negligible unless the terms cancel, or a later expression magnifies it.
 //!
 //! To see whether an expression magnifies the error, the checker evaluates it again with the sum
 //! *nudged*, that is, slightly increased and slightly decreased. For example, `round(avg(x))` stays
@@ -20,7 +20,8 @@ use shardlab_sql::plan::{Aggregate, ColumnId, Expr, LogicalOp, LogicalPlan, Plan
 use shardlab_sql::value::{Row, Type};
 use shardlab_sql::{SqlResult, Value};
 
-/// The largest relative error of a rounded column. The comparison of results tolerates ten times that.
+/// The largest relative error of a rounded column. The comparison of results tolerates ten times
+/// that.
 const MAX_ERROR: f64 = 1e-10;
 
 /// Functions that do not test for equality, so that nudging an argument reveals any jump nearby.
@@ -43,6 +44,8 @@ pub(super) fn of_aggregate(analysis: &mut Analysis<'_>, fold: &Fold<'_>) -> Vari
     }
 }
 
+/// Bounds the rounding error from the actual terms. The result is only rounded if that error is
+/// negligible beside every result of the aggregate.
 fn of_float_sum(analysis: &mut Analysis<'_>, fold: &Fold<'_>) -> SqlResult<Variation> {
     let terms = floats(&analysis.project(fold.input, fold.arguments.clone())?);
     if terms.is_empty() {
@@ -51,8 +54,9 @@ fn of_float_sum(analysis: &mut Analysis<'_>, fold: &Fold<'_>) -> SqlResult<Varia
     let error_per_magnitude = terms.len() as f64 * f64::EPSILON;
     let subtracts_mean =
         matches!(fold.function, Aggregate::Variance { .. } | Aggregate::Regression(_));
-    let may_cancel = subtracts_mean
-        || terms.iter().any(|term| *term > 0.0) && terms.iter().any(|term| *term < 0.0);
+    let has_both_signs =
+        terms.iter().any(|term| *term > 0.0) && terms.iter().any(|term| *term < 0.0);
+    let may_cancel = subtracts_mean || has_both_signs;
     let is_accurate = if may_cancel {
         let error = error_per_magnitude * terms.iter().map(|term| term.abs()).sum::<f64>();
         let min_result = error / MAX_ERROR;
@@ -108,11 +112,12 @@ pub(super) fn of_expression(
     Some(variation)
 }
 
-/// Returns false if the expression reads an arbitrary value, or may test a rounded one for equality.
-/// Nudges would miss that `sum(x) = 0.3` is true for one particular order of the terms.
+/// Adds the rounded columns that `expr` reads to `rounded`. Returns false if the expression reads
+/// an arbitrary value, or may test a rounded one for equality. Nudges would miss that `sum(x) =
+/// 0.3` is true for one particular order of the terms.
 ///
-/// Each subquery is analyzed only once, since a second visit would double the work at every level of
-/// nesting.
+/// Each subquery is analyzed only once, since a second visit would double the work at every level
+/// of nesting.
 fn collect_rounded_columns(
     analysis: &mut Analysis<'_>,
     expr: &PlanExpr,

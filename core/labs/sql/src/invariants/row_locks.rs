@@ -1,15 +1,17 @@
 //! Checks that a row lock keeps other writers out until its holder commits.
 //!
-//! A transaction that overlaps another commit cannot be replayed, and that is exactly when an update
-//! can be lost. But at every isolation level, UPDATE, DELETE and SELECT FOR UPDATE lock their rows until
-//! the transaction ends. The checker therefore keeps its own list of the locks that shards have granted.
+//! A transaction that overlaps another commit cannot be replayed, and that is exactly when an
+//! update can be lost. But at every isolation level, UPDATE, DELETE and SELECT FOR UPDATE lock
+//! their rows until the transaction ends. The checker therefore keeps its own list of the locks
+//! that shards have granted.
 //!
-//! For example, Bob increments a row, and the shard then moves and forgets his lock. Cy locks the row
-//! too, and commits. That is harmless if Bob aborts, or rolls back to a savepoint before the increment.
-//! If he commits instead, he erases Cy's update.
+//! For example, Bob increments a row, and the shard then moves and forgets his lock. Cy locks the
+//! row too, and commits. That is harmless if Bob aborts, or rolls back to a savepoint before the
+//! increment. If he commits instead, he erases Cy's update.
 //!
-//! Only writes under a conflicting lock count, because FOR KEY SHARE admits some updates, and because a
-//! write that needs no lock on its shard, such as an insert, is not ordered by that shard's locks.
+//! Only writes under a conflicting lock count, because FOR KEY SHARE admits some updates, and
+//! because a write that needs no lock on its shard, such as an insert, is not ordered by that
+//! shard's locks.
 
 use super::Violations;
 use super::commits::CommitChecker;
@@ -26,7 +28,8 @@ use shardlab_sql::txn::{SeqSet, Timestamp, TxnId};
 struct HeldLocks {
     /// By row ID, oldest first. Rows of different tables may share an ID.
     by_row: BTreeMap<i64, Vec<RowLock>>,
-    /// The latest set that was released, so that a long transaction is not scanned at each command.
+    /// The statements that savepoints had undone at the last call. The locks are only scanned when
+    /// this changes.
     rolled_back: SeqSet,
 }
 
@@ -69,6 +72,7 @@ struct BrokenLock {
     event: u32,
 }
 
+/// The locks that open transactions hold, and those that a shard has failed to enforce.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowLockChecker {
     /// By shard and transaction.
@@ -78,6 +82,8 @@ pub(super) struct RowLockChecker {
 }
 
 impl RowLockChecker {
+    /// Updates the caller's locks. If the call commits, compares its changes with the locks of all
+    /// other transactions on the shard. `event` is the call's trace event.
     pub(super) fn on_applied(&mut self, event: u32, applied: &AppliedCall) {
         let AppliedCall { call, effects, .. } = applied;
         let (txn, shard) = (call.context.txn.id, call.shard.index());

@@ -1,9 +1,9 @@
 //! Derives the rows of a table after a schema change.
 //!
-//! A schema change logs no row changes. If it has to rewrite a table, the gateway reads all rows and
-//! stages the new ones on the shards. The checker cannot simply adopt those, or a rewrite that lost a
-//! row would go unnoticed. It works out from the statement where each value must come from, computes
-//! the rows from its own copy, and compares them with the staged ones.
+//! A schema change logs no row changes. If it has to rewrite a table, the gateway reads all rows
+//! and stages the new ones on the shards. The checker cannot simply adopt those, or a rewrite that
+//! lost a row would go unnoticed. It works out from the statement where each value must come from,
+//! computes the rows from its own copy, and compares them with the staged ones.
 //!
 //! For example, after `alter table t drop column a, alter column b type text, add column c serial`,
 //! every row ID must still exist and `b` must be the old `b` as text. Only `c` cannot be predicted,
@@ -69,7 +69,14 @@ enum Source {
     Unpredictable,
 }
 
+/// A column between two actions of an ALTER TABLE.
+struct TracedColumn<'a> {
+    name: &'a str,
+    source: Source,
+}
+
 impl SchemaChange {
+    /// Collects the rows that one shard is told to load.
     pub(super) fn stage(&mut self, ops: &[SchemaOp]) {
         for op in ops {
             let SchemaOp::Load { table, rows } = op else { continue };
@@ -89,6 +96,7 @@ impl SchemaChange {
         let target = before.catalog.table(&alter.name.text);
         let is_target = target.is_some_and(|target| target.created_at == table.created_at);
         let mut actions: Vec<_> = alter.actions.iter().filter(|_| is_target).collect();
+        // As in PostgreSQL, columns are dropped before the other actions run.
         actions.sort_by_key(|action| !matches!(action, Action::DropColumn(..)));
         actions
     }
@@ -118,9 +126,11 @@ impl SchemaChange {
         actions.any(|action| matches!(action, Action::Add(element) if element.skips_validation))
     }
 
+    /// Computes the rows that `table` must have after the change, and checks the staged ones.
     pub(super) fn derive(&self, before: &Epoch, table: &Table) -> Derived {
         let staged = self.staged.get(&table.name);
-        // The rows of CREATE TABLE AS are a query's result, which is for `correct-results` to check.
+        // The rows of CREATE TABLE AS are a query's result, which is for `correct-results` to
+        // check.
         let is_opaque = matches!(self.statement.as_deref(), None | Some(Statement::CreateTable(_)));
         if let Some(rows) = staged.filter(|_| is_opaque) {
             let unchecked_values = rows.len() * table.columns.len();
@@ -158,13 +168,14 @@ impl SchemaChange {
         detached.collect()
     }
 
+    /// Converts the rows of `old` to the columns of `table`, and omits those whose partitions are
+    /// gone.
     fn transform(&self, before: &Epoch, old: &TableVersions, table: &Table, derived: &mut Derived) {
-        let (sources, removed) =
-            (self.sources(before, &old.table, table), self.removed_partitions(before, table));
-        let keeps_columns = sources.len() == old.table.columns.len()
-            && (0..)
-                .zip(&sources)
-                .all(|(new, source)| matches!(source, Source::Kept(old) if *old == new));
+        let sources = self.sources(before, &old.table, table);
+        let removed = self.removed_partitions(before, table);
+        let is_in_place = |(position, source): (usize, &Source)| matches!(source, Source::Kept(kept) if *kept == position);
+        let keeps_columns =
+            sources.len() == old.table.columns.len() && sources.iter().enumerate().all(is_in_place);
         for (row_id, row) in old.rows_by_id() {
             if removed.iter().any(|partition| old.table.is_in_partition(row, partition)) {
                 continue;
@@ -184,15 +195,18 @@ impl SchemaChange {
     /// One source for each column of `table`.
     fn sources(&self, before: &Epoch, old: &Table, table: &Table) -> Vec<Source> {
         let actions = self.actions(before, table);
-        let mut columns: Vec<(&str, Source)> =
-            (0..).zip(&old.columns).map(|(at, column)| (&*column.name, Source::Kept(at))).collect();
+        let mut columns = Vec::new();
+        for (position, column) in old.columns.iter().enumerate() {
+            columns.push(TracedColumn { name: &column.name, source: Source::Kept(position) });
+        }
         for action in actions {
             apply_action(action, &mut columns, before, old);
         }
         let source = |position: usize| {
             let column = &table.columns[position];
-            let found = columns.iter().find(|(name, _)| *name == column.name);
-            match found.map_or(Source::Unpredictable, |(_, source)| source.clone()) {
+            let found = columns.iter().find(|traced| traced.name == column.name);
+            // A generated column is recomputed, and any other new column gets its default.
+            match found.map_or(Source::Unpredictable, |traced| traced.source.clone()) {
                 Source::Converted(_) if column.generated.is_some() => Source::Added,
                 Source::Added if column.is_identity => Source::Unpredictable,
                 Source::Added if column.generated.is_none() => {
@@ -227,29 +241,29 @@ impl SchemaChange {
 /// Follows one action of ALTER TABLE on the list of columns and their sources.
 fn apply_action<'a>(
     action: &'a Action,
-    columns: &mut Vec<(&'a str, Source)>,
+    columns: &mut Vec<TracedColumn<'a>>,
     before: &Epoch,
     old: &Table,
 ) {
-    let find = |name: &str| columns.iter().position(|(other, _)| *other == name);
+    let find = |name: &str| columns.iter().position(|column| column.name == name);
     match action {
-        Action::DropColumn(name, _) => columns.retain(|(other, _)| *other != name.text),
+        Action::DropColumn(name, _) => columns.retain(|column| column.name != name.text),
         Action::RenameColumn(name, new) => {
             if let Some(position) = find(&name.text) {
-                columns[position].0 = &new.text;
+                columns[position].name = &new.text;
             }
         }
         Action::Add(element) | Action::Reserve(element) => {
             if let Some(new) = element.columns.first().filter(|new| find(&new.name.text).is_none())
             {
-                columns.push((&new.name.text, Source::Added));
+                columns.push(TracedColumn { name: &new.name.text, source: Source::Added });
             }
         }
         Action::AlterColumn(name, change) => {
             let Some(position) = find(&name.text) else { return };
             let is_first_change =
-                columns.iter().all(|(_, source)| matches!(source, Source::Kept(_)));
-            let source = match (change, &columns[position].1) {
+                columns.iter().all(|column| matches!(column.source, Source::Kept(_)));
+            let source = match (change, &columns[position].source) {
                 (ColumnAction::SetType(_, None), Source::Kept(kept)) => {
                     Source::Converted(PhysicalExpr::Column(ColumnSlot::Local(*kept)))
                 }
@@ -265,12 +279,14 @@ fn apply_action<'a>(
                 ) => Source::Unpredictable,
                 _ => return,
             };
-            columns[position].1 = source;
+            columns[position].source = source;
         }
         _ => {}
     }
 }
 
+/// Computes one new row from the `old` one. A value that cannot be predicted is adopted from the
+/// `staged` row, and counted in `unchecked_values`.
 fn build_row(
     table: &Table,
     sources: &[Source],
@@ -308,6 +324,7 @@ fn without_id(row: &Row) -> &[Value] {
     &row[..row.len().saturating_sub(1)]
 }
 
+/// Reports the first row in which the staged rows differ from the expected ones.
 fn check_staged(table: &str, staged: &Rows, expected: &Rows) -> Check {
     let mut row_ids = expected.keys().chain(staged.keys());
     let Some(row_id) = row_ids.find(|row_id| staged.get(row_id) != expected.get(row_id)) else {

@@ -1,4 +1,7 @@
-//! Read access to the checker's copy of the database.
+//! Gives the observers of parts read access to the checker's copy of the database.
+//!
+//! An observer compares what its part did, such as a cache's answer, with the committed rows. The
+//! parts' crate cannot name the history, so it defines the trait that is implemented here.
 
 use super::commits::CommitChecker;
 use super::versions::TableVersions;
@@ -27,20 +30,21 @@ impl CommittedTables for CheckedTables<'_> {
     }
 
     fn rows(&self, table: &str) -> Box<dyn Iterator<Item = StoredRow<'_>> + '_> {
-        Box::new(self.commits.history.current.tables.get(table).into_iter().flat_map(|versions| {
-            let rows = versions.latest().map(|(_, shard, row)| StoredRow { shard, row });
-            rows.filter(|stored| versions.is_original(stored.shard))
+        let versions = self.commits.history.current.tables.get(table);
+        Box::new(versions.into_iter().flat_map(|versions| {
+            let originals = versions.latest().filter(|latest| versions.is_original(latest.shard));
+            originals.map(|latest| StoredRow { shard: latest.shard, row: latest.row })
         }))
     }
 
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>> {
-        let (epoch, _) = self.commits.history.epochs_at(snapshot, Time::ZERO);
+        let epoch = self.commits.history.epoch_at(snapshot);
         let versions = epoch.tables.get(table)?;
         Some(TableSnapshot { table: &versions.table, rows: versions.rows_at(snapshot) })
     }
 
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_> {
-        let (epoch, _) = self.commits.history.epochs_at(version, Time::ZERO);
+        let epoch = self.commits.history.epoch_at(version);
         Box::new(epoch.tables.get(table).into_iter().flat_map(TableVersions::rows))
     }
 

@@ -1,7 +1,9 @@
-//! Lists the work that the final state shows to be unfinished. `cleanup` decides whether it is stuck.
+//! Lists the work that the final state shows to be unfinished. `cleanup` decides whether it is
+//! stuck.
 //!
-//! A group that is down counts with the state on its disk. For example, if the source of a migration
-//! crashes just after the handover, every shard is served again, but the source still has its copy.
+//! A group that is down counts with the state on its disk. For example, if the source of a
+//! migration crashes just after the handover, every shard is served again, but the source still has
+//! its copy.
 
 use super::final_state::FinalState;
 use crate::Process;
@@ -19,7 +21,10 @@ use shardlab_sql::txn::{TxnId, TxnRef};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
     /// A transaction's locks and intents on one shard.
-    Txn(TxnId, usize),
+    Txn {
+        txn: TxnId,
+        shard: usize,
+    },
     /// The registration of a prepared transaction under its global identifier.
     Prepared(String),
     SchemaChange,
@@ -29,6 +34,7 @@ pub(super) enum Work {
 /// Work that the final state shows to be unfinished.
 pub(super) struct Unfinished<'s> {
     pub(super) work: Work,
+    /// The transaction, if the work is one.
     pub(super) owner: Option<&'s TxnRef>,
     pub(super) description: String,
 }
@@ -44,7 +50,7 @@ pub(super) fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
     let mut unfinished = Vec::new();
     for (shard, store) in state.running_shards() {
         unfinished.extend(store.active_txns().map(|txn| Unfinished {
-            work: Work::Txn(txn.id, shard),
+            work: Work::Txn { txn: txn.id, shard },
             owner: Some(txn),
             description: format!(
                 "transaction {} of {} is still open on s{shard}",
@@ -65,10 +71,12 @@ pub(super) fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
     unfinished
 }
 
-/// A migration begins with the controller's decision, even if no group has learned of it yet.
+/// Describes each shard that is still moving. A migration begins with the controller's decision,
+/// even if no group has learned of it yet.
 fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
     let mut migrations = BTreeMap::new();
     for group in state.complete_groups() {
+        // A group takes part if it awaits the shard, is copying it, or keeps a copy to hand over.
         let served: BTreeSet<ShardId> = group.served().collect();
         let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
         let awaited = unserved.filter(|_| !group.is_settled());

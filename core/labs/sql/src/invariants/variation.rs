@@ -1,10 +1,10 @@
 //! Finds the parts of a result that may depend on the order in which a plan reads its rows.
 //!
 //! The shards and the reference read rows in different orders, so both can be right and still
-//! disagree. LIMIT may keep either of two tied rows, `min` may return 1.0 or 1.00, and the last digits
-//! of a floating-point sum depend on the order of its terms. Excusing every statement with such a
-//! construct would hide real errors. The analysis therefore walks the plan from the leaves up, looks
-//! at the actual data of each operator, and marks only the columns that can vary.
+//! disagree. LIMIT may keep either of two tied rows, `min` may return 1.0 or 1.00, and the last
+//! digits of a floating-point sum depend on the order of its terms. Excusing every statement with
+//! such a construct would hide real errors. The analysis therefore walks the plan from the leaves
+//! up, looks at the actual data of each operator, and marks only the columns that can vary.
 //!
 //! For example, in `select count(*), array_agg(id) from t` the array may have any order, so its
 //! column is *arbitrary*, whereas the count is exact. If a varying column decides which rows exist,
@@ -28,9 +28,11 @@ use shardlab_sql::{Cluster, SqlResult, Value};
 /// How far the correct values of a column may differ, from the least to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Variation {
+    /// The column has only one correct value in each row.
     Exact,
     /// The values are floats that differ by at most `rounding::MAX_ERROR`.
     Rounded,
+    /// The values cannot be predicted.
     Arbitrary,
 }
 
@@ -114,6 +116,7 @@ impl<'c> Analysis<'c> {
             LogicalOp::Recursive(_) => has_exact_inputs,
             LogicalOp::Aggregate(aggregation) => self.mark_aggregates(plan, aggregation),
             LogicalOp::Window(input, calls) => {
+                // A window appends one column for each call.
                 for (column, call) in plan.columns.iter().rev().zip(calls.iter().rev()) {
                     let variation = self.window_variation(plan, *column, input, call);
                     self.mark(*column, variation);
@@ -148,14 +151,15 @@ impl<'c> Analysis<'c> {
         }
     }
 
-    /// Returns whether the groups are fixed.
+    /// Marks the keys and results of an aggregation. Returns whether its groups are fixed.
     fn mark_aggregates(&mut self, plan: &LogicalPlan, aggregation: &Aggregation) -> bool {
         let Aggregation { input, keys, calls } = aggregation;
         if !keys.iter().all(|key| self.reads_exact_values(key)) {
             return false;
         }
         for (column, key) in plan.columns.iter().zip(keys) {
-            let variation = self.spelling_variation(*column, &[(input, key.clone())]);
+            let variation =
+                self.spelling_variation(*column, &[Candidates { input, expr: key.clone() }]);
             self.mark(*column, variation);
         }
         for (column, call) in plan.columns.iter().skip(keys.len()).zip(calls) {
@@ -198,7 +202,7 @@ impl<'c> Analysis<'c> {
         let order = call.order_by.iter().map(|key| &key.expr);
         let keys = call.partition_by.iter().chain(order).cloned().collect();
         if !call.exprs().all(|expr| self.reads_exact_values(expr))
-            || depends_on_peer_order(call) && self.has_ties(input, keys, all_columns(input))
+            || (depends_on_peer_order(call) && self.has_ties(input, keys, all_columns(input)))
         {
             return Variation::Arbitrary;
         }
@@ -209,34 +213,37 @@ impl<'c> Analysis<'c> {
         self.fold_variation(&Fold { plan, column, input, function, distinct, arguments })
     }
 
+    /// The variation of an aggregate that does not expose the order of its input. It may still
+    /// choose among equal values, or round.
     fn fold_variation(&mut self, fold: &Fold<'_>) -> Variation {
         use Aggregate::{Max, Min, Mode, Percentile};
         let chooses =
             fold.distinct || matches!(fold.function, Min | Max | Mode | Percentile { .. });
-        let candidates = fold.arguments.iter().filter(|_| chooses);
-        let sources: Vec<_> = candidates.map(|argument| (fold.input, argument.clone())).collect();
+        let arguments = fold.arguments.iter().filter(|_| chooses);
+        let sources: Vec<_> = arguments
+            .map(|argument| Candidates { input: fold.input, expr: argument.clone() })
+            .collect();
         let spelling = self.spelling_variation(fold.column, &sources);
         spelling.max(rounding::of_aggregate(self, fold))
     }
 
+    /// Marks the columns of DISTINCT or a set operation, which keep one of several equal rows.
     fn mark_merged_columns(&mut self, plan: &LogicalPlan, inputs: &[&LogicalPlan]) {
         for (position, column) in plan.columns.iter().enumerate() {
-            let mut sources: Vec<(&LogicalPlan, PlanExpr)> = Vec::new();
+            let mut sources = Vec::new();
             for input in inputs {
-                sources.extend(input.columns.get(position).map(|id| (*input, Expr::Column(*id))));
+                if let Some(id) = input.columns.get(position) {
+                    sources.push(Candidates { input, expr: Expr::Column(*id) });
+                }
             }
             let variation = self.spelling_variation(*column, &sources);
             self.mark(*column, variation);
         }
     }
 
-    /// An operator that merges equal values into `column` may keep any of them. That matters if they
-    /// print differently, like 1.0 and 1.00. Each source is an expression over the rows of a plan.
-    fn spelling_variation(
-        &mut self,
-        column: ColumnId,
-        sources: &[(&LogicalPlan, PlanExpr)],
-    ) -> Variation {
+    /// An operator that merges equal values into `column` may keep any of them. That matters if
+    /// they print differently, like 1.0 and 1.00.
+    fn spelling_variation(&mut self, column: ColumnId, sources: &[Candidates<'_>]) -> Variation {
         use Type::{BigInt, Boolean, Date, Integer, SmallInt, Text, Uuid, Varchar};
         if let Some(Boolean | SmallInt | Integer | BigInt | Text | Varchar(_) | Uuid | Date) =
             self.data_type(column)
@@ -244,7 +251,7 @@ impl<'c> Analysis<'c> {
             return Variation::Exact;
         }
         let mut values: Vec<Row> = Vec::new();
-        for (input, expr) in sources {
+        for Candidates { input, expr } in sources {
             let Ok(rows) = self.project(input, Vec::from([expr.clone()])) else {
                 return Variation::Arbitrary;
             };
@@ -321,6 +328,12 @@ impl<'c> Analysis<'c> {
     }
 }
 
+/// The values of an expression over the rows of a plan, among which an operator chooses.
+struct Candidates<'p> {
+    input: &'p LogicalPlan,
+    expr: PlanExpr,
+}
+
 /// A call of an aggregate function, over groups or over a window.
 pub(super) struct Fold<'p> {
     /// The operator that contains the call, and the column that holds its results.
@@ -363,6 +376,7 @@ fn collects_in_order(function: Aggregate) -> bool {
     matches!(function, StringAgg | ArrayAgg(_) | JsonAgg { .. } | JsonObjectAgg(_))
 }
 
+/// Whether a window function can tell apart the rows that tie under its ORDER BY.
 fn depends_on_peer_order(call: &WindowCall) -> bool {
     use WindowFunction::{CumeDist, DenseRank, PercentRank, Rank};
     match call.aggregate {

@@ -2,6 +2,9 @@
 //!
 //! An invariant without a violation passes only if the run could have shown one. `evidence_gap`
 //! states for each invariant what the run must contain at least.
+//!
+//! For example, `atomic-commits` finds nothing wrong in a run that only reads. That proves nothing,
+//! so it is reported as untested, with the gap "no transaction committed a change to a row".
 
 use super::Checkers;
 use super::cleanup::Cleanup;
@@ -23,10 +26,11 @@ pub enum SqlInvariant {
     AtomicCommits,
     CleanedUp,
     Workload(TrafficInvariant),
+    /// The invariant of a part, by its keyword.
     Part(&'static str),
 }
 
-/// `None` if no deployed part has the invariant.
+/// The parts' verdict on the invariant `keyword`; `None` if no deployed part has it.
 fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict> {
     let none = BTreeSet::new();
     let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
@@ -115,6 +119,7 @@ impl Checkers {
         text
     }
 
+    /// The reason why `cleaned-up` is untested, if it is.
     fn cleanup_gap(&self) -> Option<&'static str> {
         let audit = self.audit.as_ref().filter(|audit| audit.unavailable_shards == 0);
         if self.cleanup.leftovers.count > 0 {
@@ -139,6 +144,7 @@ impl Checkers {
 }
 
 impl SqlInvariant {
+    /// The reason why the run does not test this invariant, if it does not.
     fn evidence_gap(self, cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
         let Checkers { commits, results, workload, workload_gap, .. } = cluster.monitor;
         match self {
@@ -180,6 +186,7 @@ impl SqlInvariant {
         }
     }
 
+    /// The text of the verdict for one cluster.
     fn describe_cluster(self, cluster: Observed<'_, Process>) -> String {
         let checkers = cluster.monitor;
         let describe_gap = || self.evidence_gap(cluster).map(|gap| gap.describe());

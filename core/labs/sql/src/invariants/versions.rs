@@ -1,7 +1,15 @@
-//! Every committed version of one table's rows.
+//! Every committed version of one table's rows, as the checker's own multi-version store.
 //!
-//! Versions are chained per row and shard, because only a shard's own commits arrive in order.
-//! Clones share the versions and all pages that neither has written since.
+//! The checker must read the table at any past snapshot, without trusting the shards' version
+//! storage. All versions are appended to one log, and each points to the previous version of its
+//! row. A read starts at the row's newest version, its *head*, and follows the chain until it is at
+//! or below the snapshot. For example, with versions at timestamps 9, 5 and 2, the snapshot 6 sees
+//! the one at 5. A chain belongs to one row on one shard, because only a shard's own commits arrive
+//! in order.
+//!
+//! The heads are grouped in pages of consecutive row IDs. A clone, as for a checkpoint, shares the
+//! log and all pages that neither side has written since. That also lets `diff` skip unchanged
+//! pages.
 
 use super::Check;
 use super::compare::format_row;
@@ -24,23 +32,50 @@ const PAGE_ROWS: i64 = 64;
 #[derive(Clone, Debug)]
 struct Version {
     timestamp: Timestamp,
+    /// `None` for a deletion.
     row: Option<Row>,
+    /// The position of the row's previous version in `TableVersions::versions`.
     previous: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Page {
-    /// The position of the newest version, by row ID and shard.
-    heads: BTreeMap<(i64, usize), u32>,
+    /// The position of each chain's newest version.
+    heads: BTreeMap<ChainId, u32>,
+    /// The highest timestamp of any version in the page.
     last_commit: Timestamp,
 }
 
+/// The versions of one table during one epoch.
 #[derive(Clone, Debug)]
 pub(super) struct TableVersions {
     pub(super) table: Rc<Table>,
     pub(super) shard_count: usize,
     versions: CowLog<Version>,
     pages: Rc<BTreeMap<i64, Rc<Page>>>,
+}
+
+/// A row on one shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ChainId {
+    row_id: i64,
+    shard: usize,
+}
+
+/// The newest version of a row, and the shard that must store it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LatestRow<'a> {
+    pub(super) row_id: i64,
+    pub(super) shard: usize,
+    pub(super) row: &'a Row,
+}
+
+/// The snapshots from `start` up to, but excluding, `end`, in which a row had this key.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Lifetime {
+    key: Vec<Value>,
+    start: Timestamp,
+    end: Timestamp,
 }
 
 impl TableVersions {
@@ -56,31 +91,33 @@ impl TableVersions {
     /// Adds a row that precedes every snapshot.
     pub(super) fn load(&mut self, row_id: i64, row: &Row) {
         for shard in self.table.shards_holding(row, self.shard_count) {
-            self.push((row_id, shard), Timestamp::ZERO, Some(row));
+            self.push(ChainId { row_id, shard }, Timestamp::ZERO, Some(row));
         }
     }
 
-    /// Returns the previous version.
+    /// Makes a version the head of its chain, and returns the previous one.
     fn push(
         &mut self,
-        key @ (row_id, _): (i64, usize),
+        chain: ChainId,
         timestamp: Timestamp,
         row: Option<&Row>,
     ) -> Option<&Version> {
-        let page =
-            Rc::make_mut(Rc::make_mut(&mut self.pages).entry(row_id / PAGE_ROWS).or_default());
+        let page = Rc::make_mut(
+            Rc::make_mut(&mut self.pages).entry(chain.row_id / PAGE_ROWS).or_default(),
+        );
         page.last_commit = page.last_commit.max(timestamp);
-        let previous = page.heads.insert(key, self.versions.len() as u32);
+        let previous = page.heads.insert(chain, self.versions.len() as u32);
         self.versions.push(Version { timestamp, row: row.cloned(), previous });
         self.versions.get(previous? as usize)
     }
 
+    /// Adds a committed change, and checks that it continues its row's chain on the right shard.
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
         let Change { timestamp, table, row_id, before, after, .. } = change;
-        let previous = self.push((*row_id, shard), *timestamp, after.row());
-        let problem = if previous.and_then(|it| it.row.as_ref()) != before.as_ref() {
+        let previous = self.push(ChainId { row_id: *row_id, shard }, *timestamp, after.row());
+        let problem = if previous.and_then(|version| version.row.as_ref()) != before.as_ref() {
             "over a version other than the last committed one"
-        } else if previous.is_some_and(|it| it.timestamp >= *timestamp) {
+        } else if previous.is_some_and(|version| version.timestamp >= *timestamp) {
             "without a later timestamp than the previous version"
         } else if after
             .row()
@@ -93,20 +130,19 @@ impl TableVersions {
         Err(format!("s{shard} wrote row {row_id} of {table} at {timestamp} {problem}"))
     }
 
-    /// Newest first.
+    /// The versions from `head` backwards, newest first.
     fn chain(&self, head: u32) -> impl Iterator<Item = &Version> {
-        core::iter::successors(self.versions.get(head as usize), |it| {
-            self.versions.get(it.previous? as usize)
+        core::iter::successors(self.versions.get(head as usize), |version| {
+            self.versions.get(version.previous? as usize)
         })
     }
 
     fn visible(&self, head: u32, snapshot: Timestamp) -> Option<&Row> {
-        self.chain(head).find(|it| it.timestamp <= snapshot)?.row.as_ref()
+        self.chain(head).find(|version| version.timestamp <= snapshot)?.row.as_ref()
     }
 
-    fn heads(&self) -> impl Iterator<Item = (i64, usize, u32)> {
-        let heads = self.pages.values().flat_map(|page| &page.heads);
-        heads.map(|((row_id, shard), head)| (*row_id, *shard, *head))
+    fn heads(&self) -> impl Iterator<Item = (&ChainId, &u32)> {
+        self.pages.values().flat_map(|page| &page.heads)
     }
 
     /// False for all but the first copy of a reference table.
@@ -114,16 +150,18 @@ impl TableVersions {
         shard == 0 || !self.table.is_reference()
     }
 
-    /// The ID, shard and newest version of each stored row, in the order of IDs.
-    pub(super) fn latest(&self) -> impl Iterator<Item = (i64, usize, &Row)> {
-        self.heads()
-            .filter_map(|(id, shard, head)| Some((id, shard, self.visible(head, Timestamp::MAX)?)))
+    /// The newest version of each stored row, in the order of IDs.
+    pub(super) fn latest(&self) -> impl Iterator<Item = LatestRow<'_>> {
+        self.heads().filter_map(|(chain, head)| {
+            let row = self.visible(*head, Timestamp::MAX)?;
+            Some(LatestRow { row_id: chain.row_id, shard: chain.shard, row })
+        })
     }
 
     /// The newest rows with their IDs, without the copies of a reference table.
     pub(super) fn rows_by_id(&self) -> impl Iterator<Item = (i64, &Row)> {
-        let originals = self.latest().filter(|(_, shard, _)| self.is_original(*shard));
-        originals.map(|(row_id, _, row)| (row_id, row))
+        let originals = self.latest().filter(|stored| self.is_original(stored.shard));
+        originals.map(|stored| (stored.row_id, stored.row))
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
@@ -134,21 +172,24 @@ impl TableVersions {
         self.pages.keys().flat_map(|page| self.page_rows(*page, snapshot).into_values()).collect()
     }
 
+    /// The rows of one page at `snapshot`, by ID.
     fn page_rows(&self, page: i64, snapshot: Timestamp) -> BTreeMap<i64, &Row> {
-        let heads = self.pages.get(&page).into_iter().flat_map(|it| &it.heads);
-        let originals = heads.filter(|((_, shard), _)| self.is_original(*shard));
+        let heads = self.pages.get(&page).into_iter().flat_map(|page| &page.heads);
+        let originals = heads.filter(|(chain, _)| self.is_original(chain.shard));
         originals
-            .filter_map(|((id, _), head)| Some((*id, self.visible(*head, snapshot)?)))
+            .filter_map(|(chain, head)| Some((chain.row_id, self.visible(*head, snapshot)?)))
             .collect()
     }
 
     /// The writes that turn the rows of `old` at `old_snapshot` into this table's at `snapshot`.
+    /// Each is a row ID with its new row, or with `None` to delete it.
     pub(super) fn diff(
         &self,
         snapshot: Timestamp,
         old: &Self,
         old_snapshot: Timestamp,
     ) -> Vec<(i64, Option<&Row>)> {
+        // A shared page is the same at both snapshots unless one of them precedes its last commit.
         let may_differ = |page: &&i64| {
             let pages = self.pages.get(page).zip(old.pages.get(page));
             pages.is_none_or(|(new, old)| {
@@ -173,29 +214,36 @@ impl TableVersions {
     /// Checks that no snapshot below `limit` has a row on two shards or a duplicate key.
     pub(super) fn check_unique(&self, limit: Timestamp) -> Check {
         self.check_key("row ID", limit, |row| vec![row[row.len() - 1].clone()])?;
-        let mut indexes =
-            self.table.indexes.iter().filter(|it| it.unique && it.scope != IndexScope::GlobalAsync);
+        let mut indexes = self
+            .table
+            .indexes
+            .iter()
+            .filter(|index| index.unique && index.scope != IndexScope::GlobalAsync);
         indexes.try_for_each(|index| {
             self.check_key(&format!("{} key", index.name), limit, |row| index.key(row))
         })
     }
 
+    /// Checks that no two versions with the same `key` were visible at once. After sorting their
+    /// lifetimes by key and start, only neighbors need to be compared. Keys with a NULL never
+    /// conflict.
     fn check_key(&self, name: &str, limit: Timestamp, key: impl Fn(&Row) -> Vec<Value>) -> Check {
         let mut lifetimes = Vec::new();
-        for (.., head) in self.heads().filter(|(_, shard, _)| self.is_original(*shard)) {
+        for (_, head) in self.heads().filter(|(chain, _)| self.is_original(chain.shard)) {
             let mut end = limit;
-            for version in self.chain(head).filter(|it| it.timestamp < limit) {
-                let key =
-                    version.row.as_ref().map(&key).filter(|it| !it.iter().any(Value::is_null));
-                lifetimes.extend(key.map(|key| (key, version.timestamp, end)));
+            for version in self.chain(*head).filter(|version| version.timestamp < limit) {
+                if let Some(key) = version.row.as_ref().map(&key)
+                    && !key.iter().any(Value::is_null)
+                {
+                    lifetimes.push(Lifetime { key, start: version.timestamp, end });
+                }
                 end = version.timestamp;
             }
         }
         lifetimes.sort_unstable();
-        for ((key, _, end), (next_key, start, _)) in lifetimes.iter().zip(lifetimes.iter().skip(1))
-        {
-            if key == next_key && start < end {
-                let (table, key) = (&self.table.name, format_row(key));
+        for (earlier, later) in lifetimes.iter().zip(lifetimes.iter().skip(1)) {
+            if earlier.key == later.key && later.start < earlier.end {
+                let (table, key, start) = (&self.table.name, format_row(&earlier.key), later.start);
                 return Err(format!("two rows of {table} have the {name} {key} at {start}"));
             }
         }

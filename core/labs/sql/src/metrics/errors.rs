@@ -1,4 +1,7 @@
 //! Raises an alert for each new kind of error, so that a count of failures has an explanation.
+//!
+//! Errors are of one kind if their messages differ only in digits. A thousand duplicate keys thus
+//! become one alert that ends in "(and 999 similar)".
 
 use crate::event::SqlEvent;
 use alloc::collections::BTreeMap;
@@ -12,25 +15,33 @@ use shardlab_workload::{Outcome, TrafficEvent};
 
 const MAX_KINDS: usize = 16;
 
+/// The first `MAX_KINDS` kinds of error that have occurred.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ErrorLog {
-    /// The first occurrence and the count of each message. Keys omit digits, such as row values.
-    kinds: BTreeMap<String, (Alert, u64)>,
+    /// By message without its digits.
+    kinds: BTreeMap<String, ErrorKind>,
+}
+
+#[derive(Clone, Debug)]
+struct ErrorKind {
+    first: Alert,
+    count: u64,
 }
 
 impl ErrorLog {
     pub(super) fn observe(&mut self, event: &SqlEvent, at: Time) {
         let Some(text) = describe_error(event) else { return };
-        let kind = text.replace(|it: char| it.is_ascii_digit(), "");
-        if let Some((_, count)) = self.kinds.get_mut(&kind) {
-            *count += 1;
+        let kind = text.replace(|character: char| character.is_ascii_digit(), "");
+        if let Some(known) = self.kinds.get_mut(&kind) {
+            known.count += 1;
         } else if self.kinds.len() < MAX_KINDS {
-            self.kinds.insert(kind, (Alert { at, text, is_resolved: false }, 1));
+            let first = Alert { at, text, is_resolved: false };
+            self.kinds.insert(kind, ErrorKind { first, count: 1 });
         }
     }
 
     pub(super) fn alerts(&self) -> Vec<Alert> {
-        let with_count = |(first, count): &(Alert, u64)| match count - 1 {
+        let with_count = |ErrorKind { first, count }: &ErrorKind| match count - 1 {
             0 => first.clone(),
             more => Alert { text: format!("{} (and {more} similar)", first.text), ..*first },
         };
@@ -43,6 +54,7 @@ impl ErrorLog {
 fn describe_error(event: &SqlEvent) -> Option<String> {
     Some(match event {
         SqlEvent::Completed(outcome) if outcome.result.reply().is_none() => {
+            // The statement's first word names it, as in `INSERT by ann`.
             let command = scan(&outcome.text).find(|token| token.text != "(")?.text.to_uppercase();
             format!(
                 "{command} by {}: {}",

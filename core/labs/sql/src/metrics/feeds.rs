@@ -1,4 +1,9 @@
-//! The lag of change feeds, including those of asynchronous indexes.
+//! Measures the lag of change feeds, including those of asynchronous indexes.
+//!
+//! A feed's cursor is a logical timestamp, which says nothing about time. This module therefore
+//! queues each commit with the time at which a shard applied it, and removes it when the cursor
+//! passes. The lag is the age of the oldest commit in any queue. For example, if commits at 1 s and
+//! 2 s are both consumed at 5 s, the lag peaks at 4 s.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -9,6 +14,7 @@ use shardlab_sql::metadata::{FeedPosition, Metadata};
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 
+/// The unconsumed commits of each change feed, by the feed's name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FeedLag {
     feeds: BTreeMap<String, Backlog>,
@@ -20,35 +26,48 @@ pub(super) struct FeedLag {
 struct Backlog {
     table: String,
     cursor: Timestamp,
-    /// Unconsumed commits and when a shard applied them, both ascending. A commit that is applied
-    /// after one with a higher timestamp is left out, because it can never be the oldest.
-    commits: VecDeque<(Timestamp, Time)>,
+    /// Unconsumed commits, ascending in both timestamp and time. A commit that is applied after one
+    /// with a higher timestamp is left out, because it can never be the oldest.
+    commits: VecDeque<Commit>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    timestamp: Timestamp,
+    applied_at: Time,
 }
 
 impl FeedLag {
     /// `changes` are the writes of one commit on one shard.
     pub(super) fn on_changes(&mut self, changes: &[Rc<Change>], at: Time) {
         for Backlog { table, cursor, commits } in self.feeds.values_mut() {
-            let newest = commits.back().map_or(*cursor, |(timestamp, _)| *timestamp);
-            let change =
-                changes.iter().find(|it| *it.table == **table && it.images().next().is_some());
-            commits.extend(change.filter(|it| it.timestamp > newest).map(|it| (it.timestamp, at)));
+            let newest = commits.back().map_or(*cursor, |commit| commit.timestamp);
+            let change = changes
+                .iter()
+                .find(|change| *change.table == **table && change.images().next().is_some());
+            if let Some(change) = change.filter(|change| change.timestamp > newest) {
+                commits.push_back(Commit { timestamp: change.timestamp, applied_at: at });
+            }
         }
     }
 
+    /// Takes over the feeds and cursors of newly committed metadata.
     pub(super) fn on_metadata(&mut self, metadata: &Metadata, at: Time) {
         self.peak = self.peak.max(self.lag(at));
         let mut old = core::mem::take(&mut self.feeds);
         for FeedPosition { name, table, cursor } in metadata.feeds() {
-            let mut commits = old.remove(name).map(|it| it.commits).unwrap_or_default();
-            while commits.pop_front_if(|(timestamp, _)| *timestamp <= cursor).is_some() {}
+            let mut commits = old.remove(name).map(|backlog| backlog.commits).unwrap_or_default();
+            while commits.pop_front_if(|commit| commit.timestamp <= cursor).is_some() {}
             self.feeds.insert(name.into(), Backlog { table: table.into(), cursor, commits });
         }
     }
 
+    /// The current lag; `None` if there is no feed.
     fn lag(&self, now: Time) -> Option<Duration> {
-        let oldest = self.feeds.values().map(|it| it.commits.front().map_or(now, |(_, at)| *at));
-        oldest.min().map(|at| now.since(at))
+        let oldest_commit =
+            |backlog: &Backlog| backlog.commits.front().map_or(now, |commit| commit.applied_at);
+        let oldest = self.feeds.values().map(oldest_commit).min()?;
+        Some(now.since(oldest))
     }
 
     pub(super) fn get(&self, keyword: &str, now: Time) -> Option<Number> {

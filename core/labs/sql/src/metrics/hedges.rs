@@ -1,9 +1,13 @@
 //! Counts the hedged reads of the workload and of parts, whose results are not trace events.
+//!
+//! A read is hedged if it is also sent to a second replica, and the hedge *wins* if that replica
+//! answers first. The counts come from the gateways' result messages.
 
 use crate::event::StatementOutcome;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::Number;
 
+/// The hedged reads of all statements that are not scripted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HedgeCounts {
     /// The last counted statement of each connection. A gateway may send its result again.
@@ -17,7 +21,7 @@ impl HedgeCounts {
         let hedges = &outcome.hedge_stats.hedges;
         if !hedges.is_empty() && self.last_seq.insert(connection, seq) != Some(seq) {
             self.hedges += hedges.len() as u64;
-            self.won += hedges.iter().filter(|(_, has_won)| *has_won).count() as u64;
+            self.won += hedges.iter().filter(|hedge| hedge.won).count() as u64;
         }
     }
 

@@ -1,4 +1,10 @@
 //! The cost of moving shards between groups, and of resharding, which moves rows between shards.
+//!
+//! Both copy rows in the background and then pause briefly. A moving shard is down from when its
+//! old group stops serving it until the new one has installed it. A resharding holds back
+//! transactions from the start of its cut-over until the schema change ends. This module counts the
+//! copied rows, and finds the longest pause of each kind from the log entries that begin and end
+//! it.
 
 use crate::service::{AppliedCall, LogOutput, SqlService};
 use alloc::collections::BTreeMap;
@@ -12,6 +18,7 @@ use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 
+/// The rows copied and the pauses caused by all moves and reshardings so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MigrationMetrics {
     shard_count: Option<usize>,
@@ -19,11 +26,13 @@ pub(super) struct MigrationMetrics {
     row_counts: BTreeMap<Rc<str>, BTreeMap<ShardId, u64>>,
     moves: u64,
     migrated_rows: u64,
+    /// The sum of each copy's share of the rows stored at its time, in millionths.
     migrated_millionths: i64,
     /// The rows that the latest resharding has reported as copied.
     reported_rows: u64,
     is_changing_schema: bool,
     downtime: Pauses<ShardId>,
+    /// Only one schema change runs at a time, so cut-overs need no key.
     cut_overs: Pauses<()>,
 }
 
@@ -56,6 +65,7 @@ impl<K: Ord> Pauses<K> {
 }
 
 impl MigrationMetrics {
+    /// Follows shard moves through the log entries of their groups.
     pub(super) fn on_applied(
         &mut self,
         result: &ApplyResult<SqlService>,
@@ -83,6 +93,7 @@ impl MigrationMetrics {
         }
     }
 
+    /// Updates a shard's row counts from the receipt of a transaction that has ended.
     pub(super) fn on_call(&mut self, AppliedCall { call, response, effects, .. }: &AppliedCall) {
         let (ShardResponse::Receipt(receipt), Some(_)) = (response, effects.ended) else { return };
         for (table, count) in &receipt.row_counts.tables {
@@ -93,7 +104,8 @@ impl MigrationMetrics {
     pub(super) fn on_metadata(&mut self, metadata: &Metadata, at: Time) {
         let catalog = &metadata.catalog;
         self.shard_count = Some(catalog.layout.shard_count());
-        self.row_counts.retain(|name, _| catalog.stored_tables().any(|it| *it.name == **name));
+        self.row_counts
+            .retain(|name, _| catalog.stored_tables().any(|table| *table.name == **name));
         self.is_changing_schema = metadata.is_changing_schema();
         if !self.is_changing_schema {
             self.cut_overs.end(&(), at);
@@ -128,6 +140,7 @@ impl MigrationMetrics {
     }
 }
 
+/// The bytes that a log entry has brought to a shard for a move or a resharding.
 fn copied_bytes(result: &ApplyResult<SqlService>) -> u64 {
     match result {
         ApplyResult::Copied(chunk) => chunk.bytes(),

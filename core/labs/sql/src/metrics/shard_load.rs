@@ -1,4 +1,9 @@
 //! The load on the shards from all sources, excluding the first workload's set-up.
+//!
+//! Requests are counted as gateways send them, so retransmissions must be left out. The calls of a
+//! task have ascending IDs, which makes a call new only if it exceeds the task's latest. To bound
+//! the memory for that, tasks are kept in a young and an old generation, and the old one is dropped
+//! when the young one is full.
 
 use crate::message::{CallId, ShardCall, ShardReply};
 use alloc::collections::BTreeMap;
@@ -7,18 +12,22 @@ use shardlab_sql::shard::ShardRequest::{Modify, Probe, Run, Write};
 
 const TASKS_PER_GENERATION: usize = 1_024;
 
+/// Counts of the requests, written rows and memory hits of a cluster's shards.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShardLoad {
     pub(super) rows_written: u64,
+    /// The reads and writes of rows that each shard was sent. Locks and commits do not count.
     requests: BTreeMap<u16, u64>,
-    /// The latest call of each recent task, in two generations, to recognize retransmissions.
+    /// The latest call of each recent task, in the young and the old generation.
     latest_calls: [BTreeMap<u64, CallId>; 2],
+    /// Whether a workload has finished its set-up.
     has_traffic: bool,
     memory_lookups: u64,
     memory_hits: u64,
 }
 
 impl ShardLoad {
+    /// Forgets the load of the set-up, which would hide the skew of the traffic.
     pub(super) fn on_traffic_started(&mut self) {
         if !self.has_traffic {
             *self = Self { has_traffic: true, ..Self::default() };

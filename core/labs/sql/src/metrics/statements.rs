@@ -19,11 +19,18 @@ use shardlab_sql::{Dialect, Value};
 const LAST_STATEMENT_METRICS: [&str; 6] =
     ["shards-touched", "rows-moved", "bytes-moved", "rows-read", "query-time", "result"];
 
+/// The statistics of each scripted client, and of all of them together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementMetrics {
     total: Stats,
-    /// Each client's number and statistics.
-    clients: BTreeMap<Rc<str>, (u32, Stats)>,
+    clients: BTreeMap<Rc<str>, Client>,
+}
+
+#[derive(Clone, Debug)]
+struct Client {
+    /// Identifies the client to `RequestLatency`, which does not take names.
+    number: u32,
+    stats: Stats,
 }
 
 impl StatementMetrics {
@@ -41,9 +48,10 @@ impl StatementMetrics {
         self.update(&outcome.client, |stats, number| stats.complete(number, outcome, at));
     }
 
+    /// Applies `update` to the client's statistics and to the total, passing the client's number.
     fn update(&mut self, client: &Rc<str>, update: impl Fn(&mut Stats, u32)) {
-        let new = (self.clients.len() as u32, Stats::default());
-        let (number, stats) = self.clients.entry(Rc::clone(client)).or_insert(new);
+        let new = Client { number: self.clients.len() as u32, stats: Stats::default() };
+        let Client { number, stats } = self.clients.entry(Rc::clone(client)).or_insert(new);
         update(stats, *number);
         update(&mut self.total, *number);
     }
@@ -60,12 +68,12 @@ impl StatementMetrics {
         if keyword != "starved-clients" {
             return self.total.get(keyword, now);
         }
-        let starved = self.clients.values().filter(|(_, stats)| stats.requests.starved(now) > 0);
+        let starved = self.clients.values().filter(|client| client.stats.requests.starved(now) > 0);
         Some(Number::count(starved.count() as u64))
     }
 
     pub(super) fn client_metric(&self, keyword: &str, client: &str, now: Time) -> Option<Number> {
-        self.clients.get(client)?.1.get(keyword, now)
+        self.clients.get(client)?.stats.get(keyword, now)
     }
 
     /// The stalled statements of one client, or of all.
@@ -113,7 +121,7 @@ impl StatementMetrics {
 
     fn stats(&self, client: Option<&str>) -> Option<&Stats> {
         match client {
-            Some(client) => self.clients.get(client).map(|(_, stats)| stats),
+            Some(client) => self.clients.get(client).map(|client| &client.stats),
             None => Some(&self.total),
         }
     }
@@ -127,6 +135,7 @@ struct RunningStatement {
     started_at: Time,
 }
 
+/// The statistics of one client, or of all.
 #[derive(Clone, Debug, Default)]
 struct Stats {
     last: Option<Rc<StatementOutcome>>,
@@ -138,6 +147,7 @@ struct Stats {
     commits: u64,
     unknown_commits: u64,
     partial_results: u64,
+    /// Statements that read from every shard.
     scatters: u64,
     shard_reads: u64,
     hedges: u64,
@@ -162,7 +172,7 @@ impl Stats {
         self.partial_results += u64::from(matches!(result, StatementResult::Partial { .. }));
         self.shard_reads += u64::from(hedge_stats.reads);
         self.hedges += hedge_stats.hedges.len() as u64;
-        self.hedges_won += hedge_stats.hedges.iter().filter(|(_, won)| *won).count() as u64;
+        self.hedges_won += hedge_stats.hedges.iter().filter(|hedge| hedge.won).count() as u64;
         self.last = Some(Rc::clone(outcome));
         self.running.take_if(|running| running.client == client);
     }
@@ -208,6 +218,7 @@ fn nearest_millionths(number: f64) -> Option<i64> {
     (i64::MIN as f64..i64::MAX as f64).contains(&millionths).then_some(millionths as i64)
 }
 
+/// The value of one of the `LAST_STATEMENT_METRICS` for this statement.
 fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number> {
     let cost = &outcome.cost;
     Some(match keyword {

@@ -1,4 +1,7 @@
 //! Transaction outcomes as the shards record them, including those of set-up and index refreshes.
+//!
+//! A commit is counted where it is decided: at the only shard of a one-phase commit, or at the
+//! primary shard of a two-phase commit, which alone receives a `Commit` request.
 
 use crate::service::AppliedCall;
 use alloc::collections::BTreeSet;
@@ -6,12 +9,15 @@ use shardlab_base::number::Number;
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::{Outcome, TxnId};
 
+/// Counts of commits, deadlocks and resolved transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionMetrics {
     pub(super) deadlocks: u64,
+    /// Old row versions that garbage collection has removed.
     pub(super) collected_versions: u64,
     one_phase_commits: u64,
     two_phase_commits: u64,
+    /// The transactions that a gateway has begun to resolve.
     abandoned: BTreeSet<TxnId>,
     /// The abandoned transactions that have since ended on a shard.
     resolved: BTreeSet<TxnId>,

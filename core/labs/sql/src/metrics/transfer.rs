@@ -1,4 +1,9 @@
 //! The bytes sent between regions, and their price.
+//!
+//! Every message between two regions adds its size to that route. While a workload runs, the
+//! message is also charged at the route's price, which an `egress` part can set. Dividing by the
+//! committed requests gives `transfer-cost`: 1,000 bytes per request at $0.02 per gigabyte are $20
+//! per billion requests.
 
 use crate::geography::{Geography, RegionId};
 use crate::message::BACKGROUND_KINDS;
@@ -14,18 +19,24 @@ use shardlab_workload::{Outcome, TrafficEvent};
 /// From one region to another.
 type Route = (RegionId, RegionId);
 
+/// The traffic and prices of the routes between a cluster's regions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferMetrics {
     pub(crate) geography: Rc<Geography>,
+    /// The number of nodes when `geography` was last updated.
     known_nodes: usize,
     bytes: BTreeMap<Route, u64>,
+    /// The prices that differ from the default; see `price`.
     prices: BTreeMap<Route, u64>,
-    /// The sum of size times price. Heartbeats are left out, because they do not grow with the load.
+    /// The sum of size times price. Heartbeats are left out, because they do not grow with the
+    /// load.
     workload_cost: u128,
+    /// The workload's committed requests.
     commits: u64,
 }
 
 impl TransferMetrics {
+    /// Updates the regions of the nodes if one has joined.
     pub(super) fn locate_nodes(&mut self, cluster: &ClusterView<'_, Process>) {
         let table = cluster.node_table();
         if self.known_nodes != table.all().len()
@@ -48,6 +59,7 @@ impl TransferMetrics {
         }
     }
 
+    /// Counts a message if it crosses regions, and returns its charge if it has one.
     pub(super) fn on_sent(
         &mut self,
         message: &Message,

@@ -1,7 +1,18 @@
 //! Runs the metadata service on the leader of the controller group.
 //!
-//! The leader serves requests under its lease, so timestamps need no consensus round. When a request
-//! changes the replicated state, replies are held back until that revision is committed.
+//! Every transaction needs a timestamp, so a consensus round for each would be too slow. The leader
+//! therefore runs the service in memory and answers under its lease. Only some requests, such as a
+//! schema change, alter the service's durable metadata and raise its *revision*. The leader
+//! proposes the whole new revision to Raft, and holds back all replies until it is committed,
+//! because they may reveal it. A new leader starts a fresh service from the last committed
+//! revision.
+//!
+//! For example, if CREATE TABLE raises the revision to 5, the next timestamp waits for revision 5
+//! too. Should the leader crash first, no gateway has seen the table, and both calls are
+//! retransmitted.
+//!
+//! The leader also issues the commands that follow from its state: adding the shards that the
+//! metadata requires, and moving replicas off drained machines.
 
 use super::{SqlHandler, SqlServer, Token, locality};
 use crate::Message;
@@ -21,16 +32,26 @@ use shardlab_sql::metadata::{
 };
 use shardlab_sql::txn::TxnId;
 
+/// The metadata service as it runs during one term of leadership.
 #[derive(Clone, Debug)]
 pub(super) struct MetadataLeader {
     term: Term,
     service: MetadataService,
+    /// The latest revision that has been proposed to Raft.
     proposed_revision: u64,
-    /// Replies with the revisions that they wait for, and their recipients.
-    held: VecDeque<(u64, NodeId, Rc<MetadataReplies>)>,
+    /// Replies that wait for their revisions to commit, oldest first.
+    held: VecDeque<HeldReplies>,
+}
+
+#[derive(Clone, Debug)]
+struct HeldReplies {
+    revision: u64,
+    recipient: NodeId,
+    replies: Rc<MetadataReplies>,
 }
 
 impl MetadataLeader {
+    /// Makes the leader propose its latest revision again, after a proposal has failed.
     pub(super) fn forget_proposal(&mut self) {
         self.proposed_revision = 0;
     }
@@ -47,12 +68,15 @@ fn committed_metadata(server: &SqlServer) -> Option<&Rc<Metadata>> {
     server.store(CONTROLLER)?.state.metadata.as_ref()
 }
 
+/// The latest shard map that this controller has applied.
 pub(super) fn configuration(server: &SqlServer) -> &Rc<Configuration> {
-    let latest = server.replica(CONTROLLER).and_then(|it| it.state().controller.latest_config());
+    let latest =
+        server.replica(CONTROLLER).and_then(|replica| replica.state().controller.latest_config());
     latest.unwrap_or(&server.handler.config.layout.initial_config)
 }
 
-/// Followers stay silent. A caller that gets no reply sends to all controllers.
+/// Asks Raft to confirm leadership, which leads to `serve`. Followers stay silent, because a caller
+/// that gets no reply sends to all controllers.
 pub(super) fn on_calls(
     server: &mut SqlServer,
     from: NodeId,
@@ -64,6 +88,7 @@ pub(super) fn on_calls(
     }
 }
 
+/// Drops the service and its held replies unless this node still leads in the same term.
 pub(super) fn resign_if_deposed(server: &mut SqlServer) {
     let term = server.leader_term(CONTROLLER);
     server.handler.metadata.take_if(|leader| Some(leader.term) != term);
@@ -81,9 +106,10 @@ pub(super) fn serve(
     if server.leader_term(CONTROLLER) != Some(term) {
         return;
     }
-    let (committed, configuration) =
-        (committed_metadata(server).cloned(), Rc::clone(configuration(server)));
+    let committed = committed_metadata(server).cloned();
+    let configuration = Rc::clone(configuration(server));
     let config = &server.handler.config;
+    // The first call of a term starts the service.
     let MetadataLeader { service, held, .. } = server.handler.metadata.get_or_insert_with(|| {
         let metadata =
             committed.unwrap_or_else(|| Rc::new(Metadata::new(config.spec.shards as usize)));
@@ -100,14 +126,14 @@ pub(super) fn serve(
     };
     let replies =
         Rc::new(MetadataReplies { replies: calls.iter().map(handle).collect(), configuration });
+    // Asking the gateways for heartbeats spares a waiting statement the rest of a tick.
     let mut answered = calls.iter().zip(&replies.replies);
     let needs_reports = answered.any(|(call, (_, replies))| awaits_reports(service, call, replies));
-    held.push_back((service.durable().revision, from, replies));
+    held.push_back(HeldReplies { revision: service.durable().revision, recipient: from, replies });
     if needs_reports {
-        config
-            .gateways
-            .iter()
-            .for_each(|gateway| ctx.send(*gateway, Message::ReportNow(service.clock())));
+        for gateway in config.gateways.iter() {
+            ctx.send(*gateway, Message::ReportNow(service.clock()));
+        }
     }
     replicate(server, ctx);
 }
@@ -129,12 +155,10 @@ fn awaits_reports(
 /// Proposes the latest revision, and sends the replies whose revisions are committed.
 fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     resign_if_deposed(server);
-    let committed = committed_metadata(server).map_or(0, |it| it.revision);
+    let committed = committed_metadata(server).map_or(0, |metadata| metadata.revision);
     let Some(leader) = &mut server.handler.metadata else { return };
-    while let Some((_, to, replies)) =
-        leader.held.pop_front_if(|(revision, ..)| *revision <= committed)
-    {
-        ctx.send(to, Message::MetadataReplies(replies));
+    while let Some(held) = leader.held.pop_front_if(|held| held.revision <= committed) {
+        ctx.send(held.recipient, Message::MetadataReplies(held.replies));
     }
     let metadata = Rc::clone(leader.service.durable());
     if metadata.revision > leader.proposed_revision {
@@ -143,17 +167,20 @@ fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     }
 }
 
-/// Runs after each applied entry and each poll interval.
+/// Issues the next command that the cluster's state calls for. Runs after each applied entry and
+/// each poll interval, so a command that gets lost is issued again.
 pub(super) fn reconcile(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     replicate(server, ctx);
     if server.leader_term(CONTROLLER).is_some()
         && let Some(command) = missing_shard(server).or_else(|| drain_step(server))
     {
+        // The condition makes the command harmless if the shard map changes before it is applied.
         let command = ControllerCommand::IfEpoch(configuration(server).epoch, Rc::new(command));
         server.on_command(StableHasher::of(&command), Rc::new(command), ctx);
     }
 }
 
+/// Adds the next shard to the shard map, if a resharding has asked for more.
 fn missing_shard(server: &SqlServer) -> Option<ControllerCommand> {
     let existing = configuration(server).owners.len();
     (committed_metadata(server)?.required_shards > existing)
@@ -162,27 +189,20 @@ fn missing_shard(server: &SqlServer) -> Option<ControllerCommand> {
 
 /// Moves a replica from a drained machine to the one that best spreads its group and the load.
 fn drain_step(server: &SqlServer) -> Option<ControllerCommand> {
-    let (Configuration { groups, topology, .. }, state) =
-        (&**configuration(server), server.replica(CONTROLLER)?.state());
+    let Configuration { groups, topology, .. } = &**configuration(server);
+    let controller = &server.replica(CONTROLLER)?.state().controller;
+    let config = &server.handler.config;
     let replica_count = |node| groups.iter().filter(|group| group.machines.contains(&node)).count();
     groups.iter().find_map(|group| {
         let from = *group.machines.iter().find(|node| topology.is_marked_for_drain(**node))?;
-        let machines = server
-            .handler
-            .config
-            .layout
-            .storage_nodes
-            .iter()
-            .copied()
-            .chain(state.controller.machines());
+        let machines = config.layout.storage_nodes.iter().copied().chain(controller.machines());
         let candidates = machines
-            .filter(|node| locality::may_move_replica(&server.handler.config, from, *node))
+            .filter(|node| locality::may_move_replica(config, from, *node))
             .filter(|node| !group.machines.contains(node) && !topology.is_marked_for_drain(*node));
         let to = candidates.min_by_key(|to| {
-            (
-                topology.failure_domains.colocation_after_move(&group.machines, from, *to),
-                replica_count(*to),
-            )
+            let colocation =
+                topology.failure_domains.colocation_after_move(&group.machines, from, *to);
+            (colocation, replica_count(*to))
         })?;
         Some(ControllerCommand::MoveReplica(group.id, [from, to], MoveCause::NodeDraining))
     })

@@ -1,4 +1,13 @@
 //! Keeps pinned shards in their regions, and moves others towards their load.
+//!
+//! A request to a leader in another region pays a long round trip. With `follow-the-sun`, each
+//! leader therefore counts its requests by the sender's region. If one other region has sent two
+//! thirds of them at the end of a window, the data goes there. A group that has a replica in that
+//! region only transfers its leadership, which is cheap and is decided by the group's total.
+//! Otherwise each shard is judged alone, and moves to a group in that region.
+//!
+//! For example, if a leader in `eu` counts 10 requests from `eu` and 30 from `us`, its replica in
+//! `us` takes over. At 20 and 30, nothing happens, so that leadership does not flap.
 
 use super::SqlServer;
 use crate::SqlEvent;
@@ -21,11 +30,20 @@ const MIN_REQUESTS: u64 = 5;
 /// The requests that this node has received as a leader in the current window.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RegionalLoad {
+    /// The start of the window.
     since: Time,
-    /// Without a shard, the group's total.
-    requests: BTreeMap<(GroupId, Option<ShardId>), BTreeMap<RegionId, u64>>,
+    /// The requests for each subject, by the region that sent them.
+    requests: BTreeMap<Subject, BTreeMap<RegionId, u64>>,
     /// Empty without `Bug::ReadAfterHandover`: the groups that this node still serves reads for.
     pub(super) retained_groups: BTreeSet<GroupId>,
+}
+
+/// A group or a shard whose requests are counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Subject {
+    group: GroupId,
+    /// `None` for the group's total.
+    shard: Option<ShardId>,
 }
 
 pub(super) fn count_request(server: &mut SqlServer, from: NodeId, group: GroupId, shard: ShardId) {
@@ -34,27 +52,24 @@ pub(super) fn count_request(server: &mut SqlServer, from: NodeId, group: GroupId
         && server.leader_term(group).is_some()
         && let Some(region) = config.geography.region_of(from)
     {
-        for key in [(group, None), (group, Some(shard))] {
-            *server
-                .handler
-                .regional_load
-                .requests
-                .entry(key)
-                .or_default()
-                .entry(region)
-                .or_default() += 1;
+        let requests = &mut server.handler.regional_load.requests;
+        for subject in [Subject { group, shard: None }, Subject { group, shard: Some(shard) }] {
+            *requests.entry(subject).or_default().entry(region).or_default() += 1;
         }
     }
 }
 
+/// At the end of a window, relocates whatever another region has dominated.
 pub(super) fn follow_load(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
+    let Some(window) = server.handler.config.spec.follow_the_sun else { return };
     let load = &mut server.handler.regional_load;
-    if server.handler.config.spec.follow_the_sun.is_none_or(|it| ctx.now.since(load.since) < it) {
+    if ctx.now.since(load.since) < window {
         return;
     }
     load.since = ctx.now;
-    for ((group, shard), counts) in core::mem::take(&mut load.requests) {
-        let threshold = MIN_REQUESTS.max((2 * counts.values().sum::<u64>()).div_ceil(3));
+    for (Subject { group, shard }, counts) in core::mem::take(&mut load.requests) {
+        let total: u64 = counts.values().sum();
+        let threshold = MIN_REQUESTS.max((2 * total).div_ceil(3));
         if let Some((region, _)) = counts.into_iter().find(|(_, count)| *count >= threshold)
             && server.handler.config.geography.region_of(ctx.id) != Some(region)
             && server.leader_term(group).is_some()
@@ -77,16 +92,19 @@ fn relocate(
 ) {
     let (geography, configuration) = (&server.handler.config.geography, server.latest_config());
     let is_there = |node: &NodeId| geography.region_of(*node) == Some(region);
-    match (server.machines(group).iter().copied().find(is_there), shard) {
+    let replica_there = server.machines(group).iter().copied().find(is_there);
+    match (replica_there, shard) {
         (Some(replica), None) => {
             ctx.send(ctx.id, ShardingMessage::TransferLeader(group, replica).into());
         }
         (None, Some(shard)) if configuration.owner(shard) == Some(group) => {
             let shard_count =
-                |id| configuration.owners.iter().filter(|it| **it == Some(id)).count();
+                |id| configuration.owners.iter().filter(|owner| **owner == Some(id)).count();
             let groups = configuration.groups.iter();
-            let targets = groups.filter(|it| it.capacity > 0 && it.machines.iter().any(is_there));
-            if let Some(target) = targets.min_by_key(|it| shard_count(it.id)) {
+            let targets = groups.filter(|candidate| {
+                candidate.capacity > 0 && candidate.machines.iter().any(is_there)
+            });
+            if let Some(target) = targets.min_by_key(|candidate| shard_count(candidate.id)) {
                 let command = ControllerCommand::Move(shard, target.id);
                 let conditional = ControllerCommand::IfEpoch(configuration.epoch, Rc::new(command));
                 server.submit(configuration.epoch, &Rc::new(conditional), ctx);
@@ -96,6 +114,7 @@ fn relocate(
     }
 }
 
+/// Whether the placement lets a replica move between these machines.
 pub(super) fn may_move_replica(config: &ClusterConfig, from: NodeId, to: NodeId) -> bool {
     config.spec.placement == Placement::Spread
         || config.geography.region_of(from) == config.geography.region_of(to)

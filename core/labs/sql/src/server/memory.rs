@@ -1,4 +1,10 @@
-//! The rows that a storage node holds in memory. A request for others first waits for the disk.
+//! Simulates a storage node whose rows do not all fit in memory (the option `memory`).
+//!
+//! The shard's store really holds every row, so only the delay is simulated. A cache of limited
+//! size records which rows count as being in memory, without their contents. A request that needs
+//! other rows waits for one disk read of their total size, after which they are cached. A committed
+//! write caches its row too. A skewed workload thus stays fast, whereas a scan of a large table
+//! waits.
 
 use super::shard::PendingCall;
 use crate::Timer;
@@ -14,20 +20,30 @@ use shardlab_storage::disk::{BlockAddr, cache::BlockCache};
 /// The sizes of rows that are not in memory.
 type Misses = BTreeMap<BlockAddr, u64>;
 
+/// The rows that a storage node holds in memory, and its disk reads in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Memory {
+    /// Each row is one block of the storage engine's cache.
     rows: BlockCache<()>,
-    disk_reads: BTreeMap<u64, (PendingCall, Misses)>,
+    disk_reads: BTreeMap<u64, DiskRead>,
+    /// The number of the latest disk read, which identifies its timer.
     last_read: u64,
 }
 
-/// A row's address, derived from its row ID, and its size.
-fn locate(table: &str, row: &[Value]) -> (BlockAddr, u64) {
+#[derive(Clone, Debug)]
+struct DiskRead {
+    pending: PendingCall,
+    misses: Misses,
+}
+
+/// A row's address in the cache: a hash of its table and its row ID, which is its last value.
+fn address(table: &str, row: &[Value]) -> BlockAddr {
     let hash = StableHasher::of(&(table, row.last()));
-    (
-        BlockAddr { file: (hash >> 32) as u32, block: hash as u32 },
-        row.iter().map(Value::size_bytes).sum(),
-    )
+    BlockAddr { file: (hash >> 32) as u32, block: hash as u32 }
+}
+
+fn size_bytes(row: &[Value]) -> u64 {
+    row.iter().map(Value::size_bytes).sum()
 }
 
 impl Memory {
@@ -42,31 +58,38 @@ impl Memory {
         rows: &[ScannedRow],
         ctx: &mut ProcessContext<'_>,
     ) -> Option<PendingCall> {
-        let located = rows.iter().map(|ScannedRow { table, row }| locate(table, row));
-        let misses: Misses = located.filter(|(addr, _)| self.rows.get(*addr).is_none()).collect();
+        let mut misses = Misses::new();
+        for ScannedRow { table, row } in rows {
+            let addr = address(table, row);
+            if self.rows.get(addr).is_none() {
+                misses.insert(addr, size_bytes(row));
+            }
+        }
         pending.memory_hit = Some(misses.is_empty());
         if misses.is_empty() {
             return Some(pending);
         }
         self.last_read += 1;
         ctx.read_disk(Timer::DiskRead(self.last_read), misses.values().sum());
-        self.disk_reads.insert(self.last_read, (pending, misses));
+        self.disk_reads.insert(self.last_read, DiskRead { pending, misses });
         None
     }
 
+    /// Caches the rows of a completed disk read, and returns the call that waited for it.
     pub(super) fn finish_read(&mut self, id: u64) -> Option<PendingCall> {
-        let (pending, misses) = self.disk_reads.remove(&id)?;
+        let DiskRead { pending, misses } = self.disk_reads.remove(&id)?;
         for (addr, bytes) in misses {
             self.rows.put(addr, (), bytes);
         }
         Some(pending)
     }
 
+    /// Caches the rows that a commit has written.
     pub(super) fn on_commit(&mut self, changes: &[Rc<Change>]) {
-        for (addr, bytes) in
-            changes.iter().filter_map(|it| Some(locate(&it.table, it.after.row()?)))
-        {
-            self.rows.put(addr, (), bytes);
+        for change in changes {
+            if let Some(row) = change.after.row() {
+                self.rows.put(address(&change.table, row), (), size_bytes(row));
+            }
         }
     }
 }

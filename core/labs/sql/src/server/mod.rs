@@ -1,4 +1,16 @@
-//! Storage nodes and controllers: the sharding server with the SQL request protocol.
+//! Storage nodes and controllers: the server of `shardlab_sharding` with the SQL request protocol.
+//!
+//! That server runs Raft and migrates shards, and calls [`SqlHandler`] when an entry is applied, a
+//! read is confirmed or a role changes. This module passes those calls and the SQL messages on:
+//!
+//! - `shard` serves the gateways' requests, and `memory` makes them wait for the disk.
+//! - `maintenance` fetches timestamps, collects garbage and reports abandoned transactions.
+//! - `controller` runs the metadata service.
+//! - `locality` keeps shards in their regions, or moves them towards their load.
+//!
+//! A node's *floor* is the highest timestamp that it has seen. As a leader, it commits only above
+//! its floor, so that no commit can appear in a snapshot that it has already served. `lib.rs`
+//! defines the other terms.
 
 mod controller;
 mod locality;
@@ -28,9 +40,10 @@ use shardlab_sharding::{Handler, Server};
 /// The leader lease as a percentage of the minimum election timeout. The rest absorbs clock drift.
 const LEASE_PERCENT: u32 = 50;
 
+/// A storage node or a controller. They differ only in the groups that they host.
 pub type SqlServer = Server<SqlService, SqlHandler>;
 
-/// A server's volatile state.
+/// The SQL-specific state of a server, all of which a crash destroys.
 #[derive(Clone, Debug)]
 pub struct SqlHandler {
     config: Rc<ClusterConfig>,
@@ -43,11 +56,17 @@ pub struct SqlHandler {
     metadata: Option<controller::MetadataLeader>,
 }
 
-/// The work that waits for a proposal or for confirmation of leadership.
+/// The work that waits for a proposal or for confirmation of leadership. The sharding server hands
+/// it back when that has succeeded or failed.
 #[derive(Clone, Debug)]
 pub enum Token {
     Shard(shard::PendingCall),
-    Metadata { from: NodeId, term: Term, calls: Rc<[MetadataCall]> },
+    Metadata {
+        from: NodeId,
+        term: Term,
+        calls: Rc<[MetadataCall]>,
+    },
+    /// Nobody waits for the proposal.
     None,
 }
 
@@ -107,6 +126,7 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
         }
         Input::Timer(Timer::ColdRead(_)) => shard::retry_parked(server, ctx),
         Input::Timer(Timer::DiskRead(id)) => shard::on_disk_read(server, id, ctx),
+        // A replica that cannot persist its log must not go on.
         Input::WriteFailed(_) => ctx.halt(),
         Input::Timer(_) | Input::Request { .. } => {}
     }
@@ -142,12 +162,14 @@ impl Handler for SqlHandler {
         if group == CONTROLLER {
             return controller::reconcile(server, ctx);
         }
-        let applied = if let ApplyResult::Service(LogOutput::Shard(applied)) = result {
-            Some(&**applied)
-        } else {
-            None
+        let applied = match result {
+            ApplyResult::Service(LogOutput::Shard(applied)) => Some(&**applied),
+            _ => None,
         };
-        let pending = if let Some(Token::Shard(pending)) = token { Some(pending) } else { None };
+        let pending = match token {
+            Some(Token::Shard(pending)) => Some(pending),
+            _ => None,
+        };
         if let Some((memory, applied)) = server.handler.memory.as_mut().zip(applied) {
             memory.on_commit(&applied.effects.changes);
         }
@@ -164,6 +186,7 @@ impl Handler for SqlHandler {
         if let Some(leader) = server.handler.metadata.as_mut().filter(|_| group == CONTROLLER) {
             leader.forget_proposal();
         }
+        // The caller gets the same answer as for a read: this node is not the leader.
         Self::on_read_refused(server, group, token, ctx);
     }
 

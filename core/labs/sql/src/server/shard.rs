@@ -1,8 +1,17 @@
 //! Serves shard requests: reads under the leader's lease or on a follower, commands through Raft.
 //!
-//! Reads bypass the log, so the leader keeps them repeatable as TiKV does. It stamps each command
-//! with the highest timestamp that it has seen, and a read waits for the one-phase commits that
-//! were stamped lower. A new leader or owner first fetches a fresh timestamp (see `maintenance`).
+//! Reads bypass the log, yet a snapshot must never change once it has been read. The danger is a
+//! one-phase commit, whose timestamp the shard chooses. The leader prevents it as TiKV does. It
+//! stamps each command with its *floor*, the highest timestamp that it has seen, and the commit
+//! lands above that. A read in turn waits for the proposed commits whose floors are below its
+//! snapshot.
+//!
+//! For example, after a read at timestamp 20, a commit is stamped 20 and so stays invisible to that
+//! snapshot. A read at 25 that arrives before the commit is applied may have to see it, and waits.
+//! A new leader or holder first fetches a fresh timestamp (see `maintenance`).
+//!
+//! A call enters through `on_call`, and `advance` then serves, proposes or rejects it. A call that
+//! has to wait is *parked*, and is advanced again after each applied entry.
 
 use super::{SqlServer, Token, maintenance};
 use crate::Message;
@@ -26,8 +35,34 @@ const MAX_PARKED_TICKS: u64 = 20;
 
 const MAX_RECENT_READS: usize = 256;
 
-type CallKey = (NodeId, CallId);
+/// Identifies a call and its retransmissions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct CallKey {
+    gateway: NodeId,
+    id: CallId,
+}
 
+/// A reply and its recipient.
+#[derive(Clone, Debug)]
+struct AddressedReply {
+    gateway: NodeId,
+    reply: Rc<ShardReply>,
+}
+
+impl AddressedReply {
+    fn key(&self) -> CallKey {
+        CallKey { gateway: self.gateway, id: self.reply.id }
+    }
+}
+
+/// A one-phase commit that has been proposed but not applied. Its timestamp will exceed `floor`.
+#[derive(Clone, Copy, Debug)]
+struct ProposedCommit {
+    shard: ShardId,
+    floor: Timestamp,
+}
+
+/// A shard call that this node has received and not yet answered.
 #[derive(Clone, Debug)]
 pub struct PendingCall {
     from: NodeId,
@@ -35,6 +70,7 @@ pub struct PendingCall {
     call: Rc<ShardCall>,
     /// The term in which this node accepted the call as leader; `None` for a follower read.
     term: Option<Term>,
+    /// Whether this node was a follower when the call arrived, for the metrics.
     is_follower: bool,
     received_at: Time,
     /// `None` until the call's rows have been looked up in a limited memory.
@@ -43,10 +79,11 @@ pub struct PendingCall {
 
 impl PendingCall {
     fn key(&self) -> CallKey {
-        (self.from, self.call.id)
+        CallKey { gateway: self.from, id: self.call.id }
     }
 }
 
+/// The shard calls that a storage node is handling.
 #[derive(Clone, Debug)]
 pub(super) struct Requests {
     /// The highest timestamp that this node has seen.
@@ -57,11 +94,11 @@ pub(super) struct Requests {
     parked: Vec<PendingCall>,
     /// The latest query results. An overloaded node has retransmissions in its queue, and would
     /// collapse if it executed them again.
-    recent_reads: VecDeque<(NodeId, Rc<ShardReply>)>,
-    /// The shard and floor of each proposed one-phase commit.
-    committing: BTreeMap<CallKey, (ShardId, Timestamp)>,
-    /// Replies and their recipients. A follower's work has none.
-    work: WorkQueue<Option<(NodeId, Rc<ShardReply>)>>,
+    recent_reads: VecDeque<AddressedReply>,
+    committing: BTreeMap<CallKey, ProposedCommit>,
+    /// Replies that wait for their CPU time. Applying another node's proposal takes time too, but
+    /// has no reply.
+    work: WorkQueue<Option<AddressedReply>>,
 }
 
 impl Requests {
@@ -74,19 +111,20 @@ impl Requests {
         self.unanswered.len()
     }
 
-    pub(super) fn cancel(&mut self, from: NodeId, id: CallId) {
-        self.unanswered.remove(&(from, id));
-        self.work.cancel(|reply| {
-            reply.as_ref().is_some_and(|(to, reply)| (*to, reply.id) == (from, id))
-        });
+    /// Drops the work for a hedged read that another replica has answered.
+    pub(super) fn cancel(&mut self, gateway: NodeId, id: CallId) {
+        let key = CallKey { gateway, id };
+        self.unanswered.remove(&key);
+        self.work.cancel(|held| held.as_ref().is_some_and(|held| held.key() == key));
     }
 
     pub(super) fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
-        if let Some(Some((to, reply))) = self.work.resume(id, ctx) {
-            self.answer((to, reply.id), Message::ShardReply(reply), ctx);
+        if let Some(ready) = self.work.resume(id, ctx).flatten() {
+            self.answer(ready.key(), Message::ShardReply(ready.reply), ctx);
         }
     }
 
+    /// Sends a response once the CPU time for its rows has passed.
     fn respond(
         &mut self,
         pending: &PendingCall,
@@ -103,31 +141,31 @@ impl Requests {
             is_from_follower: pending.is_follower,
             memory_hit: pending.memory_hit,
         });
+        let addressed = AddressedReply { gateway: pending.from, reply };
         if matches!(pending.call.request, ShardRequest::Run { .. }) {
             self.recent_reads.truncate(MAX_RECENT_READS - 1);
-            self.recent_reads.push_front((pending.from, Rc::clone(&reply)));
+            self.recent_reads.push_front(addressed.clone());
         }
-        if let Some(Some((_, reply))) = self.work.charge(
-            pending.call.size.rows + rows_scanned,
-            Some((pending.from, reply)),
-            ctx,
-        ) {
-            self.answer(pending.key(), Message::ShardReply(reply), ctx);
+        let rows = pending.call.size.rows + rows_scanned;
+        if let Some(ready) = self.work.charge(rows, Some(addressed), ctx).flatten() {
+            self.answer(pending.key(), Message::ShardReply(ready.reply), ctx);
         }
     }
 
-    fn answer(&mut self, key @ (to, _): CallKey, message: Message, ctx: &mut ProcessContext<'_>) {
+    fn answer(&mut self, key: CallKey, message: Message, ctx: &mut ProcessContext<'_>) {
         self.unanswered.remove(&key);
-        ctx.send(to, message);
+        ctx.send(key.gateway, message);
     }
 
+    /// Whether a proposed one-phase commit may turn out to be visible to the call's snapshot.
     fn may_commit_below(&self, call: &ShardCall) -> bool {
         self.committing
             .values()
-            .any(|(shard, floor)| *shard == call.shard && *floor < call.context.snapshot)
+            .any(|commit| commit.shard == call.shard && commit.floor < call.context.snapshot)
     }
 }
 
+/// Accepts a call, unless it is a retransmission or this node cannot serve it.
 pub(super) fn on_call(
     server: &mut SqlServer,
     from: NodeId,
@@ -147,30 +185,37 @@ pub(super) fn on_call(
     };
     let (call, handler) = (&*pending.call, &mut server.handler);
     let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
-    if !handler.requests.unanswered.insert(pending.key()) {
+
+    // A retransmission is not executed again.
+    let is_new = handler.requests.unanswered.insert(pending.key());
+    if !is_new {
         // Answering a retransmitted lock wait tells the gateway that the shard is alive.
         if is_lock_wait {
-            handler.requests.parked.retain(|it| it.key() != pending.key());
+            handler.requests.parked.retain(|parked| parked.key() != pending.key());
             serve_read(server, &pending, ctx);
         }
         return;
     }
     let mut recent = handler.requests.recent_reads.iter();
-    if let Some((_, reply)) = recent.find(|(to, reply)| (*to, reply.id) == pending.key()) {
-        return handler.requests.answer(pending.key(), Message::ShardReply(Rc::clone(reply)), ctx);
+    if let Some(earlier) = recent.find(|earlier| earlier.key() == pending.key()) {
+        let message = Message::ShardReply(Rc::clone(&earlier.reply));
+        return handler.requests.answer(pending.key(), message, ctx);
     }
-    let seen = if let ShardRequest::Commit { timestamp, .. } = call.request {
-        timestamp
-    } else {
-        call.context.snapshot
+
+    let seen = match call.request {
+        ShardRequest::Commit { timestamp, .. } => timestamp,
+        _ => call.context.snapshot,
     };
     handler.requests.floor = handler.requests.floor.max(seen);
+
+    // Any replica can serve a closed snapshot. Everything else needs the leader.
     let ignores_closed = handler.config.has_bug(Bug::UnclosedFollowerReads);
     let is_closed = server
         .served_shard(group, call.shard)
-        .is_some_and(|it| ignores_closed || seen <= it.closed_timestamp());
+        .is_some_and(|store| ignores_closed || seen <= store.closed_timestamp());
+    // Only the planted bug `ReadAfterHandover` retains groups.
     let is_retained = server.handler.regional_load.retained_groups.contains(&group);
-    if call.is_stale_read() && is_closed || is_retained && call.request.is_read() {
+    if (call.is_stale_read() && is_closed) || (is_retained && call.request.is_read()) {
         advance(server, PendingCall { term: None, ..pending }, ctx);
     } else if pending.term.is_none() {
         reject_as_follower(server, &pending, ctx);
@@ -192,14 +237,15 @@ fn fetch_rows(
     }
     let call = &pending.call;
     let store = server.served_shard_mut(pending.group, call.shard);
-    match store.and_then(|it| it.scanned_rows(&call.context, &call.request)) {
+    match store.and_then(|store| store.scanned_rows(&call.context, &call.request)) {
         Some(rows) => server.handler.memory.as_mut()?.fetch(pending, &rows, ctx),
         None => Some(pending),
     }
 }
 
 pub(super) fn on_disk_read(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
-    let Some(pending) = server.handler.memory.as_mut().and_then(|it| it.finish_read(id)) else {
+    let Some(pending) = server.handler.memory.as_mut().and_then(|memory| memory.finish_read(id))
+    else {
         return;
     };
     if server.handler.config.has_bug(Bug::ServeAfterDiskRead) && pending.call.request.is_read() {
@@ -208,7 +254,8 @@ pub(super) fn on_disk_read(server: &mut SqlServer, id: u64, ctx: &mut ProcessCon
     advance(server, pending, ctx);
 }
 
-/// Serves, proposes, parks or rejects a call.
+/// Serves, proposes, parks or rejects a call. All conditions are checked again each time, because
+/// leadership and shards can move while the call waits.
 pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
     let Some(pending) = fetch_rows(server, pending, ctx) else { return };
     let (group, call) = (pending.group, &*pending.call);
@@ -224,12 +271,13 @@ pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut Pr
             ctx,
         );
     };
+    // Partitions in the cold tier arrive a fixed time after the call.
     let fetched_at = pending.received_at + server.handler.config.spec.cold_read;
     if ctx.now < fetched_at && store.reads_cold_tier(&call.request) {
         ctx.set_timer(crate::Timer::ColdRead(pending.received_at), fetched_at.since(ctx.now));
         server.handler.requests.parked.push(pending);
     } else if store.must_wait(&call.context, &call.request)
-        || call.request.is_read() && server.handler.requests.may_commit_below(call)
+        || (call.request.is_read() && server.handler.requests.may_commit_below(call))
     {
         server.handler.requests.parked.push(pending);
     } else if call.request.is_read() {
@@ -253,21 +301,27 @@ fn serve_read(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessCo
     server.handler.requests.respond(pending, read.response, read.rows_processed, ctx);
 }
 
+/// Stamps a command with the floor and proposes it. `on_applied` sends the reply.
 fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
     let (group, call) = (pending.group, Rc::clone(&pending.call));
     let mut floor = server.handler.requests.floor;
     if call.request.commits_in_one_phase() {
-        server.handler.requests.committing.insert(pending.key(), (call.shard, floor));
+        server
+            .handler
+            .requests
+            .committing
+            .insert(pending.key(), ProposedCommit { shard: call.shard, floor });
     }
     if server.handler.config.has_bug(Bug::CommitBelowReads) {
         floor = Timestamp::ZERO;
     }
+    // This planted bug answers from a copy of the shard, before the entry is even proposed.
     if server.handler.config.has_bug(Bug::EarlyAck)
         && let Some(mut copy) = server.served_shard(group, call.shard).cloned()
     {
         copy.close(floor);
         let response = copy.apply(&call.context, &call.request).response;
-        server.handler.requests.respond(&pending, response, 0, ctx);
+        server.handler.requests.respond(&pending, response, /* rows_scanned */ 0, ctx);
     }
     server.propose(group, LogCommand::Shard { call, floor }, Token::Shard(pending), ctx);
 }
@@ -286,7 +340,8 @@ pub(super) fn reject_as_follower(
     );
 }
 
-/// Handles any applied entry of a data group. `pending` is set if this node proposed it.
+/// Handles any applied entry of a data group. `applied` is set if the entry was a shard call that
+/// took effect, and `pending` if this node proposed it.
 pub(super) fn on_applied(
     server: &mut SqlServer,
     applied: Option<&AppliedCall>,
@@ -307,6 +362,7 @@ pub(super) fn on_applied(
         (Some(applied), None) => {
             drop(requests.work.charge(applied.effects.rows_processed, None, ctx));
         }
+        // The entry had no effect, so a call that this node proposed is tried again.
         (None, pending) => requests.parked.extend(pending),
     }
     retry_parked(server, ctx);
@@ -318,10 +374,13 @@ pub(super) fn retry_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>)
     }
 }
 
+/// Drops the calls that have been parked for too long, and retries the others.
 pub(super) fn expire_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     let (limit, requests) =
         (server.handler.config.ticks(MAX_PARKED_TICKS), &mut server.handler.requests);
-    for expired in requests.parked.extract_if(.., |it| ctx.now.since(it.received_at) > limit) {
+    for expired in
+        requests.parked.extract_if(.., |parked| ctx.now.since(parked.received_at) > limit)
+    {
         requests.unanswered.remove(&expired.key());
     }
     retry_parked(server, ctx);

@@ -1,7 +1,18 @@
 //! The view model of one statement's path through the cluster, reconstructed from the trace.
 //!
-//! The gateway runs a statement as a *task*, in *rounds* of parallel requests. The task's ID selects
-//! the statement's messages, and the causal links between events lead on to Raft and the disks.
+//! A waterfall shows where the time went, as one bar or *span* per activity. Nodes record no spans,
+//! but every trace event names its cause. `window` collects the events between the statement's
+//! start and end, `rounds` pairs the requests of its task with their replies, and `replication`
+//! follows the causes of each write on to Raft and the disks. `lib.rs` defines tasks and rounds.
+//!
+//! ```text
+//! Send to gateway          ██
+//! Get a start timestamp      ███
+//! Write and commit s0 on n1     ████████
+//!   fsync on n1                  ███
+//!   Raft append to n2            ██████
+//! Reply to ann                          ██
+//! ```
 
 mod replication;
 mod rounds;
@@ -19,6 +30,7 @@ use shardlab_sql::parse::scanner::starts_with_keyword;
 use window::{Event, Window};
 pub(crate) use window::{sent, traced};
 
+/// The activities between a statement's start and its completion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Waterfall {
     pub start: Time,
@@ -27,10 +39,12 @@ pub struct Waterfall {
     pub spans: Vec<Span>,
 }
 
+/// One activity and its period of time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct Span {
     pub label: String,
     pub kind: SpanKind,
+    /// The number of spans that contain this one.
     pub depth: usize,
     pub start: Time,
     pub end: Time,
@@ -38,15 +52,18 @@ pub struct Span {
     pub is_detail: bool,
 }
 
+/// The kind of an activity, which selects its color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub enum SpanKind {
     Gateway,
     Metadata,
     Shard,
+    /// Waiting for a lock, a timer or a queue.
     Wait,
     Raft,
     Fsync,
     Commit,
+    /// A request that never got a reply.
     Unanswered,
 }
 
@@ -55,6 +72,7 @@ impl Span {
         Self { label, kind, depth: 0, start, end, is_detail: false }
     }
 
+    /// Makes this span a child of another. The children of a detail are details too.
     fn nested(self, is_detail: bool) -> Self {
         Self { depth: self.depth + 1, is_detail: self.is_detail || is_detail, ..self }
     }
@@ -70,34 +88,35 @@ pub fn of_statement(session: &Session, seq: u32) -> Option<Waterfall> {
     Some(Waterfall { start: window.start, end: window.end, spans })
 }
 
+/// The spans from client to gateway and back; `None` if the statement was never sent.
 fn statement_spans(window: &Window<'_>, outcome: &StatementOutcome) -> Option<Vec<Span>> {
     let client = &outcome.client;
     let requests = || {
         window.messages().filter_map(|(event, message)| match message {
-            Message::Statement(it) if it.client == *client => {
-                Some((event, (it.connection, it.seq)))
-            }
+            Message::Statement(request) if request.client == *client => Some((event, request)),
             _ => None,
         })
     };
     requests().next()?;
-    let Some((arrival, id)) = requests().find_map(|(it, id)| Some((window.delivery(it)?, id)))
-    else {
+    // The client may have retransmitted, and the first copy that arrived is the one that ran.
+    let delivered = requests().find_map(|(send, request)| Some((window.delivery(send)?, request)));
+    let Some((arrival, request)) = delivered else {
         let label = "Send to the gateway: no reply".into();
         return Some([Span::new(SpanKind::Unanswered, label, window.start, window.end)].into());
     };
     let reply = window.messages().find_map(|(event, message)| {
-        matches!(message, Message::Result { connection, seq, .. } if (*connection, *seq) == id)
-            .then_some(event)
+        let Message::Result { connection, seq, .. } = message else { return None };
+        (*connection == request.connection && *seq == request.seq).then_some(event)
     });
     let label = format!("Send to {}", window.name(arrival.node));
     let mut spans = Vec::from([Span::new(SpanKind::Gateway, label, window.start, arrival.at)]);
     spans.extend(task_spans(window, outcome, arrival, reply));
     let label = format!("Reply to {client}");
-    spans.extend(reply.map(|it| Span::new(SpanKind::Gateway, label, it.at, window.end)));
+    spans.extend(reply.map(|reply| Span::new(SpanKind::Gateway, label, reply.at, window.end)));
     Some(spans)
 }
 
+/// The spans between the statement's `arrival` at the gateway and the sending of its `reply`.
 fn task_spans(
     window: &Window<'_>,
     outcome: &StatementOutcome,
@@ -122,8 +141,10 @@ fn is_planned(outcome: &StatementOutcome) -> bool {
     outcome.plan.is_some() || starts_with_keyword(&outcome.text, &["insert", "update", "delete"])
 }
 
-/// The time that the gateway spent before it sent `next`.
+/// The time that the gateway spent between `since` and the sending of `next`, if any.
 fn gap(window: &Window<'_>, since: Time, next: &Event) -> Option<Span> {
+    // The cause of `next` is a delivery or a timer, and the event before that tells which message
+    // it was.
     let (kind, action) = match window.ancestors(next).nth(1).and_then(sent) {
         Some(Message::Work { .. }) => (SpanKind::Gateway, "Process rows"),
         _ => (SpanKind::Wait, "Wait"),

@@ -1,4 +1,9 @@
 //! Pairs the requests of a gateway's task with their replies.
+//!
+//! The trace has only messages, of all clients at once. This module first finds the ID of the
+//! statement's task, which every call carries along with its round. It then takes each call from
+//! its first sending to the arrival of its first reply, so that retransmissions lengthen a call
+//! instead of adding one. A call without a reply lasts until the statement ends.
 
 use super::window::{Event, Window, sent, traced};
 use super::{Span, SpanKind, replication};
@@ -27,19 +32,32 @@ enum Request<'s> {
     Metadata(&'s MetadataRequest),
 }
 
+/// The course of one request.
 struct Call<'s> {
     request: Request<'s>,
     first_send: &'s Event,
     /// The sending of the first reply that arrived.
     reply: Option<&'s Event>,
-    /// The leader's event at which the request's log entry had been committed.
-    applied: Option<(GroupId, &'s Event)>,
+    /// `None` unless the request led to a log entry.
+    applied: Option<Applied<'s>>,
+    /// When the first reply arrived, or else when the statement ended.
     end: Time,
 }
 
-/// Never empty.
-pub(super) struct Round<'s>(Vec<Call<'s>>);
+/// The leader's event by which a request's log entry had been committed in `group`.
+#[derive(Clone, Copy)]
+struct Applied<'s> {
+    group: GroupId,
+    event: &'s Event,
+}
 
+/// The calls that a task made in parallel.
+pub(super) struct Round<'s> {
+    /// Never empty.
+    calls: Vec<Call<'s>>,
+}
+
+/// The rounds of the task that began with `arrival` and sent `reply`, in order.
 pub(super) fn of_task<'s>(
     window: &Window<'s>,
     outcome: &StatementOutcome,
@@ -47,7 +65,7 @@ pub(super) fn of_task<'s>(
     reply: Option<&Event>,
 ) -> Vec<Round<'s>> {
     let Some(task) = find_task(window, outcome, arrival, reply) else { return Vec::new() };
-    let (mut calls, end) = (BTreeMap::new(), reply.map_or(window.end, |it| it.at));
+    let (mut calls, end) = (BTreeMap::new(), reply.map_or(window.end, |reply| reply.at));
     for (first_send, message) in window.messages() {
         for (id, request) in requests(message).into_iter().filter(|(id, _)| id.task == task) {
             calls.entry(id).or_insert(Call {
@@ -59,14 +77,14 @@ pub(super) fn of_task<'s>(
             });
         }
     }
-    for event in window.events.iter().take_while(|it| it.at <= end) {
+    for event in window.events.iter().take_while(|event| event.at <= end) {
         record_progress(window, &mut calls, event);
     }
     let mut rounds = BTreeMap::<_, Vec<_>>::new();
     for (id, call) in calls {
         rounds.entry(id.round).or_default().push(call);
     }
-    rounds.into_values().map(Round).collect()
+    rounds.into_values().map(|calls| Round { calls }).collect()
 }
 
 /// Recognizes the task by its transaction, or else by the request that its arrival caused.
@@ -76,18 +94,25 @@ fn find_task(
     arrival: &Event,
     reply: Option<&Event>,
 ) -> Option<u64> {
-    let running = arrival.seq..reply.map_or(u32::MAX, |it| it.seq);
-    let messages =
-        || window.messages().filter(|(it, _)| it.node == arrival.node && running.contains(&it.seq));
+    let running = arrival.seq..reply.map_or(u32::MAX, |reply| reply.seq);
+    let messages = || {
+        window
+            .messages()
+            .filter(|(event, _)| event.node == arrival.node && running.contains(&event.seq))
+    };
     let in_transaction = messages().find(|(_, message)| {
         matches!(message, Message::Shard(_, call)
             if !call.is_stale_read() && Some(call.context.txn.id) == outcome.trace.txn)
     });
-    let caused = messages().filter(|(event, _)| {
-        let causes = window.ancestors(event);
-        causes.take_while(|it| it.node == arrival.node).any(|it| it.seq == arrival.seq)
+    let caused_by_arrival = messages().filter(|(event, _)| {
+        let mut local_causes =
+            window.ancestors(event).take_while(|cause| cause.node == arrival.node);
+        local_causes.any(|cause| cause.seq == arrival.seq)
     });
-    in_transaction.into_iter().chain(caused).find_map(|(_, it)| Some(requests(it).last()?.0.task))
+    in_transaction.into_iter().chain(caused_by_arrival).find_map(|(_, message)| {
+        let (id, _) = requests(message).pop()?;
+        Some(id.task)
+    })
 }
 
 /// A round's metadata call shares its ID with the first shard call, so it gets a slot of its own.
@@ -95,17 +120,21 @@ fn metadata_id(id: CallId) -> CallId {
     CallId { slot: u32::MAX, ..id }
 }
 
+/// The calls in a message, by ID. A metadata call is represented by its last request.
 fn requests(message: &Message) -> Vec<(CallId, Request<'_>)> {
     match message {
         Message::Shard(_, call) => [(call.id, Request::Shard(call))].into(),
         Message::Metadata(calls) => calls
             .iter()
-            .filter_map(|it| Some((metadata_id(it.id), Request::Metadata(it.requests.last()?))))
+            .filter_map(|call| {
+                Some((metadata_id(call.id), Request::Metadata(call.requests.last()?)))
+            })
             .collect(),
         _ => Vec::new(),
     }
 }
 
+/// Updates the call that `event` applies or answers, if any.
 fn record_progress<'s>(
     window: &Window<'s>,
     calls: &mut BTreeMap<CallId, Call<'s>>,
@@ -115,21 +144,24 @@ fn record_progress<'s>(
         && let ApplyResult::Service(LogOutput::Shard(applied)) = result
         && let Some(call) = calls.get_mut(&applied.call.id)
     {
-        call.applied.get_or_insert((*group, event));
+        call.applied.get_or_insert(Applied { group: *group, event });
     }
     let mut answer = |id, applied| {
         if let Some(call) = calls.get_mut(&id)
-            && let Some(delivery) = window.delivery(event).filter(|it| it.at <= call.end)
+            && let Some(delivery) =
+                window.delivery(event).filter(|delivery| delivery.at <= call.end)
         {
             (call.reply, call.end) = (Some(event), delivery.at);
             call.applied = call.applied.or(applied);
         }
     };
     match sent(event) {
-        Some(Message::ShardReply(reply)) => answer(reply.id, None),
+        Some(Message::ShardReply(reply)) => answer(reply.id, /* applied */ None),
         Some(Message::MetadataReplies(batch)) => {
+            // The metadata service replies only after committing, so the reply stands in for that
+            // event.
             for (id, _) in &batch.replies {
-                answer(metadata_id(*id), Some((CONTROLLER, event)));
+                answer(metadata_id(*id), Some(Applied { group: CONTROLLER, event }));
             }
         }
         _ => {}
@@ -138,28 +170,31 @@ fn record_progress<'s>(
 
 impl Round<'_> {
     pub(super) fn first_send(&self) -> &Event {
-        self.0[0].first_send
+        self.calls[0].first_send
     }
 
     pub(super) fn end(&self) -> Time {
-        self.0.iter().map(|it| it.end).max().unwrap_or_default()
+        self.calls.iter().map(|call| call.end).max().unwrap_or_default()
     }
 
+    /// Whether the round only fetches a timestamp.
     pub(super) fn is_timestamp(&self) -> bool {
         use MetadataRequest::{Begin, Timestamp};
-        matches!(self.0[0].request, Request::Metadata(Begin(_) | Timestamp))
+        matches!(self.calls[0].request, Request::Metadata(Begin(_) | Timestamp))
     }
 
+    /// A span for each call, followed by those of its replication. Calls that finished before the
+    /// round did are off the critical path.
     pub(super) fn spans(&self, window: &Window<'_>) -> Vec<Span> {
         let (mut spans, end) = (Vec::new(), self.end());
-        for call in &self.0 {
+        for call in &self.calls {
             let is_faster = call.end < end;
-            let is_detail = is_faster && self.0.len() > MAX_OVERVIEW_REQUESTS;
+            let is_detail = is_faster && self.calls.len() > MAX_OVERVIEW_REQUESTS;
             spans.push(Span { is_detail, ..call.span(window) });
-            if let Some((group, applied)) = call.applied {
+            if let Some(Applied { group, event: applied }) = call.applied {
                 let is_detail = is_faster || group == CONTROLLER;
                 let children = replication::spans(window, group, call.first_send, applied);
-                spans.extend(children.into_iter().map(|it| it.nested(is_detail)));
+                spans.extend(children.into_iter().map(|child| child.nested(is_detail)));
             }
         }
         spans
@@ -169,11 +204,13 @@ impl Round<'_> {
 impl Call<'_> {
     fn span(&self, window: &Window<'_>) -> Span {
         let (kind, action) = match self.request {
-            Request::Shard(call) => describe_shard_call(call),
+            Request::Shard(call) => (shard_call_kind(call), describe_shard_call(call)),
             Request::Metadata(MetadataRequest::Begin(_)) => {
                 (SpanKind::Metadata, "get a start timestamp".into())
             }
-            Request::Metadata(it) => (SpanKind::Metadata, display::metadata_request(it).into()),
+            Request::Metadata(request) => {
+                (SpanKind::Metadata, display::metadata_request(request).into())
+            }
         };
         let (kind, mut label) = match (self.reply, self.request) {
             (None, _) => (SpanKind::Unanswered, format!("{action}: no reply")),
@@ -185,15 +222,28 @@ impl Call<'_> {
     }
 }
 
-fn describe_shard_call(call: &ShardCall) -> (SpanKind, String) {
-    let (kind, action) = match (&call.request, display::request_kind(&call.request)) {
-        (ShardRequest::AwaitLock(blockers), _) => {
-            let clients: Vec<_> = blockers.iter().map(|it| &*it.client).collect();
-            (SpanKind::Wait, format!("lock wait for {},", clients.join(" and ")))
+fn shard_call_kind(call: &ShardCall) -> SpanKind {
+    let request = &call.request;
+    if matches!(request, ShardRequest::AwaitLock(_)) {
+        SpanKind::Wait
+    } else if display::request_kind(request) == "commit" || request.commits_in_one_phase() {
+        SpanKind::Commit
+    } else {
+        SpanKind::Shard
+    }
+}
+
+fn describe_shard_call(call: &ShardCall) -> String {
+    let verb = display::request_kind(&call.request);
+    let action = match &call.request {
+        ShardRequest::AwaitLock(blockers) => {
+            let clients: Vec<_> = blockers.iter().map(|blocker| &*blocker.client).collect();
+            format!("lock wait for {},", clients.join(" and "))
         }
-        (_, "commit") => (SpanKind::Commit, "commit".into()),
-        (it, verb) if it.commits_in_one_phase() => (SpanKind::Commit, format!("{verb} and commit")),
-        (_, verb) => (SpanKind::Shard, verb.into()),
+        request if verb != "commit" && request.commits_in_one_phase() => {
+            format!("{verb} and commit")
+        }
+        _ => verb.into(),
     };
-    (kind, format!("{action} s{}", call.shard.0))
+    format!("{action} s{}", call.shard.0)
 }

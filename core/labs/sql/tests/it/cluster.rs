@@ -156,9 +156,7 @@ fn view_reports_results_costs_and_completions() {
     let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
     assert!(shard_costs.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
     let completions_for = |text_before_cursor| {
-        let (_partial_word, completions) =
-            command::completions(text_before_cursor, &cluster_view(&session).tables);
-        completions
+        command::completions(text_before_cursor, &cluster_view(&session).tables).candidates
     };
     assert_eq!(completions_for("select 1; SEL"), ["select"]);
     assert_eq!(completions_for("select t.i")[0], "id");
@@ -667,7 +665,7 @@ fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
         ROWS_PROCESSED.set(0);
         let view = session.lab_views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
-        let result = run_on_copy(view, (client, text), &BUDGET);
+        let result = run_on_copy(view, client, text, &BUDGET);
         let was_interrupted = BUDGET.end();
         assert_eq!(was_interrupted, ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
         (result.as_ref().map(summarize), ROWS_PROCESSED.get())
