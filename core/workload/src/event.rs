@@ -1,4 +1,7 @@
-//! The observations of workload clients.
+//! The observations of workload clients, which the driver emits and the checker and metrics read.
+//!
+//! `lib.rs` defines requests, attempts, totals and versions. The macro `tagged!` implements `Hash`
+//! with fixed tags, so that a new variant does not change the hashes of existing traces.
 
 use crate::{Isolation, Workload};
 use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec::Vec};
@@ -24,13 +27,15 @@ pub enum Access {
     Append { key: u64 },
 }
 
-tagged!(Access { 0 Read { key, version }, 1 Write { key }, 2 ReadList { key, elements }, 3 Append { key } });
+tagged!(Access {
+    0 Read { key, version }, 1 Write { key }, 2 ReadList { key, elements }, 3 Append { key },
+});
 
 /// The reads and writes of one attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Effects {
     pub accesses: Vec<Access>,
-    /// Changes to the totals that audits read.
+    /// Changes to the totals that audits read, by the total's name.
     pub deltas: Vec<(&'static str, i64)>,
     /// Whether the attempt is exempt from real-time and session order.
     pub may_be_stale: bool,
@@ -72,12 +77,16 @@ pub enum Outcome {
     /// Aborted by a conflict; the request stays open.
     Retrying(Rc<str>),
     Failed(Rc<str>),
+    /// The attempt may or may not have committed.
     Unknown(Rc<str>),
 }
 
-tagged!(Outcome { 0 Committed, 1 RolledBack, 2 Retrying(error), 3 Failed(error), 4 Unknown(error) });
+tagged!(Outcome {
+    0 Committed, 1 RolledBack, 2 Retrying(error), 3 Failed(error), 4 Unknown(error),
+});
 
-/// In every variant, `txn` identifies one attempt at a request.
+/// A step of the workload or of one of its clients. In every variant, `txn` identifies one attempt
+/// at a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrafficEvent {
     SetupStarted,

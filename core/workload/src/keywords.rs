@@ -1,4 +1,7 @@
 //! Scenario keywords of the `workload` command.
+//!
+//! The parser, the editor's completion and the language reference all read these tables. A
+//! `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
 use alloc::format;
 use shardlab_base::command_doc;
@@ -57,6 +60,8 @@ pub const DISTRIBUTIONS: &[KeywordDoc] = &[
 pub const ARGUMENTS: &[KeywordDoc] =
     concat_keywords!(WORKLOADS, OPTIONS, DISTRIBUTIONS, &[("off", "stops the workload")]);
 
+/// The workloads' section of the language reference. Each example is prefixed with a workload that
+/// accepts the option, so that it can be run.
 #[must_use]
 pub fn reference_section() -> ReferenceSection {
     ReferenceSection::new("SQL workloads", ARGUMENTS, |entry| {

@@ -1,7 +1,14 @@
-//! Workload metrics. Set-up and audits are not counted.
+//! Throughput, latency and failures of a workload, from its events. Set-up and audits do not count.
+//!
+//! Measuring only the requests that end would make a stalled database look fast. Latency therefore
+//! runs from a request's arrival, including its time in the queue and its retries, and a request
+//! that is still open counts with its age. For example, if the database stops for the last five
+//! seconds of a run, the requests that wait raise the p99 although none of them ends.
 
 mod recent;
 mod requests;
+
+pub use recent::RecentError;
 
 use crate::{Origin, Outcome, RequestCost, TrafficEvent};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,6 +18,7 @@ use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::metric::{Backlog, Histogram};
 
+/// A client is starved if it has tried for this long without completing a transaction.
 const STARVATION_THRESHOLD: Duration = Duration::seconds(1);
 
 /// Attempts by outcome.
@@ -48,20 +56,31 @@ struct Window {
     last_commit: Time,
 }
 
+/// A request that has arrived and has not ended.
+#[derive(Clone, Debug)]
+struct OpenRequest {
+    kind: Rc<str>,
+    arrived_at: Time,
+}
+
+/// The metrics of all workloads of a run, in total and by kind of request.
 #[derive(Clone, Debug, Default)]
 pub struct TrafficMetrics {
     has_started: bool,
     totals: RequestStats,
     by_kind: BTreeMap<Rc<str>, RequestStats>,
-    /// Types and arrival times.
-    queue: VecDeque<(Rc<str>, Time)>,
-    /// The type and arrival time of each client's request.
-    in_progress: BTreeMap<u32, (Rc<str>, Time)>,
+    /// The requests that wait for a client, oldest first.
+    queue: VecDeque<OpenRequest>,
+    /// Each busy client's request.
+    in_progress: BTreeMap<u32, OpenRequest>,
     /// The start of each client's first attempt since it last completed a transaction.
     trying_since: BTreeMap<u32, Time>,
+    /// The clients that were starved when one of their attempts ended.
     starved: BTreeSet<u32>,
     window: Option<Window>,
+    /// The running time of the workloads that have stopped.
     earlier_windows: Duration,
+    /// The longest time without a commit, other than the one since the latest.
     longest_gap: Duration,
     recent: recent::Recent,
 }
@@ -78,11 +97,15 @@ impl TrafficMetrics {
                 self.window = Some(Window { start: time, last_commit: time });
             }
             TrafficEvent::Stopped => self.close_window(time),
-            TrafficEvent::Queued { kind } => self.queue.push_back((kind.clone(), time)),
+            TrafficEvent::Queued { kind } => {
+                self.queue.push_back(OpenRequest { kind: kind.clone(), arrived_at: time })
+            }
             TrafficEvent::Shed { kind } => self.update(kind, |stats| stats.shed += 1),
             TrafficEvent::Began { client, kind, origin, .. } if *origin != Origin::Retry => {
                 let queued = if *origin == Origin::Queue { self.queue.pop_front() } else { None };
-                self.in_progress.insert(*client, queued.unwrap_or((kind.clone(), time)));
+                let request =
+                    queued.unwrap_or(OpenRequest { kind: kind.clone(), arrived_at: time });
+                self.in_progress.insert(*client, request);
                 self.trying_since.entry(*client).or_insert(time);
             }
             TrafficEvent::Ended { client, outcome, latency, cost, .. } => {
@@ -92,12 +115,13 @@ impl TrafficMetrics {
         }
     }
 
+    /// Ends the running workload's time, and gives up on its queued requests.
     fn close_window(&mut self, time: Time) {
-        (self.earlier_windows, self.longest_gap) =
-            (self.active_time(time), self.longest_commit_gap(time));
+        self.earlier_windows = self.active_time(time);
+        self.longest_gap = self.longest_commit_gap(time);
         self.window = None;
-        while let Some((kind, arrival)) = self.queue.pop_front() {
-            self.update(&kind, |stats| stats.abandon(time.since(arrival)));
+        while let Some(OpenRequest { kind, arrived_at }) = self.queue.pop_front() {
+            self.update(&kind, |stats| stats.abandon(time.since(arrived_at)));
         }
     }
 
@@ -114,7 +138,7 @@ impl TrafficMetrics {
         cost: &RequestCost,
         time: Time,
     ) {
-        let Some((kind, _)) = self.in_progress.get(&client).cloned() else { return };
+        let Some(OpenRequest { kind, .. }) = self.in_progress.get(&client).cloned() else { return };
         self.update(&kind, |stats| stats.add_attempt(outcome, latency, cost));
         if self.is_starving(client, time) {
             self.starved.insert(client);
@@ -139,8 +163,8 @@ impl TrafficMetrics {
 
     fn starved_clients(&self, now: Time) -> u64 {
         let others = self.in_progress.keys().filter(|client| !self.starved.contains(client));
-        (self.starved.len() + others.filter(|client| self.is_starving(**client, now)).count())
-            as u64
+        let starving_now = others.filter(|client| self.is_starving(**client, now)).count();
+        (self.starved.len() + starving_now) as u64
     }
 
     /// Whether a workload has finished its set-up and has not stopped.
@@ -156,10 +180,13 @@ impl TrafficMetrics {
     }
 
     fn longest_commit_gap(&self, now: Time) -> Duration {
-        self.longest_gap.max(self.window.map_or(Duration::ZERO, |it| now.since(it.last_commit)))
+        self.longest_gap
+            .max(self.window.map_or(Duration::ZERO, |window| now.since(window.last_commit)))
     }
 
+    /// Commits per second of running time.
     fn throughput(&self, stats: &RequestStats, now: Time) -> Number {
+        // One factor of a million converts microseconds to seconds, and the other gives millionths.
         let scaled = u128::from(stats.commits_in_windows) * 1_000_000_000_000;
         Number::rate(scaled.checked_div(self.active_time(now).0.into()).unwrap_or(0))
     }
@@ -167,7 +194,7 @@ impl TrafficMetrics {
     /// Latencies from arrival, whatever the outcome. An unfinished request counts with its age.
     #[must_use]
     pub fn latencies(&self, now: Time) -> Histogram {
-        self.with_unfinished(self.totals.latencies.clone(), None, now)
+        self.with_unfinished(self.totals.latencies.clone(), /* kind */ None, now)
     }
 
     /// The stalled requests of one type, or of all.
@@ -198,9 +225,11 @@ impl TrafficMetrics {
     /// The arrival times of the open requests of one type, or of all.
     fn unfinished(&self, kind: Option<&str>) -> impl Iterator<Item = Time> {
         let open = self.in_progress.values().chain(&self.queue);
-        open.filter(move |(it, _)| kind.is_none_or(|kind| **it == *kind)).map(|(_, at)| *at)
+        let selected = open.filter(move |request| kind.is_none_or(|kind| *request.kind == *kind));
+        selected.map(|request| request.arrived_at)
     }
 
+    /// Adds the age of each open request to `latencies`.
     fn with_unfinished(
         &self,
         mut latencies: Histogram,
@@ -233,7 +262,7 @@ impl TrafficMetrics {
         match keyword {
             "starved-clients" => Some(Number::count(self.starved_clients(now))),
             "longest-commit-gap" => Some(Number::time(self.longest_commit_gap(now).0)),
-            _ => self.request_metric(keyword, None, now),
+            _ => self.request_metric(keyword, /* kind */ None, now),
         }
     }
 
@@ -248,8 +277,8 @@ impl TrafficMetrics {
             }
             "throughput" => self.throughput(stats, now),
             "latency" => Number::time(latencies().mean().0),
-            "p50" => Number::time(latencies().quantile(500).0),
-            "p99" => Number::time(latencies().quantile(990).0),
+            "p50" => Number::time(latencies().quantile(/* permille */ 500).0),
+            "p99" => Number::time(latencies().quantile(/* permille */ 990).0),
             _ => stats.get(keyword)?,
         })
     }

@@ -1,7 +1,18 @@
 //! Resumable transactions, written as straight-line code.
 //!
-//! Futures cannot be cloned, so a transaction resumes by replay: its function runs again with the
-//! same random numbers and the results so far, and is interrupted at the first new statement.
+//! A transaction must pause after each statement, which `async` would provide. But a simulation
+//! must be cloneable, and futures are not. A transaction therefore resumes by replay: its function
+//! runs again with the same random numbers and the results so far, and is interrupted at the first
+//! new statement. The interruption is an `Err`, so that `?` unwinds the function.
+//!
+//! ```text
+//! txn.begin()?;                   // run 1 stops here, and BEGIN is sent
+//! let row = txn.query_row(sql)?;  // run 2 stops here, and the query is sent
+//! txn.commit()                    // run 3 has the row and stops here; run 4 returns Ok
+//! ```
+//!
+//! **Invariant:** a transaction depends only on its [`Script`], so every run repeats the earlier
+//! ones.
 
 use crate::{Access, Effects, Isolation};
 use alloc::collections::BTreeSet;
@@ -12,15 +23,22 @@ use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
 
+/// A row of a statement's result.
 pub(crate) type Row = Rc<[Value]>;
+/// The result of a part of a transaction, or the reason why it cannot go on in this run.
 pub(crate) type Step<T = ()> = Result<T, Interrupt>;
 
+/// The reason why a transaction's function has stopped early.
 pub(crate) enum Interrupt {
+    /// The function needs the result of this statement.
     Execute(String, StatementRole),
+    /// The workload has decided to roll back, as for an overdraft.
     Rollback,
+    /// A statement returned a result that no correct database could.
     WrongResult(String),
 }
 
+/// A statement's place in its transaction, which tells the client what a failure means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StatementRole {
     /// BEGIN, or a statement between it and COMMIT.
@@ -44,16 +62,21 @@ pub(crate) struct Request {
 
 /// One replay of a transaction.
 pub(crate) struct Script<'a> {
+    /// The number of the attempt, which is also the version of the rows that it writes.
     pub(crate) id: u64,
     pub(crate) request: &'a Request,
     pub(crate) rng: Rng,
+    /// The reads, writes and changes of totals that this run has recorded.
     pub(crate) effects: Effects,
     pub(crate) isolation: Isolation,
+    /// Whether an autocommit query may read an old snapshot.
     pub(crate) stale_reads: bool,
+    /// The results that this run has yet to replay.
     pub(crate) results: core::slice::Iter<'a, Vec<Row>>,
 }
 
 impl<'a> Script<'a> {
+    /// Replays the statement's result, or interrupts the run if it has none yet.
     fn execute(&mut self, sql: impl Display, role: StatementRole) -> Step<&'a [Row]> {
         let rows = self.results.next().map(Vec::as_slice);
         rows.ok_or_else(|| Interrupt::Execute(sql.to_string(), role))
@@ -74,10 +97,12 @@ impl<'a> Script<'a> {
         self.execute("commit", StatementRole::Commit).map(drop)
     }
 
+    /// Runs a statement inside the transaction block.
     pub(crate) fn query(&mut self, sql: impl Display) -> Step<&'a [Row]> {
         self.execute(sql, StatementRole::InBlock)
     }
 
+    /// Like `query`, but any other number of rows than `count` is a wrong result.
     pub(crate) fn query_exactly(&mut self, count: usize, sql: impl Display) -> Step<&'a [Row]> {
         match self.query(&sql)? {
             rows if rows.len() == count => Ok(rows),
@@ -136,6 +161,7 @@ impl<'a> Script<'a> {
         Ok(absent.first().copied().filter(|_| !self.effects.may_be_stale))
     }
 
+    /// Records that committing will change the named total by `delta`.
     pub(crate) fn add_to_total(&mut self, total: &'static str, delta: i64) {
         self.effects.deltas.push((total, delta));
     }
@@ -145,6 +171,7 @@ impl<'a> Script<'a> {
     }
 }
 
+/// Ends the transaction because the database has returned an impossible result.
 pub(crate) fn wrong<T>(description: String) -> Step<T> {
     Err(Interrupt::WrongResult(description))
 }
@@ -153,6 +180,7 @@ pub(crate) fn first_row(rows: &[Row]) -> Step<&Row> {
     rows.first().map_or_else(|| wrong("expected a row, found none".into()), Ok)
 }
 
+/// The value of a column as text; empty if the row is too short.
 pub(crate) fn text(row: &[Value], column: usize) -> String {
     row.get(column).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
 }

@@ -1,4 +1,8 @@
 //! SQL in scenario text: quoted literals, statements and `:name` parameters.
+//!
+//! The SQL parser does not know a template's parameters. To check and split a template, each is
+//! therefore replaced by a number of the same length, as `:id` by `001`. The statements then have
+//! the same positions in both texts. Templates and the lab's parts use these functions.
 
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::text::{ParseResult, Reader, TokenKind};
@@ -36,16 +40,15 @@ pub fn parameter_names(sql: &str) -> Vec<&str> {
 pub(crate) fn split(sql: &str, parsable: &str) -> Result<Vec<String>, String> {
     let statements = parse(parsable, Dialect::Postgres)
         .map_err(|error| format!("invalid SQL: {}", error.message))?;
-    Ok(statements
-        .iter()
-        .map(|(_, span)| sql[span.start as usize..span.end as usize].into())
-        .collect())
+    let spans = statements.iter().map(|(_, span)| span.start as usize..span.end as usize);
+    Ok(spans.map(|span| sql[span].into()).collect())
 }
 
 pub(crate) fn is_begin(sql: &str) -> bool {
     starts_with_keyword(sql, &["begin", "start"])
 }
 
+/// Whether the statement ends a block, which ROLLBACK TO a savepoint does not.
 pub(crate) fn is_end(sql: &str) -> bool {
     starts_with_keyword(sql, &["commit", "end", "rollback", "abort"]) && !has_phrase(sql, &["to"])
 }
@@ -57,7 +60,8 @@ pub(crate) fn controls_prepared_transaction(sql: &str) -> bool {
         .any(|phrase| scan(sql).at(phrase))
 }
 
-/// Replaces each `:name`. As in psql, strings, quoted names, comments and `::` casts are left alone.
+/// Replaces each `:name`. As in psql, strings, quoted names, comments and `::` casts are left
+/// alone.
 pub fn substitute<'s>(sql: &'s str, mut value_of: impl FnMut(&'s str) -> String) -> String {
     let (mut output, mut copied) = (String::with_capacity(sql.len()), 0);
     // Nothing after the last colon can be a parameter.

@@ -79,12 +79,11 @@ pub enum Message {
 }
 
 tagged!(Message {
-    0 Sharding(payload), 1 Statement(payload), 2 Result { connection, seq, outcome }, 3 Ping(payload),
-    4 Pong(payload), 5 Shard(group, call), 6 ShardReply(payload), 7 NotLeader { id, leader },
-    8 NotServed { id, holder }, 9 Cancel(payload), 10 Abandoned(payload), 11 Metadata(payload),
-    12 MetadataReplies(payload), 13 ReportNow(payload), 14 Work { id, rows },
-    15 Deploy(payload),
-    16 Part(part, payload),
+    0 Sharding(payload), 1 Statement(payload), 2 Result { connection, seq, outcome },
+    3 Ping(payload), 4 Pong(payload), 5 Shard(group, call), 6 ShardReply(payload),
+    7 NotLeader { id, leader }, 8 NotServed { id, holder }, 9 Cancel(payload),
+    10 Abandoned(payload), 11 Metadata(payload), 12 MetadataReplies(payload),
+    13 ReportNow(payload), 14 Work { id, rows }, 15 Deploy(payload), 16 Part(part, payload),
 });
 
 /// One SQL statement on a connection to a gateway.

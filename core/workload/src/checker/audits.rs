@@ -17,15 +17,15 @@
 //! workload's writes after the traffic has stopped. A `final-audit` that fails at that moment may
 //! merely be too early, so with such a part it is repeated on the final state.
 //!
-//! An audit can neither pass nor fail once a part has sent the workload's writes to a place that the
-//! audit does not read, such as a promoted standby (see `diversion`).
+//! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
+//! the audit does not read, such as a promoted standby (see `diversion`).
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
 use super::{Diversion, EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
-use crate::workloads::FINAL_AUDIT;
+use crate::workloads::{AuditRound, FINAL_AUDIT};
 use crate::{Outcome, TrafficEvent, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
@@ -68,6 +68,7 @@ impl Subject {
         }
     }
 
+    /// The reason why the audits of this subject prove nothing, if there is one.
     fn gap(&self) -> Option<EvidenceGap> {
         if let Some(reason) = self.diversion {
             return Some(EvidenceGap::new(reason));
@@ -90,6 +91,7 @@ impl Subject {
     }
 }
 
+/// The evidence for `consistent-tables` from all workloads of a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Audits {
     ledger: Ledger,
@@ -101,6 +103,7 @@ pub(super) struct Audits {
     clients_mid_request: BTreeSet<u32>,
     /// The type of each client's latest request.
     client_kinds: BTreeMap<u32, Rc<str>>,
+    /// The event at which the latest audit began.
     audit_start_seq: u32,
     /// The running audit is a final one, and nothing has changed since it began.
     is_audit_conclusive: bool,
@@ -111,7 +114,7 @@ pub(super) struct Audits {
     pub(super) has_background_work: bool,
     /// The only violation is that of a `final-audit` on the final state.
     pub(super) fails_only_final_audit: bool,
-    /// The first one found.
+    /// The first violation found.
     pub(super) violation: Option<Violation>,
 }
 
@@ -151,13 +154,15 @@ impl Audits {
             }
             TrafficEvent::AuditStarted { is_final } => {
                 self.ledger.on_audit_started();
-                (self.audit_start_seq, self.is_audit_conclusive) = (seq, is_final.0);
+                self.audit_start_seq = seq;
+                self.is_audit_conclusive = is_final.0;
             }
             TrafficEvent::AuditFinished { totals } => {
                 let is_conclusive = self.is_audit_conclusive;
                 self.passed += 1;
                 self.update_current(|subject| {
-                    (subject.is_audited, subject.failure) = (is_conclusive, None);
+                    subject.is_audited = is_conclusive;
+                    subject.failure = None;
                 });
                 if let Err(problem) = self.ledger.check(totals) {
                     let evidence = vec![self.audit_start_seq, seq];
@@ -197,10 +202,12 @@ impl Audits {
         self.update_current(|subject| subject.has_changed_rows |= !subject.is_closed);
     }
 
+    /// Makes `workload` the current subject. It inherits the evidence of an earlier run on the same
+    /// tables.
     fn start(&mut self, workload: &Rc<Workload>) {
         let is_continued = |earlier: &Subject| {
             earlier.workload == *workload
-                || workload.is_built_in() && earlier.workload.dataset() == workload.dataset()
+                || (workload.is_built_in() && earlier.workload.dataset() == workload.dataset())
         };
         let earlier = self.subjects.iter().position(is_continued);
         let earlier = earlier.map(|position| self.subjects.remove(position));
@@ -208,7 +215,7 @@ impl Audits {
         self.clients_mid_request.clear();
         self.subjects.push(Subject {
             workload: Rc::clone(workload),
-            has_audit: !workload.audit(None).is_empty(),
+            has_audit: !workload.audit(AuditRound::Final).is_empty(),
             commits: earlier.as_ref().map_or(0, |subject| subject.commits),
             has_changed_rows: earlier.as_ref().is_some_and(|subject| subject.has_changed_rows),
             always_failed: earlier
@@ -239,6 +246,8 @@ impl Audits {
         })
     }
 
+    /// Notes that the tables may have changed, so that no audit so far speaks for their present
+    /// state.
     pub(super) fn invalidate(&mut self) {
         self.is_audit_conclusive = false;
         let built_in = self.subjects.iter_mut().filter(|subject| subject.workload.is_built_in());
@@ -257,6 +266,8 @@ impl Audits {
         self.report(self.subjects.len().saturating_sub(1), violation, foreign);
     }
 
+    /// Records a violation for the subject at `position`. After a diversion it is ignored, and
+    /// after a foreign write it only raises a doubt.
     fn report(&mut self, position: usize, violation: Violation, foreign: &ForeignWrites) {
         if self.subjects.get(position).is_some_and(|subject| subject.diversion.is_some()) {
             return;
@@ -293,7 +304,9 @@ impl Audits {
                     subject.is_audited = true;
                     self.passed += 1;
                 }
-                Err(AuditError::Inconclusive(gap)) => _ = subject.failure.get_or_insert(gap),
+                Err(AuditError::Inconclusive(gap)) => {
+                    subject.failure.get_or_insert(gap);
+                }
                 Err(AuditError::Violated(problem)) => {
                     self.fails_only_final_audit =
                         self.violation.is_none() && problem.ends_with(FINAL_AUDIT);
@@ -304,13 +317,16 @@ impl Audits {
         }
     }
 
+    /// Runs a final audit through `query`. A user's `final-audit` condition counts last, because
+    /// the end of the run may excuse it.
     fn run_queries(
         &self,
         workload: &Workload,
         query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>,
     ) -> Result<(), AuditError> {
-        let (periodic, mut totals, mut final_problem) = (workload.audit(Some(0)), Vec::new(), None);
-        for audit_query in workload.audit(None) {
+        let periodic = workload.audit(AuditRound::Periodic(0));
+        let (mut totals, mut final_problem) = (Vec::new(), None);
+        for audit_query in workload.audit(AuditRound::Final) {
             let rows = query(audit_query.sql()).map_err(|error| {
                 let reason = "the audit of the final state failed";
                 AuditError::Inconclusive(EvidenceGap::with_detail(reason, &*error_text(&error)))
@@ -335,11 +351,12 @@ impl Audits {
         let is_pending =
             |subject: &&Subject| !subject.is_audited && !subject.workload.is_built_in();
         let Some(subject) = self.subjects.last().filter(is_pending) else { return Vec::new() };
-        subject.workload.audit(None).iter().map(|query| query.sql().into()).collect()
+        subject.workload.audit(AuditRound::Final).iter().map(|query| query.sql().into()).collect()
     }
 
     pub(super) fn mentions(&self, name: &str) -> bool {
-        let mut queries = self.audited().flat_map(|subject| subject.workload.audit(None));
+        let mut queries =
+            self.audited().flat_map(|subject| subject.workload.audit(AuditRound::Final));
         queries.any(|query| !find_identifier(query.sql(), name).is_empty())
     }
 
@@ -347,6 +364,7 @@ impl Audits {
         self.subjects.iter().filter(|subject| subject.has_audit)
     }
 
+    /// The reason why the invariant is untested, if there is one.
     pub(super) fn gap(&self) -> Option<EvidenceGap> {
         if let Some(error) = &self.setup_error {
             return Some(EvidenceGap::with_detail("the workload's set-up failed", &**error));
@@ -365,6 +383,7 @@ impl Audits {
         Some(EvidenceGap::new(reason))
     }
 
+    /// Describes the audits that passed, for a verdict without a violation.
     pub(super) fn summary(&self) -> String {
         let commits: u64 = self.audited().map(|subject| subject.commits).sum();
         let all_commits: u64 = self.subjects.iter().map(|subject| subject.commits).sum();

@@ -1,11 +1,12 @@
 //! Recognises the audits that cannot see what the workload writes.
 //!
-//! Audits go straight to the database, whereas the workload's statements pass through the parts of the
-//! application. If a part sends the writes elsewhere, an audit of the original place reads outdated
-//! values. For example, `select * from t where v < 0` finds nothing while the decrements of `v` go to
-//! the sub-keys of a salted counter.
+//! Audits go straight to the database, whereas the workload's statements pass through the parts of
+//! the application. If a part sends the writes elsewhere, an audit of the original place reads
+//! outdated values. For example, `select * from t where v < 0` finds nothing while the decrements
+//! of `v` go to the sub-keys of a salted counter.
 
 use crate::Workload;
+use crate::workloads::AuditRound;
 use alloc::string::String;
 use shardlab_sql::parse::find_identifier;
 
@@ -25,7 +26,7 @@ pub struct Diversion {
 impl Diversion {
     /// Whether one of the workload's audit queries may read outdated values.
     pub(super) fn misleads(&self, workload: &Workload) -> bool {
-        workload.audit(None).iter().any(|query| {
+        workload.audit(AuditRound::Final).iter().any(|query| {
             let mentions = |name: &str| !find_identifier(query.sql(), name).is_empty();
             mentions(&self.table)
                 && self.column.as_deref().is_none_or(mentions)

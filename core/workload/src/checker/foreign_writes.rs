@@ -2,8 +2,9 @@
 //!
 //! The checker predicts the tables' totals and row versions from what the workload's clients did.
 //! If a user runs `update bank set balance = 0`, that prediction is wrong although the database is
-//! right. A discrepancy that follows such a *foreign write* therefore leaves the invariant untested.
-//! A foreign write that causes no discrepancy, such as a balanced transfer, changes nothing.
+//! right. A discrepancy that follows such a *foreign write* therefore leaves the invariant
+//! untested. A foreign write that causes no discrepancy, such as a balanced transfer, changes
+//! nothing.
 
 use super::EvidenceGap;
 use crate::{TrafficEvent, Workload};
@@ -19,6 +20,7 @@ pub enum Writer<'a> {
     Other(&'a str),
 }
 
+/// A change to a dataset that its own workload did not make.
 #[derive(Clone, Debug)]
 pub(super) struct ForeignWrite {
     pub(super) seq: u32,
@@ -33,9 +35,11 @@ impl ForeignWrite {
     }
 }
 
+/// The first foreign write to each dataset.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ForeignWrites {
-    /// The dataset of the current workload. `None` during its set-up, which precedes its announcement.
+    /// The dataset of the current workload. `None` during its set-up, which precedes its
+    /// announcement.
     current_dataset: Option<&'static str>,
     /// The first write of the running set-up to each dataset.
     by_setup: BTreeMap<&'static str, ForeignWrite>,
@@ -49,6 +53,8 @@ impl ForeignWrites {
             TrafficEvent::SetupStarted => self.current_dataset = None,
             TrafficEvent::Started { dataset, .. } => {
                 self.current_dataset = Some(dataset);
+                // Only now is it known whose set-up that was. Its writes to other datasets were
+                // foreign.
                 self.by_setup.remove(dataset);
                 for (other, write) in core::mem::take(&mut self.by_setup) {
                     self.first.entry(other).or_insert(write);
@@ -72,7 +78,8 @@ impl ForeignWrites {
         });
     }
 
-    /// An unfinished set-up counts too, because it may have loaded only some of the tables.
+    /// The first foreign write to `dataset`. An unfinished set-up counts too, because it may have
+    /// loaded only some of the tables.
     pub(super) fn first(&self, dataset: &str) -> Option<&ForeignWrite> {
         self.first.get(dataset).or_else(|| self.by_setup.get(dataset))
     }

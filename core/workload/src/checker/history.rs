@@ -1,13 +1,18 @@
 //! Records one history per dataset and passes it to the isolation checker.
 //!
-//! Successive workloads may use the same dataset at different isolation levels. The whole history
-//! then need only satisfy the weakest of them. Each phase at a stronger level is also checked on its
-//! own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly among
-//! serializable ones.
+//! Each write of a built-in workload stores its attempt's number in the row, so a read reveals
+//! whose write it saw. From those reads and writes, `shardlab_check` derives the dependencies
+//! between transactions and searches them for anomalies. For example, if T5 and T6 both replace
+//! version 3 of a row and commit, one update is lost.
 //!
-//! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault of
-//! the database, so such a query is exempt from real-time order, as a follower read is. A history that
-//! must be serializable gets no exemption.
+//! Successive workloads may use the same dataset at different isolation levels. The whole history
+//! then need only satisfy the weakest of them. Each phase at a stronger level is also checked on
+//! its own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly
+//! among serializable ones.
+//!
+//! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault
+//! of the database, so such a query is exempt from real-time order, as a follower read is. A
+//! history that must be serializable gets no exemption.
 
 use super::foreign_writes::ForeignWrites;
 use super::projection::Projection;
@@ -35,6 +40,7 @@ struct Phase {
     level: Isolation,
 }
 
+/// One attempt at a request. The sequence numbers of its events serve as its times.
 #[derive(Clone, Debug)]
 struct Attempt {
     /// A position in `Histories::phases`.
@@ -46,6 +52,7 @@ struct Attempt {
     effects: Rc<Effects>,
 }
 
+/// The result of checking all histories.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Verdict {
     pub(super) violation: Option<Violation>,
@@ -54,6 +61,7 @@ pub(super) struct Verdict {
     pub(super) gap: Option<EvidenceGap>,
 }
 
+/// The recorded attempts of all workloads of a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Histories {
     /// The current phase comes last.
@@ -68,6 +76,7 @@ pub(super) struct Histories {
     /// Commits that recorded no access, like those of TPC-C and of templates.
     commits_without_accesses: u64,
     commits_beyond_limit: u64,
+    /// A cache, because checking is expensive. Any relevant event clears it.
     verdict: OnceCell<Verdict>,
 }
 
@@ -112,6 +121,7 @@ impl Histories {
         self.access_count >= MAX_ACCESSES
     }
 
+    /// Moves an attempt to `ended`, unless it has no accesses.
     fn end(&mut self, seq: u32, txn: u64, outcome: &Outcome, effects: &Rc<Effects>) {
         let Some(attempt) = self.open.remove(&txn).filter(|_| !effects.accesses.is_empty()) else {
             self.commits_without_accesses += u64::from(*outcome == Outcome::Committed);
@@ -140,6 +150,8 @@ impl Histories {
             })
     }
 
+    /// Checks each dataset's whole history at its weakest level, and each stronger phase on its
+    /// own.
     pub(super) fn verdict(&self, foreign: &ForeignWrites) -> &Verdict {
         self.verdict.get_or_init(|| {
             let mut verdict = Verdict::default();
@@ -222,6 +234,7 @@ fn check(
     }
     for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
         let violation = explain(anomaly, level, &attempts);
+        // An anomaly that follows a foreign write need not be the database's fault.
         let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
         let Some(write) = foreign.first(dataset).filter(|write| write.seq < last_seq) else {
             verdict.violation.get_or_insert(violation);
@@ -246,18 +259,21 @@ fn checker_level(isolation: Isolation) -> Level {
 }
 
 fn violates(anomaly: &Anomaly, level: Level) -> bool {
-    !IsolationReport { anomalies: [anomaly.clone()].into(), ..IsolationReport::default() }
-        .allows(level)
+    let report =
+        IsolationReport { anomalies: [anomaly.clone()].into(), ..IsolationReport::default() };
+    !report.allows(level)
 }
 
+/// Describes an anomaly, with the events that ended its transactions as evidence.
 fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation {
     let steps = anomaly.cycle.iter().map(|step| &step.description);
     let details = join([&anomaly.description].into_iter().chain(steps), "; ");
     // An anomaly without a cycle identifies its transactions only by name.
-    let words = details.split(|c: char| !c.is_ascii_alphanumeric());
+    let words = details.split(|character: char| !character.is_ascii_alphanumeric());
     let named: Vec<u32> = words.filter_map(|word| word.strip_prefix('T')?.parse().ok()).collect();
     let involved = attempts.iter().filter(|attempt| named.contains(&(attempt.txn as u32)));
-    let mut evidence: Vec<u32> = involved.map(|it| it.end_seq.unwrap_or(it.begin_seq)).collect();
+    let mut evidence: Vec<u32> =
+        involved.map(|attempt| attempt.end_seq.unwrap_or(attempt.begin_seq)).collect();
     evidence.sort_unstable();
     Violation { description: format!("{} violates {level}: {details}", anomaly.name), evidence }
 }
@@ -284,16 +300,23 @@ impl Attempt {
                 .filter(|_| self.outcome != TxnOutcome::Unknown)
                 .unwrap_or(OPEN),
             outcome: self.outcome,
-            accesses: self.effects.accesses.iter().map(|it| micro_op(it, id, symbols)).collect(),
+            accesses: self
+                .effects
+                .accesses
+                .iter()
+                .map(|access| micro_op(access, id, symbols))
+                .collect(),
             display_id: self.txn as u32,
         }
     }
 }
 
+/// The checker's name for a version. To it, the initial version is the absence of a write.
 fn version_symbol(version: u64, symbols: &mut SymbolTable) -> Symbol {
     if version == 0 { ABSENT } else { symbols.intern(&version.to_string()) }
 }
 
+/// Translates an access for the isolation checker. `value` stands for what the attempt writes.
 fn micro_op(access: &Access, value: Symbol, symbols: &mut SymbolTable) -> MicroOp {
     let (Access::Read { key, .. }
     | Access::Write { key }
@@ -307,7 +330,7 @@ fn micro_op(access: &Access, value: Symbol, symbols: &mut SymbolTable) -> MicroO
         Access::Write { .. } => MicroOp::Write { key, value },
         Access::ReadList { elements, .. } => MicroOp::ReadList {
             key,
-            values: elements.iter().map(|it| version_symbol(*it, symbols)).collect(),
+            values: elements.iter().map(|element| version_symbol(*element, symbols)).collect(),
         },
         Access::Append { .. } => MicroOp::Append { key, value },
     }

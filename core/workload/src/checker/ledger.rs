@@ -9,25 +9,46 @@ use crate::{Effects, Outcome};
 use alloc::collections::BTreeMap;
 use alloc::{format, rc::Rc, string::String};
 
-/// For each total, the sums of its increases and of its decreases.
+/// The sums of one total's increases and of its decreases. They are kept apart because uncertain
+/// transactions may take effect in any combination.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sums {
+    increase: i64,
+    decrease: i64,
+}
+
+/// The changes that a set of transactions makes to each total.
 #[derive(Clone, Debug, Default)]
-struct Changes(BTreeMap<&'static str, (i64, i64)>);
+struct Changes {
+    by_total: BTreeMap<&'static str, Sums>,
+}
 
 impl Changes {
-    fn add(&mut self, effects: &Effects, sign: i64) {
+    fn add(&mut self, effects: &Effects) {
+        self.adjust(effects, /* sign */ 1);
+    }
+
+    fn remove(&mut self, effects: &Effects) {
+        self.adjust(effects, /* sign */ -1);
+    }
+
+    fn adjust(&mut self, effects: &Effects, sign: i64) {
         for &(name, delta) in &effects.deltas {
-            let (increase, decrease) = self.0.entry(name).or_default();
-            *(if delta > 0 { increase } else { decrease }) += sign * delta.abs();
+            let sums = self.by_total.entry(name).or_default();
+            let sum = if delta > 0 { &mut sums.increase } else { &mut sums.decrease };
+            *sum += sign * delta.abs();
         }
     }
 
-    fn get(&self, name: &str) -> (i64, i64) {
-        self.0.get(name).copied().unwrap_or_default()
+    fn get(&self, name: &str) -> Sums {
+        self.by_total.get(name).copied().unwrap_or_default()
     }
 }
 
+/// The changes to the totals that have certainly happened, and those that may have.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ledger {
+    /// The attempts that have asked to commit and await the answer.
     committing: BTreeMap<u64, Rc<Effects>>,
     /// Changes that are acknowledged, unknown or in flight.
     possible: Changes,
@@ -38,16 +59,16 @@ pub(super) struct Ledger {
 
 impl Ledger {
     pub(super) fn on_committing(&mut self, txn: u64, effects: &Rc<Effects>) {
-        self.possible.add(effects, 1);
+        self.possible.add(effects);
         self.committing.insert(txn, effects.clone());
     }
 
     pub(super) fn on_ended(&mut self, txn: u64, outcome: &Outcome) {
         let Some(effects) = self.committing.remove(&txn) else { return };
         match outcome {
-            Outcome::Committed => self.acknowledged.add(&effects, 1),
+            Outcome::Committed => self.acknowledged.add(&effects),
             Outcome::Unknown(_) => {}
-            _ => self.possible.add(&effects, -1),
+            _ => self.possible.remove(&effects),
         }
     }
 
@@ -61,9 +82,10 @@ impl Ledger {
     }
 
     fn check_total(&self, name: &str, found: i64) -> Result<(), String> {
-        let (min_increase, min_decrease) = self.required.get(name);
-        let (max_increase, max_decrease) = self.possible.get(name);
-        let (low, high) = (min_increase - max_decrease, max_increase - min_decrease);
+        let (required, possible) = (self.required.get(name), self.possible.get(name));
+        // The total is lowest if every uncertain decrease has happened and no uncertain increase.
+        let low = required.increase - possible.decrease;
+        let high = possible.increase - required.decrease;
         if (low..=high).contains(&found) {
             return Ok(());
         }

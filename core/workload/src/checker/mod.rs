@@ -1,4 +1,11 @@
-//! The black-box checker. One instance must observe all workloads that run on a cluster.
+//! The black-box checker, which judges a database only by what the workload's clients saw.
+//!
+//! `audits` decides `consistent-tables` from the results of audits, with a `ledger` of the totals
+//! that they may find. `history` decides `isolated-transactions` by searching the recorded reads
+//! and writes for anomalies. Both must allow for what the database is not to blame for:
+//! `foreign_writes` by users, and the `diversion` of writes by parts. `lib.rs` defines the terms.
+//!
+//! One instance must observe all workloads that run on a cluster.
 
 mod audits;
 mod diversion;
@@ -19,9 +26,12 @@ use history::Histories;
 use shardlab_base::Time;
 use shardlab_sql::SqlResult;
 
+/// An invariant that the checker decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrafficInvariant {
+    /// Every audit finds its conditions intact, and totals that match the clients' results.
     ConsistentTables,
+    /// The history has no anomaly that its isolation level forbids.
     IsolatedTransactions,
 }
 
@@ -45,6 +55,7 @@ impl TrafficInvariant {
 #[derive(Clone, Debug)]
 struct Violation {
     description: String,
+    /// The sequence numbers of the events that show the violation.
     evidence: Vec<u32>,
 }
 
@@ -96,18 +107,20 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
-    /// Reports that the latest write did not come from a set-up. Its time cannot tell that, because a
-    /// shard may apply the set-up's last commit after the traffic has begun.
+    /// Reports that the latest write did not come from a set-up. Its time cannot tell that, because
+    /// a shard may apply the set-up's last commit after the traffic has begun.
     pub fn on_write_after_setup(&mut self) {
         self.audits.on_write_after_setup();
     }
 
-    /// Reports an event that may have changed any table without a commit, such as the loss of a disk.
+    /// Reports an event that may have changed any table without a commit, such as the loss of a
+    /// disk.
     pub fn invalidate_audits(&mut self) {
         self.audits.invalidate();
     }
 
-    /// Reports that a part has begun to send the workload's writes to a place that audits do not read.
+    /// Reports that a part has begun to send the workload's writes to a place that audits do not
+    /// read.
     pub fn on_diversion(&mut self, diversion: Diversion) {
         self.audits.diversions.insert(diversion);
     }
@@ -139,8 +152,8 @@ impl TrafficChecker {
         self.audits.has_background_work = true;
     }
 
-    /// Whether the only violation is that of a `final-audit` on the final state, which work that the
-    /// end of the run cut short might have repaired.
+    /// Whether the only violation is that of a `final-audit` on the final state, which work that
+    /// the end of the run cut short might have repaired.
     #[must_use]
     pub fn fails_only_final_audit(&self) -> bool {
         self.audits.fails_only_final_audit && self.audits.violation.is_some()
@@ -152,8 +165,8 @@ impl TrafficChecker {
         self.audits.needs_final_state()
     }
 
-    /// Runs the outstanding audits through `query`, which must read the final state of the database,
-    /// including every acknowledged commit.
+    /// Runs the outstanding audits through `query`, which must read the final state of the
+    /// database, including every acknowledged commit.
     pub fn audit_final_state(&mut self, query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>) {
         self.audits.audit_final_state(query, &self.foreign_writes);
     }
@@ -191,21 +204,24 @@ impl TrafficChecker {
         }
     }
 
+    /// The violation, or else the gap, or else a summary of what was checked.
     #[must_use]
     pub fn describe(&self, invariant: TrafficInvariant) -> String {
-        match (self.violation(invariant), self.evidence_gap(invariant), invariant) {
-            (Some(violation), ..) => violation.description.clone(),
-            (_, Some(gap), _) => gap.describe(),
-            (.., TrafficInvariant::ConsistentTables) => self.audits.summary(),
-            (.., TrafficInvariant::IsolatedTransactions) => {
-                self.history_verdict().passed.join("; ")
-            }
+        if let Some(violation) = self.violation(invariant) {
+            return violation.description.clone();
+        }
+        if let Some(gap) = self.evidence_gap(invariant) {
+            return gap.describe();
+        }
+        match invariant {
+            TrafficInvariant::ConsistentTables => self.audits.summary(),
+            TrafficInvariant::IsolatedTransactions => self.history_verdict().passed.join("; "),
         }
     }
 
     /// Sequence numbers of the events that show the violation.
     #[must_use]
     pub fn evidence(&self, invariant: TrafficInvariant) -> Vec<u32> {
-        self.violation(invariant).map(|it| it.evidence.clone()).unwrap_or_default()
+        self.violation(invariant).map(|violation| violation.evidence.clone()).unwrap_or_default()
     }
 }

@@ -1,7 +1,13 @@
 //! The client that loads the tables and audits them.
+//!
+//! The set-up is a list of statements, each of which is retried until it succeeds. An audit runs
+//! its queries in one read-only transaction, so that they share a snapshot: BEGIN, each query,
+//! ROLLBACK. Audits load the database too, so each is followed by a pause of many times its
+//! duration. For example, an audit that took 40 ms is repeated after 800 ms. A periodic audit that
+//! fails is tried again after the shortest pause, and the final audit after a growing backoff.
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
-use crate::workloads::AuditQuery;
+use crate::workloads::{AuditQuery, AuditRound};
 use crate::{TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
@@ -14,6 +20,8 @@ const MIN_AUDIT_PAUSE: Duration = Duration::millis(500);
 const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
 /// The pause after an audit, as a multiple of its duration.
 const AUDIT_PAUSE_FACTOR: u64 = 20;
+/// The SQLSTATE codes of a duplicate table and of a duplicate key.
+const DUPLICATE_ERRORS: [&str; 2] = ["42P07", "23505"];
 
 #[derive(Clone, Debug, Default)]
 enum Task {
@@ -26,21 +34,26 @@ enum Task {
 
 #[derive(Clone, Debug)]
 struct Audit {
-    /// `None` for the final audit.
-    round: Option<u64>,
+    round: AuditRound,
     started: Time,
     step: AuditStep,
     remaining: VecDeque<AuditQuery>,
+    /// The name and value of each total that has been read so far.
     totals: Vec<(&'static str, i64)>,
 }
 
+/// The statement whose result an audit awaits.
 #[derive(Clone, Debug)]
 enum AuditStep {
     Begin,
     Query(AuditQuery),
-    Rollback { succeeded: bool },
+    /// `succeeded` tells whether all queries ran.
+    Rollback {
+        succeeded: bool,
+    },
 }
 
+/// The state of the client `ADMIN_CLIENT`, which has at most one task at a time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Admin {
     task: Task,
@@ -79,14 +92,14 @@ impl Admin {
     }
 
     pub(super) fn start_periodic_audits(&mut self, cx: &Context<'_>) {
-        self.schedule_audit(Some(0), cx.now + MIN_AUDIT_PAUSE, cx);
+        self.schedule_audit(AuditRound::Periodic(0), cx.now + MIN_AUDIT_PAUSE, cx);
     }
 
     pub(super) fn start_final_audit(&mut self, cx: &Context<'_>) {
-        self.schedule_audit(None, cx.now, cx);
+        self.schedule_audit(AuditRound::Final, cx.now, cx);
     }
 
-    fn schedule_audit(&mut self, round: Option<u64>, started: Time, cx: &Context<'_>) {
+    fn schedule_audit(&mut self, round: AuditRound, started: Time, cx: &Context<'_>) {
         let remaining = VecDeque::from(cx.generator.spec.workload.audit(round));
         if !remaining.is_empty() {
             let audit =
@@ -95,6 +108,7 @@ impl Admin {
         }
     }
 
+    /// Sends the first statement of the task, or its next attempt, if that is due.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) {
         if self.wakeup.take_if(|time| *time <= cx.now).is_none() {
             return;
@@ -103,7 +117,8 @@ impl Admin {
             Task::Idle => {}
             Task::Setup(statements) => cx.execute(ADMIN_CLIENT, &statements[0]),
             Task::Audit(audit) => {
-                cx.emit(TrafficEvent::AuditStarted { is_final: Unhashed(audit.round.is_none()) });
+                let is_final = Unhashed(audit.round == AuditRound::Final);
+                cx.emit(TrafficEvent::AuditStarted { is_final });
                 cx.execute(ADMIN_CLIENT, "begin isolation level repeatable read read only");
             }
         }
@@ -134,7 +149,7 @@ impl Admin {
         // In a user's set-up, a duplicate table or key means that the statement has run before.
         let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
         let wakeup = match result {
-            Err(error) if !(is_user_sql && matches!(error.state.code(), "42P07" | "23505")) => {
+            Err(error) if !(is_user_sql && DUPLICATE_ERRORS.contains(&error.state.code())) => {
                 cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
                 self.retry_time(cx)
             }
@@ -151,24 +166,24 @@ impl Admin {
 
     fn finish_audit(&mut self, audit: &Audit, succeeded: bool, cx: &mut Context<'_>) {
         if !succeeded {
-            let time =
-                if audit.round.is_some() { cx.now + MIN_AUDIT_PAUSE } else { self.retry_time(cx) };
+            let time = match audit.round {
+                AuditRound::Periodic(_) => cx.now + MIN_AUDIT_PAUSE,
+                AuditRound::Final => self.retry_time(cx),
+            };
             return self.schedule_audit(audit.round, time, cx);
         }
         self.consecutive_failures = 0;
-        if let Some(round) = audit.round {
+        if let AuditRound::Periodic(round) = audit.round {
             let pause = Duration(cx.now.since(audit.started).0 * AUDIT_PAUSE_FACTOR);
-            self.schedule_audit(
-                Some(round + 1),
-                cx.now + pause.clamp(MIN_AUDIT_PAUSE, MAX_AUDIT_PAUSE),
-                cx,
-            );
+            let time = cx.now + pause.clamp(MIN_AUDIT_PAUSE, MAX_AUDIT_PAUSE);
+            self.schedule_audit(AuditRound::Periodic(round + 1), time, cx);
         }
     }
 }
 
 impl Audit {
-    /// Returns whether the audit ran all its queries, once its transaction has ended.
+    /// Handles a result and sends the next statement. Once the transaction has ended, returns
+    /// whether the audit ran all its queries.
     fn on_result(
         &mut self,
         result: &Result<Reply, SqlError>,

@@ -1,5 +1,11 @@
 //! A client's attempts at one request.
 //!
+//! The client asks the request's transaction for its next statement (see `script`), sends it, and
+//! adds the result to those that the transaction replays. An attempt ends when the transaction
+//! finishes or a statement fails, and an open block is then rolled back. For example, a transfer
+//! that hits a serialization failure rolls back, pauses, and starts again with the same accounts.
+//! Only conflicts are retried: a commit with an unknown outcome might otherwise happen twice.
+//!
 //! Methods that return `Option<Time>` give `None` while a statement is outstanding, and otherwise
 //! the time at which the client retries or becomes idle.
 
@@ -16,6 +22,12 @@ const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Dura
 /// The pause before the next request. A failed request is not retried, so this never grows.
 const FAILURE_PAUSE: Backoff = Backoff::uncapped(Duration::millis(50));
 
+// SQLSTATE codes.
+const SERIALIZATION_FAILURE: &str = "40001";
+const DEADLOCK_DETECTED: &str = "40P01";
+const STATEMENT_COMPLETION_UNKNOWN: &str = "40003";
+const TRANSACTION_RESOLUTION_UNKNOWN: &str = "08007";
+
 #[derive(Clone, Copy, Debug)]
 enum State {
     Executing(StatementRole),
@@ -23,16 +35,21 @@ enum State {
     Pausing,
 }
 
+/// A client that is working on a request.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     request: Request,
+    /// The total of all attempts so far.
     pub(super) cost: RequestCost,
+    /// The number of the current attempt.
     txn: u64,
     state: State,
+    /// The rows of each statement that has succeeded so far.
     results: Vec<Vec<Row>>,
     /// The leading results that belong to committed transactions, which a retry must not repeat.
     committed_results: usize,
     effects: Rc<Effects>,
+    /// Whether the connection may be in a transaction block, which would need a ROLLBACK.
     in_block: bool,
     retries: u32,
     will_retry: bool,
@@ -58,6 +75,7 @@ impl Client {
         self.will_retry
     }
 
+    /// Starts an attempt with the number `txn`.
     pub(super) fn begin(&mut self, txn: u64, origin: Origin, cx: &mut Context<'_>) -> Option<Time> {
         self.txn = txn;
         self.results.truncate(self.committed_results);
@@ -99,14 +117,20 @@ impl Client {
         }
     }
 
+    /// The outcome of an attempt whose statement has failed.
     fn classify(&self, error: &SqlError, role: StatementRole) -> Outcome {
         match error.state.code() {
-            "40001" | "40P01" if self.retries < MAX_RETRIES => Outcome::Retrying(error_text(error)),
-            "40003" | "08007" if commits(role) => Outcome::Unknown(error_text(error)),
+            SERIALIZATION_FAILURE | DEADLOCK_DETECTED if self.retries < MAX_RETRIES => {
+                Outcome::Retrying(error_text(error))
+            }
+            STATEMENT_COMPLETION_UNKNOWN | TRANSACTION_RESOLUTION_UNKNOWN if commits(role) => {
+                Outcome::Unknown(error_text(error))
+            }
             _ => Outcome::Failed(error_text(error)),
         }
     }
 
+    /// Replays the transaction with the results so far, and sends its next statement or ends it.
     fn resume(&mut self, cx: &mut Context<'_>) -> Option<Time> {
         let mut script = Script {
             id: self.txn,
@@ -130,6 +154,7 @@ impl Client {
                 let description =
                     format!("T{} ({}): {problem}", self.txn, self.request.kind).into();
                 cx.emit(TrafficEvent::WrongResult { description });
+                // Outside a block, the statement with the wrong result has already committed.
                 if self.in_block { Outcome::Failed(problem.into()) } else { Outcome::Committed }
             }
         };
@@ -140,7 +165,8 @@ impl Client {
         if commits(role) && !self.effects.deltas.is_empty() {
             cx.emit(TrafficEvent::Committing { txn: self.txn, effects: self.effects.clone() });
         }
-        (self.state, self.in_block) = (State::Executing(role), role == StatementRole::InBlock);
+        self.state = State::Executing(role);
+        self.in_block = role == StatementRole::InBlock;
         cx.execute(self.request.client, sql);
     }
 
@@ -161,6 +187,7 @@ impl Client {
         self.leave_block(resume_at, cx)
     }
 
+    /// Rolls back if a block may be open, and then pauses until `resume_at`.
     fn leave_block(&mut self, resume_at: Time, cx: &mut Context<'_>) -> Option<Time> {
         if self.in_block {
             self.state = State::RollingBack { resume_at };

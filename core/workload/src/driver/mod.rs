@@ -1,5 +1,15 @@
-//! The driver: set-up, then closed-loop or open-loop traffic with periodic audits, then a final
-//! audit. A client has at most one outstanding statement, and each must get exactly one result.
+//! The driver, which turns a workload into statements at the right times.
+//!
+//! The driver does no I/O. Its caller invokes `poll` at the time that `next_wakeup` gives, performs
+//! the returned [`Action`]s, and passes each statement's result to `on_result`. A client has at
+//! most one outstanding statement, and each must get exactly one result.
+//!
+//! ```text
+//! New ─▶ Setup ─▶ Running ─▶ Draining ─▶ FinalAudit ─▶ Finished
+//! ```
+//!
+//! `admin` runs the set-up and the audits, `pool` creates requests and assigns them to clients, and
+//! `client` runs one request. `lib.rs` defines the terms.
 
 mod admin;
 mod client;
@@ -17,16 +27,16 @@ use shardlab_sql::{Reply, SqlError};
 /// The client that runs the set-up and the audits. The others are numbered from 1.
 pub const ADMIN_CLIENT: u32 = 0;
 
+/// Something that the driver's caller must do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Run one statement on the client's connection and pass the result to `on_result`.
-    Execute {
-        client: u32,
-        sql: String,
-    },
+    Execute { client: u32, sql: String },
+    /// Pass the event to the checker and the metrics.
     Event(TrafficEvent),
 }
 
+/// The stage that a workload has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     New,
@@ -68,9 +78,11 @@ pub(crate) fn error_text(error: &SqlError) -> Rc<str> {
 
 /// A ROLLBACK that timed out may have left its block open, so it must be repeated.
 fn timed_out(result: &Result<Reply, SqlError>) -> bool {
-    result.as_ref().is_err_and(|error| error.state.code() == "57014")
+    const QUERY_CANCELED: &str = "57014";
+    result.as_ref().is_err_and(|error| error.state.code() == QUERY_CANCELED)
 }
 
+/// The clients of one workload, and of those that replace it.
 #[derive(Clone, Debug)]
 pub struct Traffic {
     generator: Rc<Generator>,
@@ -79,8 +91,10 @@ pub struct Traffic {
     phase: Phase,
     admin: Admin,
     pool: ClientPool,
+    /// The workload that starts when this one has finished.
     successor: Option<TrafficSpec>,
     is_stopping: bool,
+    /// A command has arrived since the last call.
     needs_poll: bool,
     seed: u64,
     /// Time of the latest command. No request arrives before it, whatever `from` says.
@@ -137,7 +151,9 @@ impl Traffic {
 
     /// Stops at the next `poll`. Requests in progress finish, and a final audit follows.
     pub fn stop(&mut self) {
-        (self.is_stopping, self.needs_poll, self.successor) = (true, true, None);
+        self.is_stopping = true;
+        self.needs_poll = true;
+        self.successor = None;
     }
 
     /// Stops, then runs `spec` on the same connections. Unique sequences continue.
@@ -192,6 +208,7 @@ impl Traffic {
         }
     }
 
+    /// Does whatever is due at `cx.now`, and returns all actions of this call.
     fn advance(&mut self, mut cx: Context<'_>) -> Vec<Action> {
         if self.needs_poll {
             self.requested_at = cx.now;
@@ -208,6 +225,7 @@ impl Traffic {
         cx.actions
     }
 
+    /// Performs the transition out of the current phase if it is due, and returns the new phase.
     fn next_phase(&mut self, cx: &mut Context<'_>) -> Option<Phase> {
         Some(match self.phase {
             Phase::New | Phase::Setup if self.is_stopping => {
@@ -252,16 +270,20 @@ impl Traffic {
             level: spec.checked_level(),
             workload: Unhashed(Rc::new(spec.workload.clone())),
         });
-        // Requests that were due during a slow set-up arrive late, and their wait counts as latency.
+        // Requests that were due during a slow set-up arrive late, and their wait counts as
+        // latency.
         let start = spec.start.map_or(cx.now, |at| at.max(self.requested_at));
         self.pool.start(start, self.seed, cx);
         self.admin.start_periodic_audits(cx);
         Phase::Running
     }
 
-    /// A successor that only changes the load needs neither a final audit nor a set-up.
+    /// Starts the final audit. A successor that only changes the load needs neither that nor a
+    /// set-up.
     fn finish_draining(&mut self, cx: &mut Context<'_>) -> Phase {
-        if let Some(spec) = self.successor.take_if(|it| it.workload == cx.generator.spec.workload) {
+        if let Some(spec) =
+            self.successor.take_if(|successor| successor.workload == cx.generator.spec.workload)
+        {
             self.switch_to(spec, cx);
             return Phase::Setup;
         }

@@ -1,4 +1,10 @@
 //! Request arrivals and their assignment to clients.
+//!
+//! A closed loop gives each idle client a new request at once, so a slow database also slows its
+//! load and hides its own stalls. An open loop instead draws arrivals from a Poisson process. A
+//! request that finds no idle client waits in a queue, where its latency keeps growing, and is
+//! *shed* if that is full. For example, at 200 requests per second, a stall of two seconds delays
+//! about 400 requests, however few clients there are.
 
 use super::Context;
 use super::client::Client;
@@ -9,7 +15,11 @@ use shardlab_base::{Duration, Rng, Time, fixed};
 use shardlab_sql::{Reply, SqlError};
 
 const MAX_QUEUED_REQUESTS: usize = 1_000;
+const MICROS_PER_SECOND: u128 = 1_000_000;
+/// A rate is given in millionths of a request per second.
+const MILLION: u128 = 1_000_000;
 
+/// The clients of a workload, by number, and the requests that wait for them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientPool {
     busy: BTreeMap<u32, Client>,
@@ -20,15 +30,20 @@ pub(super) struct ClientPool {
     queued: VecDeque<Request>,
     /// With `from`, requests have their own random stream, which no result can perturb.
     arrival_rng: Option<Rng>,
+    /// The number of requests that `max_requests` still allows.
     remaining_arrivals: u64,
+    /// `None` in a closed loop, and after the last arrival.
     next_arrival: Option<Time>,
+    /// The end of the workload's duration.
     deadline: Option<Time>,
     /// Consumed sequence numbers, by dataset.
     sequences: BTreeMap<&'static str, u64>,
+    /// The number of the latest attempt.
     last_txn: u64,
 }
 
 impl ClientPool {
+    /// Starts the arrivals at the time `at`, which may be in the past.
     pub(super) fn start(&mut self, at: Time, seed: u64, cx: &mut Context<'_>) {
         let spec = &cx.generator.spec;
         self.idle = (1..=spec.clients).collect();
@@ -48,9 +63,10 @@ impl ClientPool {
         self.busy.is_empty()
     }
 
+    /// Whether the workload has reached its duration or completed its number of requests.
     pub(super) fn is_exhausted(&self, now: Time) -> bool {
         self.deadline.is_some_and(|deadline| deadline <= now)
-            || self.remaining_arrivals == 0 && self.queued.is_empty() && self.is_idle()
+            || (self.remaining_arrivals == 0 && self.queued.is_empty() && self.is_idle())
     }
 
     pub(super) fn next_wakeup(&self) -> Option<Time> {
@@ -75,6 +91,7 @@ impl ClientPool {
         }
     }
 
+    /// Lets the clients whose pauses have ended retry or become idle.
     pub(super) fn wake_clients(&mut self, cx: &mut Context<'_>) {
         while let Some(&(_, id)) = self.wakeups.first().filter(|(time, _)| *time <= cx.now) {
             self.wakeups.pop_first();
@@ -85,6 +102,7 @@ impl ClientPool {
         }
     }
 
+    /// Gives queued requests to idle clients, and then creates the requests that are due.
     pub(super) fn admit_requests(&mut self, cx: &mut Context<'_>) {
         while !self.idle.is_empty()
             && let Some(request) = self.queued.pop_front()
@@ -109,14 +127,19 @@ impl ClientPool {
         self.assign(request, Origin::New, cx);
     }
 
+    /// Draws the time of an open loop's next arrival. The gaps of a Poisson process are
+    /// exponential.
     fn schedule_arrival(&mut self, previous: Time, cx: &mut Context<'_>) {
         let rate = cx.generator.spec.rate_millionths.filter(|_| self.remaining_arrivals > 0);
         self.next_arrival = rate.map(|rate| {
             let rng = self.arrival_rng.as_mut().unwrap_or(cx.rng);
+            // The sample has a mean of 1, in fixed point, so that every platform computes the same
+            // gap.
             let sample = u128::from(fixed::exponential(rng.next_u64()));
-            let (micros, one) =
-                (sample * 1_000_000_000_000 / u128::from(rate), u128::from(fixed::ONE));
-            previous + Duration(((micros + one / 2) / one) as u64)
+            let fixed_micros = sample * MICROS_PER_SECOND * MILLION / u128::from(rate);
+            let one = u128::from(fixed::ONE);
+            let rounded_micros = (fixed_micros + one / 2) / one;
+            previous + Duration(rounded_micros as u64)
         });
     }
 

@@ -8,10 +8,11 @@ use shardlab_runtime::metric::Histogram;
 
 const WINDOW: Duration = Duration::seconds(1);
 
+/// The requests that ended in the last second, and the latest error.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recent {
     completions: VecDeque<Completion>,
-    last_error: Option<(Time, TrafficEvent)>,
+    last_error: Option<RecentError>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +20,13 @@ struct Completion {
     at: Time,
     latency: Duration,
     is_commit: bool,
+}
+
+/// A failure of the set-up, of a request or of an audit.
+#[derive(Clone, Debug)]
+pub struct RecentError {
+    pub at: Time,
+    pub event: TrafficEvent,
 }
 
 impl Recent {
@@ -29,20 +37,20 @@ impl Recent {
             | TrafficEvent::AuditFailed { .. }
             | TrafficEvent::WrongResult { .. }
             | TrafficEvent::Ended { outcome: Outcome::Failed(_) | Outcome::Unknown(_), .. } => {
-                self.last_error = Some((time, event.clone()));
+                self.last_error = Some(RecentError { at: time, event: event.clone() });
             }
             _ => {}
         }
     }
 
     pub(super) fn add(&mut self, at: Time, latency: Duration, outcome: &Outcome) {
-        while self.completions.pop_front_if(|it| at.since(it.at) >= WINDOW).is_some() {}
+        while self.completions.pop_front_if(|oldest| at.since(oldest.at) >= WINDOW).is_some() {}
         let is_commit = *outcome == Outcome::Committed;
         self.completions.push_back(Completion { at, latency, is_commit });
     }
 
     fn completions(&self, now: Time) -> impl Iterator<Item = &Completion> {
-        self.completions.iter().filter(move |it| now.since(it.at) < WINDOW)
+        self.completions.iter().filter(move |completion| now.since(completion.at) < WINDOW)
     }
 }
 
@@ -50,8 +58,9 @@ impl TrafficMetrics {
     /// Commits per second of the running workload.
     #[must_use]
     pub fn recent_throughput(&self, now: Time) -> u64 {
-        let commits = self.recent.completions(now).filter(|it| it.is_commit).count() as u64;
-        let elapsed = self.window.map_or(WINDOW, |it| now.since(it.start).min(WINDOW));
+        let commits =
+            self.recent.completions(now).filter(|completion| completion.is_commit).count() as u64;
+        let elapsed = self.window.map_or(WINDOW, |window| now.since(window.start).min(WINDOW));
         (commits * 1_000_000).checked_div(elapsed.0).unwrap_or(0)
     }
 
@@ -59,13 +68,13 @@ impl TrafficMetrics {
     #[must_use]
     pub fn recent_latencies(&self, now: Time) -> Histogram {
         let mut latencies = Histogram::default();
-        self.recent.completions(now).for_each(|it| latencies.add(it.latency));
-        self.with_unfinished(latencies, None, now)
+        self.recent.completions(now).for_each(|completion| latencies.add(completion.latency));
+        self.with_unfinished(latencies, /* kind */ None, now)
     }
 
     /// The latest failure since the current set-up or traffic began.
     #[must_use]
-    pub fn last_error(&self) -> Option<&(Time, TrafficEvent)> {
+    pub fn last_error(&self) -> Option<&RecentError> {
         self.recent.last_error.as_ref()
     }
 }

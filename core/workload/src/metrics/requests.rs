@@ -6,13 +6,18 @@ use shardlab_base::Duration;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_runtime::metric::Histogram;
 
+/// Counts and sums over a set of requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestStats {
     pub(super) counts: TxnCounts,
     pub(super) latencies: Histogram,
+    /// Requests that were dropped because the queue was full.
     pub(super) shed: u64,
+    /// Requests that were still queued when their workload stopped.
     pub(super) abandoned: u64,
+    /// The commits before the workload stopped, which alone count towards throughput.
     pub(super) commits_in_windows: u64,
+    /// The requests whose last attempt has ended. The three costs below are sums over those.
     finished: u64,
     shards: u64,
     rows_read: u64,
@@ -20,6 +25,8 @@ pub(super) struct RequestStats {
 }
 
 impl RequestStats {
+    /// Counts an attempt. `latency` and `cost` include the earlier attempts, so only the last adds
+    /// them.
     pub(super) fn add_attempt(&mut self, outcome: &Outcome, latency: Duration, cost: &RequestCost) {
         self.counts.add(outcome);
         if !matches!(outcome, Outcome::Retrying(_)) {

@@ -1,4 +1,7 @@
-//! The description of a workload and its clients.
+//! The description of a workload and its clients, as the `workload` command gives it.
+//!
+//! For example, `workload bank, 16 clients, 200/s, for 5s` becomes a [`TrafficSpec`] through
+//! `parse`, and the driver runs it.
 
 mod parse;
 
@@ -29,6 +32,7 @@ impl Isolation {
     }
 }
 
+/// The transactions to run, their isolation level, and the amount and timing of the load.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TrafficSpec {
     pub workload: Workload,
@@ -42,6 +46,7 @@ pub struct TrafficSpec {
     pub start: Option<Time>,
     /// Measured from `start`, or else from the end of the set-up.
     pub duration: Option<Duration>,
+    /// The workload stops after this many arrivals.
     pub max_requests: Option<u64>,
 }
 
@@ -65,6 +70,7 @@ impl TrafficSpec {
         }
     }
 
+    /// The isolation level that the history must satisfy.
     pub(crate) fn checked_level(&self) -> Isolation {
         self.check.unwrap_or(match self.workload {
             // These transactions are single queries or lock every row that they read, so READ

@@ -1,4 +1,15 @@
 //! Parser of the `workload` command.
+//!
+//! The command is an optional built-in workload followed by options in any order. Most options do
+//! not begin with a keyword, so their first two tokens decide what they are:
+//!
+//! ```text
+//! 200/s                       a rate
+//! 16 clients                  a count
+//! 80% reads "select ..."      a template, whose share and name are optional
+//! k zipf of 1000              a parameter and its distribution
+//! isolation serializable      an option with a keyword
+//! ```
 
 use crate::keywords::{DISTRIBUTIONS, OPTIONS, WORKLOADS};
 use crate::workloads::{Distribution, YCSB_ZIPF_EXPONENT};
@@ -46,10 +57,12 @@ impl TrafficSpec {
 
     fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek().is_some_and(|token| token.kind == TokenKind::Quoted) {
-            return self.parse_template(reader, None);
+            return self.parse_template(reader, /* share */ None);
         }
         let second = reader.peek_second().map_or("", |token| token.raw);
-        match (parse_quantity(reader.peek_text()).map(|quantity| quantity.unit), second) {
+        let is_option = OPTIONS.iter().any(|(keyword, _)| *keyword == reader.peek_text());
+        let unit = parse_quantity(reader.peek_text()).map(|quantity| quantity.unit);
+        match (unit, second) {
             (Some(Unit::Fraction), _) | (Some(_), "%") => {
                 let share = reader.fraction("a share")?;
                 self.parse_template(reader, Some(share))
@@ -59,11 +72,10 @@ impl TrafficSpec {
             }
             (Some(Unit::Time), _) => reader.expected_next("`for` before a duration"),
             (Some(_), noun) => self.parse_count(reader, noun),
-            (None, _)
-                if second.starts_with('"')
-                    && !OPTIONS.iter().any(|it| it.0 == reader.peek_text()) =>
-            {
-                self.parse_template(reader, None)
+            // A word before quoted SQL is a template's name, unless it is an option such as
+            // `setup`.
+            (None, _) if second.starts_with('"') && !is_option => {
+                self.parse_template(reader, /* share */ None)
             }
             (None, _) if DISTRIBUTIONS.iter().any(|(word, _)| *word == second) => {
                 self.parse_parameter(reader)
@@ -72,6 +84,7 @@ impl TrafficSpec {
         }
     }
 
+    /// Parses an option such as `16 clients`, whose second token is `noun`.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>, noun: &str) -> ParseResult<()> {
         let singular = noun.strip_suffix('s').unwrap_or(noun);
         let mut count = |low, high| reader.count(&format!("a number of {singular}s"), low, high);
@@ -107,8 +120,9 @@ impl TrafficSpec {
             "from" => self.start = Some(Time::ZERO + reader.duration("a start time")?),
             "audit" | "final-audit" => {
                 let sql = read_sql(reader)?;
+                let is_final = token.raw == "final-audit";
                 self.templates(reader)?
-                    .add_audit(&sql, token.raw == "final-audit")
+                    .add_audit(&sql, is_final)
                     .or_else(|message| reader.fail(message))?;
             }
             "setup" => {
@@ -132,6 +146,8 @@ impl TrafficSpec {
         Ok(())
     }
 
+    /// Parses an optional name and quoted SQL. `share` is the template's share of the requests, in
+    /// millionths.
     fn parse_template(
         &mut self,
         reader: &mut Reader<'_, '_>,
@@ -149,6 +165,7 @@ impl TrafficSpec {
         templates.define(name, parse_distribution(reader)?).or_else(|message| reader.fail(message))
     }
 
+    /// The user's templates; an error if the workload is a built-in one.
     fn templates(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<&mut Templates> {
         match &mut self.workload {
             Workload::Templates(templates) => Ok(templates),
@@ -164,6 +181,7 @@ impl TrafficSpec {
     }
 }
 
+/// Parses a rate, in millionths of a request per second.
 fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
     match reader.quantity_millionths("a rate such as `200/s`", Unit::Rate)? {
         rate if (1..=MAX_RATE * MILLION).contains(&rate) => Ok(rate),
@@ -200,6 +218,7 @@ fn parse_distribution(reader: &mut Reader<'_, '_>) -> ParseResult<Distribution> 
                 count: reader.count("a number of values", 2, MAX_COUNT)?,
             });
         }
+        // The rest are Zipf distributions, whose exponent is in thousandths. Zero is uniform.
         "uniform" => 0,
         _ if reader.peek_text() == "of" => YCSB_ZIPF_EXPONENT,
         _ => match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {

@@ -1,10 +1,15 @@
 //! Elle's list-append workload (Kingsbury and Alvaro, 2020) on a text column.
+//!
+//! Each transaction appends its own number to some lists and reads others. A single read, such as
+//! `3 7 9`, reveals the order of all earlier writes to that list, so the isolation checker can
+//! infer every dependency. The workload moves on to new lists over time, so that they stay short.
 
 use super::AuditQuery;
 use crate::Access;
 use crate::script::{Row, Script, Step, parse_integer, text};
 use alloc::{format, string::String};
 
+/// The kinds of request and their weights.
 pub(super) const MIX: &[(&str, u64)] = &[("read", 10), ("append", 10), ("mixed", 80)];
 pub(super) const SETUP: &str =
     "create table if not exists lists (id bigint primary key, elements text, writes int)";
@@ -28,6 +33,7 @@ pub(super) fn run(txn: &mut Script<'_>, lists: u64) -> Step {
     }
 }
 
+/// Two to four reads and appends in one transaction.
 fn mixed(txn: &mut Script<'_>, lists: u64) -> Step {
     txn.begin()?;
     // Appending in increasing key order prevents deadlocks and duplicate elements.
@@ -46,6 +52,7 @@ fn mixed(txn: &mut Script<'_>, lists: u64) -> Step {
     txn.commit()
 }
 
+/// One of the `lists` lists that are active for this request.
 fn draw_key(txn: &mut Script<'_>, lists: u64) -> u64 {
     txn.request.sequence / REQUESTS_PER_LIST + txn.rng.between(1, lists)
 }

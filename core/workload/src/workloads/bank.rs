@@ -1,14 +1,21 @@
 //! Jepsen's bank test: transfers must preserve the total balance.
+//!
+//! A transfer moves money between two accounts, which usually are on different shards. If only one
+//! half commits, or a read of all accounts sees only one half, the total is off. Each UPDATE also
+//! returns the version that it replaced, which gives the isolation checker the order of writes.
 
 use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
 use crate::Access;
 use crate::script::{Interrupt, Script, Step, first_row, integer, wrong};
 use alloc::{format, string::String, vec::Vec};
 
+/// The kinds of request and their weights.
 pub(super) const MIX: &[(&str, u64)] = &[("transfer", 90), ("total", 10)];
 const INITIAL_BALANCE: i64 = 1_000;
+const MAX_AMOUNT: u64 = 20;
 /// A larger bank is summed by the database, which keeps the history small.
 const MAX_LISTED_ACCOUNTS: u64 = 128;
+/// The name of the total that counts updates, by which an audit notices a lost transfer.
 const WRITES: &str = "account updates";
 
 pub(super) fn setup(accounts: u64) -> Vec<String> {
@@ -34,9 +41,12 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
     }
 }
 
+/// Moves a random amount between two random accounts, and rolls back on an overdraft.
 fn transfer(txn: &mut Script<'_>, accounts: u64) -> Step {
-    let (from, amount) = (txn.rng.between(1, accounts), txn.rng.between(1, 20) as i64);
-    let mut updates = [(from, -amount), (other_than(&mut txn.rng, from, accounts), amount)];
+    let from = txn.rng.between(1, accounts);
+    let amount = txn.rng.between(1, MAX_AMOUNT) as i64;
+    let to = other_than(&mut txn.rng, from, accounts);
+    let mut updates = [(from, -amount), (to, amount)];
     // Locking in key order prevents deadlocks.
     updates.sort_unstable();
     txn.begin()?;

@@ -1,4 +1,8 @@
 //! Draws requests from a workload's mix and runs their transactions.
+//!
+//! A request must be the same each time that its transaction is replayed or retried. `draw`
+//! therefore fixes only its kind, its sequence number and a private random stream. `run` derives
+//! everything else from those, such as the keys and the values of parameters.
 
 use super::{Distribution, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb};
 use crate::script::{Request, Script, Step};
@@ -12,9 +16,13 @@ use shardlab_runtime::client::workload::{ClientSlot, KeyDistribution, KeyGenerat
 #[derive(Debug)]
 enum Sampler {
     Random(KeyGenerator),
+    /// A sequence with this first value.
     Unique(u64),
     Client,
-    Hot { share: u32, count: u64 },
+    Hot {
+        share: u32,
+        count: u64,
+    },
     Time,
 }
 
@@ -27,7 +35,7 @@ impl Sampler {
                 } else {
                     KeyDistribution::Zipf(exponent)
                 };
-                Self::Random(KeyGenerator::new("", count as u32, shape))
+                Self::Random(KeyGenerator::new(/* pattern */ "", count as u32, shape))
             }
             Distribution::Unique(first) => Self::Unique(first),
             Distribution::Client => Self::Client,
@@ -38,6 +46,7 @@ impl Sampler {
 
     fn sample(&self, txn: &mut Script<'_>) -> u64 {
         match self {
+            // The key generator counts from 0, and parameters from 1.
             Self::Random(keys) => keys.sample(OpKind::Get, &mut txn.rng, 0, ClientSlot::SOLE) + 1,
             Self::Unique(first) => first + txn.request.sequence,
             Self::Client => txn.request.client.into(),
@@ -53,11 +62,13 @@ impl Sampler {
     }
 }
 
+/// The source of one workload's requests.
 #[derive(Debug)]
 pub(crate) struct Generator {
     pub(crate) spec: TrafficSpec,
     /// Transaction types and their weights.
     mix: Vec<(Rc<str>, u64)>,
+    /// One for each parameter of the templates, or the one for YCSB's keys.
     samplers: Vec<Sampler>,
 }
 
@@ -79,14 +90,18 @@ impl Generator {
         Self { spec, mix, samplers: distributions.into_iter().map(Sampler::new).collect() }
     }
 
+    /// Creates a request of a kind that is chosen by weight. `sequence` counts the dataset's
+    /// requests, and provides unique keys.
     pub(crate) fn draw(&self, arrived_at: Time, sequence: &mut u64, rng: &mut Rng) -> Request {
-        let mut point = rng.below(self.mix.iter().map(|(_, weight)| weight).sum());
-        let chosen = self.mix.iter().find(|(_, weight)| {
-            let is_chosen = point < *weight;
-            point = point.saturating_sub(*weight);
-            is_chosen
-        });
-        let kind = chosen.map(|(kind, _)| kind.clone()).unwrap_or_default();
+        let mut point: u64 = rng.below(self.mix.iter().map(|(_, weight)| weight).sum());
+        let mut kind: Rc<str> = Rc::default();
+        for (candidate, weight) in &self.mix {
+            if point < *weight {
+                kind = Rc::clone(candidate);
+                break;
+            }
+            point -= weight;
+        }
         let request = Request {
             kind,
             rng: Rng::derive(rng.next_u64(), 0),
@@ -101,6 +116,7 @@ impl Generator {
         request
     }
 
+    /// Runs the request's transaction up to its first statement without a result.
     pub(crate) fn run(&self, txn: &mut Script<'_>) -> Step {
         let values: Vec<u64> = self.samplers.iter().map(|sampler| sampler.sample(txn)).collect();
         match &self.spec.workload {

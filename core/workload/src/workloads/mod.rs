@@ -23,7 +23,7 @@ use crate::script::{Row, first_row, integer, join, text};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_base::{number::pluralize, tagged};
 
-/// In thousandths.
+/// YCSB's default skew of 0.99, in thousandths.
 pub(crate) const YCSB_ZIPF_EXPONENT: u32 = 990;
 /// The name of the condition, with which the description of a failed `final-audit` ends.
 pub(crate) const FINAL_AUDIT: &str = "the workload's `final-audit`";
@@ -33,6 +33,7 @@ const ROWS_PER_LOAD: u64 = 5_000;
 const VERSION_COLUMNS: &str =
     "version bigint default 0, previous bigint default 0, writes int default 0";
 
+/// A built-in benchmark with its size, or the user's own SQL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Workload {
     Tpcc(Tpcc),
@@ -52,6 +53,16 @@ tagged!(Workload {
     5 Templates(templates),
 });
 
+/// Which audit of a workload is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AuditRound {
+    /// An audit during the traffic, numbered from 0. It may check only a part of the tables.
+    Periodic(u64),
+    /// The complete audit after the traffic.
+    Final,
+}
+
+/// One query of an audit, and how to interpret its rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AuditQuery {
     /// Returns one row with the named totals.
@@ -66,7 +77,8 @@ impl AuditQuery {
         sql
     }
 
-    /// Interprets the query's result: appends its totals, or describes the violation that it shows.
+    /// Interprets the query's result: appends its totals by name, or describes the violation that
+    /// it shows.
     pub(crate) fn read(
         &self,
         rows: &[Row],
@@ -96,6 +108,7 @@ impl Workload {
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             "tpcc" => {
+                // The specification's remote shares of 1 % and 15 %, in millionths.
                 Self::Tpcc(Tpcc { warehouses: 4, remote_lines: 10_000, remote_payments: 150_000 })
             }
             "smallbank" => Self::SmallBank { accounts: 1_000 },
@@ -111,6 +124,7 @@ impl Workload {
         if let Self::Templates(templates) = self { templates.names() } else { Vec::new() }
     }
 
+    /// The name of the workload's set of tables. Workloads with the same name share them.
     pub(crate) fn dataset(&self) -> &'static str {
         match self {
             Self::Tpcc(_) => "tpcc",
@@ -169,15 +183,15 @@ impl Workload {
         }
     }
 
-    /// The queries of periodic audit number `round`, or of the final audit.
-    pub(crate) fn audit(&self, round: Option<u64>) -> Vec<AuditQuery> {
+    /// The queries of one audit. The list is empty if the workload has nothing to check.
+    pub(crate) fn audit(&self, round: AuditRound) -> Vec<AuditQuery> {
         match self {
             Self::Tpcc(tpcc) => tpcc_tables::audit(tpcc.warehouses, round),
             Self::SmallBank { accounts } => vec![smallbank::audit(*accounts)],
             Self::Ycsb { records, .. } => vec![ycsb::audit(*records)],
             Self::Bank { accounts } => vec![bank::audit(*accounts)],
             Self::Append { .. } => vec![append::audit()],
-            Self::Templates(templates) => templates.audit(round.is_none()),
+            Self::Templates(templates) => templates.audit(round == AuditRound::Final),
         }
     }
 }
@@ -185,6 +199,7 @@ impl Workload {
 /// Creates a table with `count` rows. `values` are expressions of the row number `i`.
 fn create_and_load(table: &str, columns: &str, values: &str, count: u64) -> Vec<String> {
     let mut statements = vec![format!("create table if not exists {table} ({columns})")];
+    // Without the WHERE, ON CONFLICT could be read as the condition of a join.
     statements.extend(batches(count, ROWS_PER_LOAD).map(|series| {
         format!("insert into {table} select {values} from {series} as i where true on conflict do nothing")
     }));

@@ -8,6 +8,7 @@ use crate::Access;
 use crate::script::{Interrupt, Script, Step, integer};
 use alloc::{format, string::String, vec::Vec};
 
+/// The kinds of request and their weights.
 pub(super) const MIX: &[(&str, u64)] = &[
     ("amalgamate", 15),
     ("balance", 15),
@@ -31,8 +32,31 @@ enum Account {
 }
 use Account::{Checking, Savings};
 
-/// An amount to add to a customer's account.
-type Update = (u64, Account, i64);
+/// An amount to add to a customer's account. Updates sort in the order in which they must lock.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Update {
+    customer: u64,
+    account: Account,
+    amount: i64,
+}
+
+impl Update {
+    fn new(customer: u64, account: Account, amount: i64) -> Self {
+        Self { customer, account, amount }
+    }
+}
+
+/// The customers of a transaction. They are the same if it has no recipient.
+struct Customers {
+    id: u64,
+    recipient: u64,
+}
+
+/// The balances of one customer, in cents.
+struct Balances {
+    savings: i64,
+    checking: i64,
+}
 
 pub(super) fn setup(accounts: u64) -> Vec<String> {
     let columns = format!("custid bigint primary key, bal bigint, {VERSION_COLUMNS}");
@@ -59,72 +83,89 @@ pub(super) fn audit(accounts: u64) -> AuditQuery {
 pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
     let kind = &*txn.request.kind;
     txn.begin()?;
-    let (id, recipient) = look_up(txn, accounts, matches!(kind, "amalgamate" | "send-payment"))?;
+    let has_recipient = matches!(kind, "amalgamate" | "send-payment");
+    let Customers { id, recipient } = look_up(txn, accounts, has_recipient)?;
     let amount = txn.rng.between(1, 2_000) as i64;
     match kind {
         "balance" => read_balances(txn, id).map(drop),
-        "deposit-checking" => apply(txn, &mut [(id, Checking, amount)]),
+        "deposit-checking" => apply(txn, &mut [Update::new(id, Checking, amount)]),
         // About half of these are withdrawals.
-        "transact-savings" => apply(txn, &mut [(id, Savings, amount - 1_000)]),
+        "transact-savings" => apply(txn, &mut [Update::new(id, Savings, amount - 1_000)]),
         "write-check" => {
-            let (savings, checking) = read_balances(txn, id)?;
+            let Balances { savings, checking } = read_balances(txn, id)?;
             let penalty = if savings + checking < amount { OVERDRAFT_PENALTY } else { 0 };
             txn.add_to_total(TOTAL, -amount - penalty);
-            add_to_balance(txn, (id, Checking, -amount - penalty)).map(drop)
+            add_to_balance(txn, Update::new(id, Checking, -amount - penalty)).map(drop)
         }
         "amalgamate" => {
-            let (savings, checking) = read_balances(txn, id)?;
-            let deposit = (recipient, Checking, savings + checking);
-            apply(txn, &mut [(id, Savings, -savings), (id, Checking, -checking), deposit])
+            let Balances { savings, checking } = read_balances(txn, id)?;
+            let deposit = Update::new(recipient, Checking, savings + checking);
+            apply(
+                txn,
+                &mut [
+                    Update::new(id, Savings, -savings),
+                    Update::new(id, Checking, -checking),
+                    deposit,
+                ],
+            )
         }
-        _ => apply(txn, &mut [(id, Checking, -amount), (recipient, Checking, amount)]),
+        _ => apply(
+            txn,
+            &mut [Update::new(id, Checking, -amount), Update::new(recipient, Checking, amount)],
+        ),
     }?;
     txn.commit()
 }
 
-/// Looks up a random customer and a recipient by name. They are the same without `has_recipient`.
-fn look_up(txn: &mut Script<'_>, accounts: u64, has_recipient: bool) -> Step<(u64, u64)> {
+/// Looks up a random customer by name, and a different one if the transaction `has_recipient`.
+fn look_up(txn: &mut Script<'_>, accounts: u64, has_recipient: bool) -> Step<Customers> {
     let range = if txn.percent_chance(90) { accounts.min(HOTSPOT) } else { accounts };
     let customer = txn.rng.between(1, range);
     let select = "select custid from account_names where name";
     if !has_recipient {
         let id = integer(txn.query_row(format_args!("{select} = 'c{customer}'"))?, 0)?;
-        return Ok((id, id));
+        return Ok(Customers { id, recipient: id });
     }
     let recipient = other_than(&mut txn.rng, customer, range);
+    // False sorts first, so the customer precedes the recipient.
     let sql = format!("{select} in ('c{customer}', 'c{recipient}') order by name <> 'c{customer}'");
     let rows = txn.query_exactly(2, sql)?;
-    Ok((integer(&rows[0], 0)?, integer(&rows[1], 0)?))
+    Ok(Customers { id: integer(&rows[0], 0)?, recipient: integer(&rows[1], 0)? })
 }
 
 fn history_key(id: u64, account: Account) -> u64 {
     2 * id + account as u64
 }
 
-fn read_balances(txn: &mut Script<'_>, id: u64) -> Step<(i64, i64)> {
+fn read_balances(txn: &mut Script<'_>, id: u64) -> Step<Balances> {
     let row = txn.query_row(format_args!(
         "select s.bal, c.bal, s.version, c.version from savings s join checking c using (custid) \
          where s.custid = {id} and c.custid = {id}"
     ))?;
     txn.record(Access::Read { key: history_key(id, Savings), version: integer(row, 2)? });
     txn.record(Access::Read { key: history_key(id, Checking), version: integer(row, 3)? });
-    Ok((integer::<i32>(row, 0)?.into(), integer::<i32>(row, 1)?.into()))
+    Ok(Balances {
+        savings: integer::<i32>(row, 0)?.into(),
+        checking: integer::<i32>(row, 1)?.into(),
+    })
 }
 
 /// Applies updates in key order, which prevents deadlocks. Rolls back on insufficient funds.
 fn apply(txn: &mut Script<'_>, updates: &mut [Update]) -> Step {
     updates.sort_unstable();
-    txn.add_to_total(TOTAL, updates.iter().map(|(.., amount)| amount).sum());
-    for &update @ (.., amount) in &*updates {
-        if add_to_balance(txn, update)? < 0 && amount < 0 {
+    txn.add_to_total(TOTAL, updates.iter().map(|update| update.amount).sum());
+    for &update in &*updates {
+        let balance = add_to_balance(txn, update)?;
+        if balance < 0 && update.amount < 0 {
             return Err(Interrupt::Rollback);
         }
     }
     Ok(())
 }
 
-/// Returns the new balance.
-fn add_to_balance(txn: &mut Script<'_>, (id, account, amount): Update) -> Step<i64> {
+/// Applies and records one update, and returns the new balance.
+fn add_to_balance(txn: &mut Script<'_>, update: Update) -> Step<i64> {
+    let Update { customer: id, account, amount } = update;
     let table = if account == Savings { "savings" } else { "checking" };
     let (key, version) = (history_key(id, account), set_version(txn.id));
     let row = txn.query_row(format_args!(

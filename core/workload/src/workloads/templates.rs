@@ -1,4 +1,9 @@
 //! User workloads: weighted SQL texts with parameters such as `:k`.
+//!
+//! In `80% "select * from t where id = :k", 20% "update t set v = 0 where id = :k", k zipf of 100`,
+//! there are two templates and one parameter. Each request chooses a template by its share, draws
+//! one value for each parameter, and substitutes those into the text. `spec::parse` builds a
+//! [`Templates`] one option at a time, and the errors returned here are shown to the user.
 
 use super::{AuditQuery, FINAL_AUDIT, transaction::Transaction};
 use crate::script::{Interrupt, Script, Step};
@@ -15,26 +20,24 @@ const MAX_STATEMENTS: usize = 64;
 /// 100 %, in millionths.
 const WHOLE: u32 = 1_000_000;
 
+/// The source of a parameter's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Distribution {
     /// Over `1..=count`. The exponent is in thousandths, and 0 is uniform.
-    Zipf {
-        exponent: u32,
-        count: u64,
-    },
+    Zipf { exponent: u32, count: u64 },
     /// A sequence with this first value.
     Unique(u64),
+    /// The number of the client that runs the request.
     Client,
     /// Key 1 with probability `share`, in millionths, and otherwise uniform over `2..=count`.
-    Hot {
-        share: u32,
-        count: u64,
-    },
+    Hot { share: u32, count: u64 },
     /// The request's arrival time in milliseconds.
     Time,
 }
 
-tagged!(Distribution { 0 Zipf { exponent, count }, 1 Unique(first), 2 Client, 3 Hot { share, count }, 4 Time });
+tagged!(Distribution {
+    0 Zipf { exponent, count }, 1 Unique(first), 2 Client, 3 Hot { share, count }, 4 Time,
+});
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Template {
@@ -44,12 +47,20 @@ struct Template {
     transactions: Vec<Transaction>,
 }
 
+/// A query that must return no rows.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct UserAudit {
+    sql: String,
+    /// Whether the condition need only hold once the traffic has stopped.
+    is_final: bool,
+}
+
+/// A user's workload: its set-up, templates, parameters and audits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Templates {
     pub(super) setup: Vec<String>,
     templates: Vec<Template>,
-    /// Each query, and whether it must wait until the traffic has stopped.
-    audits: Vec<(String, bool)>,
+    audits: Vec<UserAudit>,
     parameters: BTreeMap<String, Distribution>,
 }
 
@@ -68,18 +79,19 @@ impl Templates {
             if !starts_with_keyword(&query, &["select", "with"]) {
                 return Err("an audit is a SELECT that returns the inconsistent rows".into());
             }
-            self.audits.push((query, is_final));
+            self.audits.push(UserAudit { sql: query, is_final });
         }
         Ok(())
     }
 
+    /// The queries of a periodic audit, or with `is_final` all of them.
     pub(super) fn audit(&self, is_final: bool) -> Vec<AuditQuery> {
-        let due = self.audits.iter().filter(|(_, only_final)| is_final || !only_final);
-        due.map(|(sql, only_final)| {
-            let condition = if *only_final { FINAL_AUDIT } else { "the workload's `audit`" };
-            AuditQuery::Violations(condition, sql.clone())
-        })
-        .collect()
+        let due = self.audits.iter().filter(|audit| is_final || !audit.is_final);
+        let to_query = |audit: &UserAudit| {
+            let condition = if audit.is_final { FINAL_AUDIT } else { "the workload's `audit`" };
+            AuditQuery::Violations(condition, audit.sql.clone())
+        };
+        due.map(to_query).collect()
     }
 
     /// Whether a request of the template `name` consists of several transactions.
@@ -89,9 +101,11 @@ impl Templates {
     }
 
     pub(crate) fn names(&self) -> Vec<&str> {
-        self.templates.iter().map(|it| &*it.name).collect()
+        self.templates.iter().map(|template| &*template.name).collect()
     }
 
+    /// Adds a template. `share` is in millionths, and a template without a name gets a numbered
+    /// one.
     pub(crate) fn add(
         &mut self,
         name: Option<&str>,
@@ -118,6 +132,7 @@ impl Templates {
         Ok(())
     }
 
+    /// Gives the parameter `name` its distribution.
     pub(crate) fn define(&mut self, name: &str, distribution: Distribution) -> Result<(), String> {
         if self.parameters.len() == MAX_PARAMETERS {
             return Err(format!("a workload has at most {MAX_PARAMETERS} parameters"));
@@ -133,9 +148,12 @@ impl Templates {
         if self.templates.is_empty() {
             return Err("expected a workload such as `bank` or `tpcc`, quoted SQL, or `off`".into());
         }
-        let given: u32 = self.templates.iter().filter_map(|it| it.share).sum();
-        let missing = self.templates.iter().filter(|it| it.share.is_none()).count() as u32;
-        if given > WHOLE || (given == WHOLE) != (missing == 0) {
+        let given: u32 = self.templates.iter().filter_map(|template| template.share).sum();
+        let missing =
+            self.templates.iter().filter(|template| template.share.is_none()).count() as u32;
+        // Something must be left over exactly if some template has no share.
+        let adds_up = if missing == 0 { given == WHOLE } else { given < WHOLE };
+        if !adds_up {
             return Err("the shares of the templates must add up to 100%".into());
         }
         for template in &mut self.templates {
@@ -144,10 +162,13 @@ impl Templates {
         self.check_parameters()
     }
 
+    /// Checks that every parameter is both defined and used.
     fn check_parameters(&self) -> Result<(), String> {
         let transactions = self.templates.iter().flat_map(|template| &template.transactions);
-        let used: BTreeSet<&str> =
-            transactions.flat_map(|it| &it.body).flat_map(|sql| parameter_names(sql)).collect();
+        let used: BTreeSet<&str> = transactions
+            .flat_map(|transaction| &transaction.body)
+            .flat_map(|sql| parameter_names(sql))
+            .collect();
         if let Some(name) = used.iter().find(|name| !self.parameters.contains_key(**name)) {
             return Err(format!(
                 "`:{name}` needs a distribution, such as `{name} uniform of 1000`"
@@ -157,25 +178,32 @@ impl Templates {
         unused.map_or(Ok(()), |name| Err(format!("no template uses `:{name}` outside a string")))
     }
 
+    /// The weight of each template, by name.
     pub(super) fn mix(&self) -> Vec<(Rc<str>, u64)> {
-        self.templates.iter().map(|it| (it.name.clone(), it.share.unwrap_or(0).into())).collect()
+        self.templates
+            .iter()
+            .map(|template| (template.name.clone(), template.share.unwrap_or(0).into()))
+            .collect()
     }
 
     pub(super) fn distributions(&self) -> Vec<Distribution> {
         self.parameters.values().copied().collect()
     }
 
-    /// `values` has one sample for each of `distributions`.
+    /// Runs the request's template. `values` has one sample for each of `distributions`.
     pub(super) fn run(&self, txn: &mut Script<'_>, values: &[u64]) -> Step {
         let template = self
             .templates
             .iter()
-            .find(|it| it.name == txn.request.kind)
+            .find(|template| template.name == txn.request.kind)
             .ok_or(Interrupt::Rollback)?;
         let value_of = |name: &str| {
-            let index = self.parameters.keys().position(|it| it == name);
+            let index = self.parameters.keys().position(|parameter| parameter == name);
             index.map(|index| values[index].to_string()).unwrap_or_default()
         };
-        template.transactions.iter().try_for_each(|it| it.run(txn, |sql| substitute(sql, value_of)))
+        template
+            .transactions
+            .iter()
+            .try_for_each(|transaction| transaction.run(txn, |sql| substitute(sql, value_of)))
     }
 }

@@ -12,12 +12,22 @@ use super::tpcc_tables::{
 use crate::script::{Interrupt, Row, Script, Step, first_row, integer, join, text, wrong};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::Value;
 
+/// The kinds of request and their weights.
 pub(super) const MIX: &[(&str, u64)] =
     &[("new-order", 45), ("payment", 43), ("order-status", 4), ("delivery", 4), ("stock-level", 4)];
 /// A delivery rolls back after losing the oldest orders to this many concurrent deliveries.
 const MAX_DELIVERY_RACES: u32 = 16;
+/// Real items are numbered from 1.
+const INVALID_ITEM: u64 = 0;
 
+// The constants A of `nurand`. The specification's 8191, 1023 and 255 are scaled to the tables.
+const ITEM_MASK: u64 = 63;
+const CUSTOMER_MASK: u64 = 3;
+const LAST_NAME_MASK: u64 = 1;
+
+/// The size of a TPC-C workload, and how much of it crosses warehouses and hence shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Tpcc {
     pub warehouses: u64,
@@ -56,6 +66,7 @@ impl Tpcc {
         1 + first + clients * txn.rng.below((self.warehouses - first).div_ceil(clients))
     }
 
+    /// Another warehouse with the probability `remote_share`, in millionths, and otherwise `home`.
     fn pick_warehouse(&self, txn: &mut Script<'_>, home: u64, remote_share: u32) -> u64 {
         if txn.rng.bernoulli(remote_share) {
             other_than(&mut txn.rng, home, self.warehouses)
@@ -64,13 +75,16 @@ impl Tpcc {
         }
     }
 
-    /// Returns the lines in lock order.
+    /// Draws the 5 to 15 lines of an order, and returns them in lock order.
     fn draw_lines(&self, txn: &mut Script<'_>, w: u64) -> Vec<OrderLine> {
         let count = txn.rng.between(5, 15) as usize;
         // One order in a hundred has an item that does not exist.
-        let mut items: BTreeSet<u64> = txn.percent_chance(1).then_some(0).into_iter().collect();
+        let mut items = BTreeSet::new();
+        if txn.percent_chance(1) {
+            items.insert(INVALID_ITEM);
+        }
         while items.len() < count {
-            items.insert(nurand(txn, 63, ITEMS));
+            items.insert(nurand(txn, ITEM_MASK, ITEMS));
         }
         let line = |item| OrderLine {
             supplier: self.pick_warehouse(txn, w, self.remote_lines),
@@ -82,10 +96,12 @@ impl Tpcc {
         lines
     }
 
+    /// New-Order (clause 2.4): takes the district's next order number, and reserves the stock.
     fn new_order(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
-        let (c, lines) = (nurand(txn, 3, CUSTOMERS_PER_DISTRICT), self.draw_lines(txn, w));
-        let prices = read_prices(txn, (w, d, c), &lines)?;
+        let (c, lines) =
+            (nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT), self.draw_lines(txn, w));
+        let prices = read_prices(txn, w, d, c, &lines)?;
         let district = txn.query_row(format_args!(
             "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} \
              returning d_next_o_id - 1, d_tax"
@@ -97,7 +113,7 @@ impl Tpcc {
         ))?;
         txn.query(format_args!("insert into new_order values ({w}, {d}, {o})"))?;
         let mut stock = Vec::new();
-        for lines in lines.chunk_by(|a, b| a.supplier == b.supplier) {
+        for lines in lines.chunk_by(|left, right| left.supplier == right.supplier) {
             stock.extend_from_slice(update_stock(txn, w, d, lines)?);
         }
         let values = (1..).zip(&lines).map(|(number, OrderLine { supplier, item, quantity })| {
@@ -114,7 +130,8 @@ impl Tpcc {
         Ok(())
     }
 
-    /// Updates the most contended row, the warehouse, last, to hold its lock briefly.
+    /// Payment (clause 2.5). It updates the most contended row, the warehouse, last, to hold its
+    /// lock briefly.
     fn payment(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
         let (id, cents) = (txn.id, txn.rng.between(100, 500_000));
@@ -146,37 +163,44 @@ impl Tpcc {
 }
 
 /// The non-uniform random function of clause 2.1.6 over `1..=max`. `mask` is the specification's
-/// constant A, which callers scale down along with the tables.
+/// constant A. Setting random bits with it makes some values much more likely than others.
 fn nurand(txn: &mut Script<'_>, mask: u64, max: u64) -> u64 {
     (txn.rng.between(0, mask) | txn.rng.between(1, max)) % max + 1
 }
 
 /// The second column of the rows whose first column is `id`.
 fn values_for(rows: &[Row], id: u64) -> Vec<String> {
-    let has_id = |row: &&Row| matches!(row.first(), Some(shardlab_sql::Value::Integer(first)) if *first as u64 == id);
+    let has_id = |row: &&Row| match row.first() {
+        Some(Value::Integer(first)) => *first as u64 == id,
+        _ => false,
+    };
     rows.iter().filter(has_id).map(|row| text(row, 1)).collect()
 }
 
 /// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).
 fn pick_customer(txn: &mut Script<'_>, w: u64, d: u64) -> Step<u64> {
     if txn.percent_chance(40) {
-        return Ok(nurand(txn, 3, CUSTOMERS_PER_DISTRICT));
+        return Ok(nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT));
     }
-    let name = nurand(txn, 1, LAST_NAMES) - 1;
+    let name = nurand(txn, LAST_NAME_MASK, LAST_NAMES) - 1;
     let matches = txn.query(format_args!(
         "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {name}' \
          order by c_first"
     ))?;
-    integer(first_row(&matches[matches.len().saturating_sub(1) / 2..])?, 0)
+    let median = matches.len().saturating_sub(1) / 2;
+    integer(first_row(&matches[median..])?, 0)
 }
 
+/// Reads the ID and price of each item for customer `c`, and rolls back if one does not exist.
 fn read_prices<'a>(
     txn: &mut Script<'a>,
-    (w, d, c): (u64, u64, u64),
+    w: u64,
+    d: u64,
+    c: u64,
     lines: &[OrderLine],
 ) -> Step<&'a [Row]> {
     let items = join(lines.iter().map(|line| line.item), ", ");
-    let valid = lines.iter().filter(|line| line.item != 0).count();
+    let valid = lines.iter().filter(|line| line.item != INVALID_ITEM).count();
     let rows = txn.query_exactly(
         valid,
         format_args!(
@@ -191,7 +215,8 @@ fn read_prices<'a>(
 /// Updates the stock for lines with the same supplier.
 fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -> Step<&'a [Row]> {
     let (supplier, items) = (lines[0].supplier, join(lines.iter().map(|line| line.item), ", "));
-    let cases = join(lines.iter().map(|it| format!("when {} then {}", it.item, it.quantity)), " ");
+    let cases =
+        join(lines.iter().map(|line| format!("when {} then {}", line.item, line.quantity)), " ");
     let remote = u8::from(supplier != w);
     // The modulus adds 91 to a quantity that would fall below 10.
     txn.query_exactly(
@@ -205,6 +230,7 @@ fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -
     )
 }
 
+/// Order-Status (clause 2.6): reads a customer's latest order.
 fn order_status(txn: &mut Script<'_>, w: u64, d: u64) -> Step {
     txn.begin_snapshot()?;
     let c = pick_customer(txn, w, d)?;
@@ -237,7 +263,8 @@ fn key_filter(prefix: &str, column: &str, w: u64, ids: &IdsByDistrict) -> String
     )
 }
 
-/// Removes each district's oldest order from `new_order`.
+/// Removes each district's oldest order from `new_order`. If a concurrent delivery has removed all
+/// of them first, it tries the next oldest.
 fn claim_oldest_orders(txn: &mut Script<'_>, w: u64) -> Step<IdsByDistrict> {
     for _ in 0..MAX_DELIVERY_RACES {
         let sql =
@@ -257,6 +284,7 @@ fn claim_oldest_orders(txn: &mut Script<'_>, w: u64) -> Step<IdsByDistrict> {
     Err(Interrupt::Rollback)
 }
 
+/// Delivery (clause 2.7): delivers each district's oldest order, and charges its customer.
 fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     txn.begin()?;
     let (carrier, orders) = (txn.rng.between(1, 10), claim_oldest_orders(txn, w)?);
@@ -286,6 +314,7 @@ fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     Ok(())
 }
 
+/// Stock-Level (clause 2.8): counts the scarce items among the district's last 20 orders.
 fn stock_level(txn: &mut Script<'_>, w: u64, d: u64) -> Step {
     txn.begin()?;
     let sql = format!("select d_next_o_id from district where d_w_id = {w} and d_id = {d}");

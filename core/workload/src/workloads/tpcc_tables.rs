@@ -1,9 +1,10 @@
 //! TPC-C's tables (clause 1.3) and consistency conditions (clause 3.3.2).
 //!
 //! There are 1,000 items, and a district starts with 10 customers and 10 orders. Values are
-//! deterministic and addresses are empty. `history` has a primary key, so that loads can be retried.
+//! deterministic and addresses are empty. `history` has a primary key, so that loads can be
+//! retried.
 
-use super::{AuditQuery, batches};
+use super::{AuditQuery, AuditRound, batches};
 use crate::script::join;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::parse::scanner::Syntax;
@@ -14,6 +15,7 @@ pub(super) const CUSTOMERS_PER_DISTRICT: u64 = 10;
 pub(super) const LAST_NAMES: u64 = 4;
 const WAREHOUSES_PER_LOAD: u64 = 8;
 
+// The names of the audited totals.
 pub(super) const ORDERS: &str = "new orders";
 pub(super) const ORDER_LINES: &str = "stock updates";
 pub(super) const PAYMENTS: &str = "payments";
@@ -22,6 +24,8 @@ pub(super) const DELIVERIES: &str = "delivered orders";
 const LOAD_ITEMS: &str = "insert into item select i, i, 'item ' || i, 1 + i * 37 % 9900 / 100.0, 'data' \
     from generate_series(1, 1000) as i where true on conflict do nothing";
 
+/// The statements that create and load the tables, with an equal range of warehouses on each shard.
+/// Names such as `:bounds` in the SQL files are placeholders that are filled in here.
 pub(super) fn setup(warehouses: u64, shard_count: u64) -> Vec<String> {
     // SHARD BY RANGE needs at least one bound.
     let ranges = shard_count.min(warehouses).max(2);
@@ -43,13 +47,16 @@ fn statements(script: &str) -> impl Iterator<Item = &str> {
     Syntax::Postgres.statements(script)
 }
 
+/// Each query with the names of the totals that it returns. The subtractions make them zero on
+/// fresh tables.
 const TOTALS: [(&[&str], &str); 3] = [
     (&[ORDERS], "select sum(d_next_o_id - 11) from district"),
     (&[ORDER_LINES], "select sum(s_order_cnt) from stock"),
     (&[PAYMENTS, DELIVERIES], "select sum(c_payment_cnt - 1), sum(c_delivery_cnt) from customer"),
 ];
 
-/// `{o}` restricts the table with column prefix `o` to the audited districts.
+/// Each condition's name, and a query for the rows that violate it. `{o}` restricts the table with
+/// column prefix `o` to the audited districts.
 const CONDITIONS: [(&str, &str); 7] = [
     (
         "TPC-C condition 1 (a warehouse's payments equal its districts')",
@@ -104,23 +111,47 @@ const FINAL_CONDITIONS: [(&str, &str); 2] = [
     ),
 ];
 
-/// A periodic audit reads the orders of one district, in rotation. The final one reads everything.
-pub(super) fn audit(warehouses: u64, round: Option<u64>) -> Vec<AuditQuery> {
-    let district = round.map(|round| (round % warehouses + 1, round / warehouses % DISTRICTS + 1));
-    let totals = TOTALS.iter().map(|&(names, sql)| AuditQuery::Totals(names, sql.into()));
-    let conditions = CONDITIONS.iter().chain(FINAL_CONDITIONS.iter().filter(|_| round.is_none()));
-    totals
-        .chain(conditions.map(|(name, sql)| AuditQuery::Violations(name, restrict(sql, district))))
-        .collect()
+/// The district to which a periodic audit is restricted.
+#[derive(Clone, Copy)]
+struct District {
+    warehouse: u64,
+    id: u64,
 }
 
-fn restrict(sql: &str, district: Option<(u64, u64)>) -> String {
-    ["d", "c", "o", "no", "ol"].into_iter().fold(sql.into(), |sql: String, prefix| {
+/// A periodic audit reads the orders of one district, in rotation. The final one reads everything.
+pub(super) fn audit(warehouses: u64, round: AuditRound) -> Vec<AuditQuery> {
+    let (district, final_conditions) = match round {
+        AuditRound::Periodic(number) => {
+            let warehouse = number % warehouses + 1;
+            let id = number / warehouses % DISTRICTS + 1;
+            (Some(District { warehouse, id }), &[][..])
+        }
+        AuditRound::Final => (None, &FINAL_CONDITIONS[..]),
+    };
+    let mut queries = Vec::new();
+    for (names, sql) in TOTALS {
+        queries.push(AuditQuery::Totals(names, sql.into()));
+    }
+    for &(name, sql) in CONDITIONS.iter().chain(final_conditions) {
+        queries.push(AuditQuery::Violations(name, restrict(sql, district)));
+    }
+    queries
+}
+
+/// Replaces each placeholder such as `{o}` with a filter for `district`, or with `true` for all.
+fn restrict(sql: &str, district: Option<District>) -> String {
+    let mut sql = String::from(sql);
+    for prefix in ["d", "c", "o", "no", "ol"] {
         let filter = match district {
-            Some((w, d)) if prefix == "d" => format!("d_w_id = {w} and d_id = {d}"),
-            Some((w, d)) => format!("{prefix}_w_id = {w} and {prefix}_d_id = {d}"),
+            Some(District { warehouse, id }) if prefix == "d" => {
+                format!("d_w_id = {warehouse} and d_id = {id}")
+            }
+            Some(District { warehouse, id }) => {
+                format!("{prefix}_w_id = {warehouse} and {prefix}_d_id = {id}")
+            }
             None => "true".into(),
         };
-        sql.replace(&format!("{{{prefix}}}"), &filter)
-    })
+        sql = sql.replace(&format!("{{{prefix}}}"), &filter);
+    }
+    sql
 }

@@ -1,14 +1,22 @@
-//! The transactions of a template.
+//! Groups the statements of a template into transactions, and runs them.
+//!
+//! The client must know where a transaction ends, so that a retry repeats neither too much nor too
+//! little. For example, `insert ...; begin; update ...; commit` is two transactions, and a conflict
+//! in the second does not repeat the insert.
 
 use crate::script::{Interrupt, Script, Step};
 use crate::sql_text::{controls_prepared_transaction, is_begin, is_end};
 use alloc::{string::String, vec, vec::Vec};
 use shardlab_sql::parse::scanner::{has_phrase, starts_with_keyword};
 
+/// Statements that commit together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Transaction {
+    /// The user's own BEGIN, which may set options; `None` if the template has none here.
     begin: Option<String>,
+    /// The statements without BEGIN and COMMIT, and with their parameters unbound.
     pub(super) body: Vec<String>,
+    /// Whether the block ends in ROLLBACK.
     rolls_back: bool,
 }
 
@@ -26,7 +34,7 @@ impl Transaction {
         }
         let (mut closed, mut open) = (Vec::<Self>::new(), None::<Self>);
         for sql in statements {
-            if closed.last().is_some_and(|it| it.rolls_back) {
+            if closed.last().is_some_and(|last| last.rolls_back) {
                 return Err("ROLLBACK must be the last statement of a template");
             }
             match open.take() {
@@ -43,6 +51,8 @@ impl Transaction {
         if open.is_some() { Err(UNBALANCED) } else { Ok(closed) }
     }
 
+    /// Runs the transaction, at the workload's isolation level unless its BEGIN names one. `bind`
+    /// substitutes the parameters of a statement.
     pub(super) fn run(&self, txn: &mut Script<'_>, bind: impl Fn(&str) -> String) -> Step {
         match (&self.begin, self.body.as_slice()) {
             (None, [sql]) if starts_with_keyword(sql, &["select"]) => {

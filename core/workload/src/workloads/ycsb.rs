@@ -1,4 +1,8 @@
 //! YCSB core workloads A to F (Cooper et al., 2010) on one table.
+//!
+//! Each request reads, scans, updates or inserts records, whose keys follow a Zipf distribution.
+//! The six workloads differ only in their mix, except that D prefers the newest keys. Unlike in
+//! YCSB, every record also has a version, so that the history can be checked.
 
 use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, set_version};
 use crate::Access;
@@ -7,11 +11,14 @@ use alloc::{format, string::String, vec::Vec};
 
 /// A record has this many fields of 100 bytes.
 const FIELDS: u64 = 10;
+const MAX_SCAN_LENGTH: u64 = 100;
 const WRITES: &str = "record writes";
 
+/// One of the six core workloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct YcsbMix {
     pub(super) name: &'static str,
+    /// The kinds of request and their percentages.
     pub(super) weights: &'static [(&'static str, u64)],
 }
 
@@ -45,7 +52,7 @@ pub(super) fn audit(records: u64) -> AuditQuery {
     AuditQuery::Totals(&["missing rows", WRITES], sql)
 }
 
-/// `rank` is a Zipfian sample from `1..=records`.
+/// Runs one request. `rank` is a Zipfian sample from `1..=records`, where 1 is the most popular.
 pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -> Step {
     let next_key = records + txn.request.sequence + 1;
     let key = if mix.name == "ycsb-d" { next_key - rank } else { rank };
@@ -58,11 +65,13 @@ pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -
     }
 }
 
+/// Reads one record. Only those beyond the `records` of the set-up may be absent.
 fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
     let rows = txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))?;
     let version = rows.first().map_or(Ok(0), |row| integer(row, 1))?;
     txn.record(Access::Read { key, version });
-    if rows.len() > 1 || rows.is_empty() && key <= records && !txn.effects.may_be_stale {
+    let is_missing = rows.is_empty() && key <= records && !txn.effects.may_be_stale;
+    if rows.len() > 1 || is_missing {
         return wrong(format!("found {} records with key {key}", rows.len()));
     }
     Ok(())
@@ -70,7 +79,7 @@ fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
 
 fn scan(txn: &mut Script<'_>, first: u64, records: u64) -> Step {
     // Keys are dense, so a range selects the same records as LIMIT while scanning fewer.
-    let last = first + txn.rng.below(100);
+    let last = first + txn.rng.below(MAX_SCAN_LENGTH);
     let sql =
         format!("select * from usertable where ycsb_key between {first} and {last} order by 1");
     let rows = txn.single_read(sql)?;
@@ -93,6 +102,7 @@ fn insert(txn: &mut Script<'_>, key: u64) -> Step {
 fn update(txn: &mut Script<'_>, key: u64) -> Step {
     let sql = prepare_update(txn, key);
     let version = integer(first_row(txn.single_write(sql)?)?, 0)?;
+    // The update has read the version that it replaced, and that read precedes the write.
     txn.effects.accesses.insert(0, Access::Read { key, version });
     Ok(())
 }

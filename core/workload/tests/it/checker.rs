@@ -1,3 +1,5 @@
+//! Tests of the checker, against a database into which faults are injected.
+
 use crate::harness::{Fault, Run, error};
 use shardlab_base::Rng;
 use shardlab_sql::{Reply, SqlState};
@@ -70,7 +72,7 @@ fn a_commit_tagged_rollback_did_not_commit() {
 
 #[test]
 fn lost_commits_are_caught() {
-    for workload in WRITERS.into_iter().filter(|it| *it != "ycsb-a") {
+    for workload in WRITERS.into_iter().filter(|name| *name != "ycsb-a") {
         let run = Run::with_faults(&format!("{workload}, for 1s"), |sql, rng| {
             (sql == "commit" && rng.below(20) == 0).then(|| Fault::Abort(Ok(Reply::default())))
         });

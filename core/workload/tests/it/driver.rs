@@ -1,3 +1,5 @@
+//! Tests of the driver, which run workloads on an in-process database.
+
 use crate::harness::{Fault, Run, SHARDS, spec};
 use shardlab_workload::{Traffic, TrafficEvent, TrafficInvariant, keywords};
 
@@ -46,7 +48,7 @@ fn a_workload_can_be_replaced_in_any_phase() {
     let run = run.finish();
     run.assert_correct();
     assert_eq!(run.metric("failed"), 0.0);
-    assert_eq!(run.events.iter().filter(|it| **it == TrafficEvent::Stopped).count(), 4);
+    assert_eq!(run.events.iter().filter(|event| **event == TrafficEvent::Stopped).count(), 4);
 }
 
 #[test]
@@ -63,7 +65,11 @@ fn a_parameter_has_one_value_per_transaction() {
         *run.cluster.run(sql).unwrap()[0].rows[0],
         [100, 11, 1, 5, 3].map(shardlab_sql::Value::Integer)
     );
-    assert!(TrafficInvariant::ALL.iter().all(|it| run.checker.evidence_gap(*it).is_some()));
+    assert!(
+        TrafficInvariant::ALL
+            .iter()
+            .all(|invariant| run.checker.evidence_gap(*invariant).is_some())
+    );
 }
 
 #[test]

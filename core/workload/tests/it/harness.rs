@@ -24,6 +24,7 @@ pub(crate) fn spec(text: &str) -> TrafficSpec {
 
 type Response = Result<Reply, SqlError>;
 
+/// A way in which the database mishandles one statement.
 #[derive(Clone)]
 pub(crate) enum Fault {
     Rewrite(String),
@@ -38,6 +39,7 @@ pub(crate) fn error(state: SqlState) -> Response {
     Err(SqlError::new(state, "injected"))
 }
 
+/// Chooses the fault for a statement, if any.
 pub(crate) type Injector = fn(&str, &mut Rng) -> Option<Fault>;
 
 #[derive(Clone)]
@@ -46,6 +48,7 @@ enum Message {
     Response(Response),
 }
 
+/// A driver, its checker and its metrics, connected to an in-process database.
 #[derive(Clone)]
 pub(crate) struct Run {
     pub(crate) cluster: Cluster,

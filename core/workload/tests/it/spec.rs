@@ -1,3 +1,5 @@
+//! Tests of the parser of the `workload` command.
+
 use crate::harness::{spec, try_parse};
 
 #[test]

@@ -63,6 +63,6 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         failed: totals.failed,
         unknown: totals.unknown,
         shed: whole_number("shed-operations"),
-        last_error: metrics.last_error().map(|(at, event)| (*at, event.describe())),
+        last_error: metrics.last_error().map(|error| (error.at, error.event.describe())),
     })
 }

@@ -173,7 +173,10 @@ impl SchemaChange {
     fn transform(&self, before: &Epoch, old: &TableVersions, table: &Table, derived: &mut Derived) {
         let sources = self.sources(before, &old.table, table);
         let removed = self.removed_partitions(before, table);
-        let is_in_place = |(position, source): (usize, &Source)| matches!(source, Source::Kept(kept) if *kept == position);
+        let is_in_place = |(position, source): (usize, &Source)| match source {
+            Source::Kept(kept) => *kept == position,
+            _ => false,
+        };
         let keeps_columns =
             sources.len() == old.table.columns.len() && sources.iter().enumerate().all(is_in_place);
         for (row_id, row) in old.rows_by_id() {
