@@ -55,7 +55,7 @@ impl Bank {
         let scenario = scenario.lines().map(str::trim).collect::<Vec<_>>().join("\n");
         let mut session = Session::open(LABS, &scenario);
         let errors: Vec<_> =
-            session.diagnostics().into_iter().filter(|it| !it.is_warning).collect();
+            session.diagnostics().into_iter().filter(|diagnostic| !diagnostic.is_warning).collect();
         assert_eq!(errors, [], "{scenario}");
         while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
@@ -65,7 +65,8 @@ impl Bank {
     /// The results of a client's statements, in order of completion.
     fn results(&self, client: &str) -> Vec<String> {
         let statements = completed_statements(&self.session);
-        let client_statements = statements.iter().filter(|it| &*it.outcome.client == client);
+        let client_statements =
+            statements.iter().filter(|statement| &*statement.outcome.client == client);
         client_statements
             .map(|statement| match &statement.outcome.result {
                 StatementResult::Done(reply) if reply.columns.is_empty() => {
@@ -315,7 +316,8 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
     for seed in scale::seeds(8, 1..=24) {
         let bank = Bank::run(&random_transfers(seed));
         let balances = bank.balances();
-        let total: i64 = balances.split(' ').map(|it| it.parse::<i64>().expect("a balance")).sum();
+        let total: i64 =
+            balances.split(' ').map(|balance| balance.parse::<i64>().expect("a balance")).sum();
         assert_eq!(total, 400, "{}", bank.scenario);
         assert_ne!(balances, UNCHANGED, "no transfer committed:\n{}", bank.scenario);
     }

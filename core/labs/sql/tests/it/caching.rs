@@ -105,7 +105,7 @@ fn impossible_settings_are_explained() {
         ("cache posts, ttl 0ms", "at least 1ms"),
     ] {
         let problems = Session::open(LABS, &format!("sql 1 shard\n{part}")).diagnostics();
-        assert!(problems.iter().any(|it| it.message.contains(advice)), "{problems:?}");
+        assert!(problems.iter().any(|problem| problem.message.contains(advice)), "{problems:?}");
     }
 }
 

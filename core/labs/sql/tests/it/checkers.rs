@@ -10,7 +10,7 @@ at 100ms ann: run "insert into a select i, 100 from generate_series(1, 4) i"
 "#;
 
 fn verdict(session: &Session, text: &str) -> Verdict {
-    let verdict = session.verdicts().into_iter().find(|it| it.text == text);
+    let verdict = session.verdicts().into_iter().find(|verdict| verdict.text == text);
     verdict.unwrap_or_else(|| panic!("no verdict `{text}` in\n{}", session.text()))
 }
 
@@ -126,7 +126,8 @@ fn the_copy_follows_schema_changes_and_the_clock() {
         "alter table a drop column seen",
         "alter table a shard by hash (v)",
     ];
-    let script = changes.map(|it| format!("{it}; update a set v = v + id; select *, now() from a"));
+    let script =
+        changes.map(|change| format!("{change}; update a set v = v + id; select *, now() from a"));
     assert_results(
         &format!("{TABLE}at 100ms ann: run \"{}\"\nend 2s", script.join("; ")),
         "13 results correct",
@@ -157,7 +158,9 @@ expect not atomic-commits"#;
 #[test]
 fn explicit_expectations_replace_implicit_ones() {
     let texts = |scenario: &str| {
-        Vec::from_iter(run_headless(LABS, scenario).verdicts().into_iter().map(|it| it.text))
+        Vec::from_iter(
+            run_headless(LABS, scenario).verdicts().into_iter().map(|verdict| verdict.text),
+        )
     };
     let buggy = with_hidden_partial_result("select * from a");
     assert_eq!(texts("sql 1 shard\nend 1s"), [""; 0]);

@@ -25,7 +25,9 @@ fn now_is_the_gateway_clock_at_the_start_of_the_transaction() {
     let session = run_to_end(LABS, SCENARIO);
     assert_eq!(client_results(&session, "bob"), ["22 23 28"]);
     let statements = completed_statements(&session);
-    let seconds: Vec<_> =
-        statements.iter().map(|it| it.outcome.trace.started_at.0 / 1_000_000).collect();
+    let seconds: Vec<_> = statements
+        .iter()
+        .map(|statement| statement.outcome.trace.started_at.0 / 1_000_000)
+        .collect();
     assert_eq!(seconds, [21, 22, 23, 23, 23, 28]);
 }

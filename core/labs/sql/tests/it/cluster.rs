@@ -154,7 +154,12 @@ fn view_reports_results_costs_and_completions() {
     assert_eq!(last_rows, [["159", "NULL"], ["160", "NULL"]]);
     assert!(history[2].csv().ends_with("159,\n160,\n"));
     let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
-    assert!(shard_costs.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
+    assert!(shard_costs.map(|cost| (cost.index, cost.rows)).eq([
+        (0, 60),
+        (1, 60),
+        (2, 60),
+        (3, 60)
+    ]));
     let completions_for = |text_before_cursor| {
         command::completions(text_before_cursor, &cluster_view(&session).tables).candidates
     };
@@ -163,21 +168,29 @@ fn view_reports_results_costs_and_completions() {
     assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
     let is_numeric = true;
     assert_eq!(scatter_query.columns[0], ("n".into(), is_numeric));
-    let slowest: Vec<&str> =
-        scatter_query.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
+    let slowest: Vec<&str> = scatter_query
+        .shards
+        .iter()
+        .filter(|shard| shard.is_slowest)
+        .map(|shard| shard.name.as_str())
+        .collect();
     assert_eq!(slowest, ["s2"]);
     let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
     let (transferred_rows, _bytes) = scatter_query.transferred;
     assert_eq!((gather_cost.rows, transferred_rows), (240, 240), "expected 60 rows per shard");
-    let rows_scanned: u64 =
-        scatter_query.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
+    let rows_scanned: u64 = scatter_query
+        .shards
+        .iter()
+        .filter_map(|shard| shard.cost)
+        .map(|cost| cost.rows_scanned)
+        .sum();
     assert_eq!(rows_scanned, 4_000);
 
     assert_eq!(failed_query.status, CompletionStatus::Failed);
     assert!(failed_query.message.contains("line 1: select m from t"), "{}", failed_query.message);
-    assert_eq!(point_query.shards.iter().filter(|it| it.cost.is_some()).count(), 1);
+    assert_eq!(point_query.shards.iter().filter(|shard| shard.cost.is_some()).count(), 1);
     assert!(
-        point_query.shards.iter().all(|it| !it.is_slowest),
+        point_query.shards.iter().all(|shard| !shard.is_slowest),
         "a single shard is not marked as slowest"
     );
 }
@@ -199,7 +212,7 @@ fn scenario_line_preserves_sql_except_blank_lines_and_double_quotes() {
 fn summaries(session: &Session) -> Vec<String> {
     let describe =
         |outcome: &StatementOutcome| shardlab_lab_sql::display::describe_outcome(outcome);
-    completed_statements(session).iter().map(|it| describe(&it.outcome)).collect()
+    completed_statements(session).iter().map(|statement| describe(&statement.outcome)).collect()
 }
 
 #[test]
@@ -218,9 +231,9 @@ fn writes_are_atomic_across_crashes() {
             let session = run_to_end(LABS, &text);
             let lines = summaries(&session);
             // An unknown outcome shows that the crash hit while the update was committing.
-            unknown += usize::from(lines.iter().any(|it| it.contains("outcome unknown")));
+            unknown += usize::from(lines.iter().any(|line| line.contains("outcome unknown")));
             assert!(
-                session.verdicts().iter().all(|it| it.holds == Some(true)),
+                session.verdicts().iter().all(|verdict| verdict.holds == Some(true)),
                 "{node} at {crash_time_us}: {lines:?}"
             );
             let last = completed_statements(&session).pop().expect("a completed statement");
@@ -284,19 +297,19 @@ fn results_are_correct_under_faults() {
         );
         let session = run_to_end(LABS, &text);
         let failures: Vec<_> =
-            session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
+            session.verdicts().into_iter().filter(|verdict| verdict.holds != Some(true)).collect();
         assert!(failures.is_empty(), "{text}\n{failures:?}");
         let lines = summaries(&session);
         // The leading number of an expectation's measured value. Expectation 0 counts the checked
         // results. Expectation 1 always holds and exists only to count Eve's timeouts.
         let measured = |index: usize| {
             let measured = session.verdicts()[index].measured.replace(',', "");
-            measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
+            measured.split(' ').next().and_then(|word| word.parse::<u64>().ok()).unwrap_or(0)
         };
         answered += measured(0);
         timed_out += measured(1);
         // The final query must succeed, with a summary such as "1 row from 4 of 4 shards".
-        assert!(lines.last().is_some_and(|it| it.contains("row from")), "{seed}: {lines:?}");
+        assert!(lines.last().is_some_and(|line| line.contains("row from")), "{seed}: {lines:?}");
     }
     // Both outcomes must be common, unless a single seed is being replayed.
     assert!(
@@ -328,20 +341,21 @@ fn global_indexes_and_resharding_survive_faults() {
         let text = format!("seed {seed}\n{scenario}{RESHARDING}{crashes}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
-        assert!(summaries(&session).last().is_some_and(|it| it.contains("row from")), "{seed}");
+        assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{text}\n{verdicts:?}");
+        assert!(summaries(&session).last().is_some_and(|line| line.contains("row from")), "{seed}");
     }
 }
 
 pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
     let history = completed_statements(session);
-    let client_statements = history.iter().filter(|it| &*it.outcome.client == client);
+    let client_statements = history.iter().filter(|statement| &*statement.outcome.client == client);
     client_statements
         .map(|statement| match &statement.outcome.result {
             StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
             StatementResult::Done(reply) => {
                 let row = |row: &shardlab_sql::value::Row| {
-                    let cells = row.iter().map(|it| it.to_text(shardlab_sql::Dialect::Postgres));
+                    let cells =
+                        row.iter().map(|value| value.to_text(shardlab_sql::Dialect::Postgres));
                     cells.collect::<Vec<_>>().join(" ")
                 };
                 reply.rows.iter().map(row).collect::<Vec<_>>().join(", ")
@@ -383,7 +397,10 @@ fn concurrent_updates_follow_the_isolation_level() {
             );
             assert_eq!(client_results(&session, "carl"), [final_balance], "{config}, {level}");
             let verdicts = session.verdicts();
-            assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{config}: {verdicts:?}");
+            assert!(
+                verdicts.iter().all(|verdict| verdict.holds == Some(true)),
+                "{config}: {verdicts:?}"
+            );
         }
     }
 }
@@ -454,11 +471,15 @@ fn unique_key_waiter_does_not_repeat_its_work() {
             ),
         );
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{commit_time}: {verdicts:?}");
+        assert!(
+            verdicts.iter().all(|verdict| verdict.holds == Some(true)),
+            "{commit_time}: {verdicts:?}"
+        );
         let bob = client_results(&session, "bob");
         assert!(bob[0].contains("duplicate key"), "{commit_time}: {bob:?}");
         let history = completed_statements(&session);
-        let insert = history.iter().find(|it| &*it.outcome.client == "bob").expect("a result");
+        let insert =
+            history.iter().find(|statement| &*statement.outcome.client == "bob").expect("a result");
         insert.outcome.cost.sum(|entry| entry.rows + entry.rows_scanned)
     };
     // A longer wait only adds a few keep-alives per second.
@@ -483,7 +504,7 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
         assert_eq!(ann.last().map(String::as_str), Some(last), "{node}: {ann:?}");
         assert_eq!(client_results(&session, "carl"), ["404"], "{node}");
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{node}: {verdicts:?}");
+        assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{node}: {verdicts:?}");
     }
 }
 
@@ -520,7 +541,7 @@ fn transfers_are_atomic_under_faults() {
         let text = format!("seed {seed}\n{text}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
+        assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{text}\n{verdicts:?}");
     }
 }
 
@@ -603,7 +624,7 @@ fn random_sessions_are_correct_under_faults() {
         let verdicts = session.verdicts();
         let last = client_results(&session, "dan");
         let is_answered = last.len() == 1 && !last[0].contains("TimedOut");
-        if !is_answered || verdicts.iter().any(|it| it.holds != Some(true)) {
+        if !is_answered || verdicts.iter().any(|verdict| verdict.holds != Some(true)) {
             failures.push(format!("{text}\n{last:?}\n{verdicts:?}"));
         }
     }

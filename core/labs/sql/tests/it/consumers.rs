@@ -128,6 +128,6 @@ fn impossible_settings_are_explained() {
     ] {
         let (_, errors) =
             scenario::parse(LABS, &format!("sql 2 shards, 1 worker\n{part}\nend 1s\n"));
-        assert!(errors.iter().any(|it| it.message.contains(expected)), "{part}: {errors:?}");
+        assert!(errors.iter().any(|error| error.message.contains(expected)), "{part}: {errors:?}");
     }
 }

@@ -34,17 +34,17 @@ fn crash_points(scenario: &str, last_event: &str) -> Vec<u64> {
     assert_holds(&session);
     let all = events(&session);
     let window: Vec<_> =
-        all.iter().filter(|it| (START..Time(4_000_000)).contains(&it.at)).collect();
+        all.iter().filter(|event| (START..Time(4_000_000)).contains(&event.at)).collect();
     let last = window
         .iter()
-        .rposition(|it| it.text.contains(last_event))
+        .rposition(|event| event.text.contains(last_event))
         .expect("the operation should finish");
     let is_protocol_message = |category| matches!(category, EventCategory::Sent(class) if class != MessageClass::Heartbeat);
-    let messages = window[..=last].iter().filter(|it| match (it.category, it.cause) {
+    let messages = window[..=last].iter().filter(|event| match (event.category, event.cause) {
         (EventCategory::Delivered, Some(sent)) => is_protocol_message(all[sent as usize].category),
         (category, _) => is_protocol_message(category),
     });
-    let mut times: Vec<u64> = messages.map(|it| it.at.0 + 1).collect();
+    let mut times: Vec<u64> = messages.map(|event| event.at.0 + 1).collect();
     times.dedup();
     times
 }

@@ -117,7 +117,7 @@ fn only_edits_before_a_halt_clear_it() {
     // Comparing the trace with another scenario's also stops at the halt.
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
     let mut steps = (0..1_000).map(|_| comparison.step(&session, EVENTS_PER_STEP));
-    let found = steps.find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
+    let found = steps.find(|status| !matches!(status, TraceDiffStatus::InProgress(_)));
     assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
     session.edit(BASE_SCENARIO);
     compute_and_get_peak_rows(&mut session);

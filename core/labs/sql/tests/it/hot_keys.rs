@@ -26,7 +26,7 @@ fn fault_sweep(part: &str, likes: u32, invariant: &str, served: &str) {
         let session = run_headless(LABS, &text);
         (counters(&session, ["hot-keys", served]), violations(&session))
     });
-    assert!(scale::is_replay() || totals.iter().all(|it| *it > 0), "{totals:?}");
+    assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }
 
 #[test]
@@ -107,8 +107,8 @@ fn cures_suit_the_mix_and_are_valid_commands() {
             format!("sql a: 4 shards, 1 cache, 1 worker\n{}\nend 600ms\n", workload(300, likes));
         let cell = hot_cell(&text);
         assert_eq!(cell.keys[0].label(), "posts.id = 1");
-        assert_eq!(Vec::from_iter(cell.cures.iter().map(|it| it.label)), expected);
-        for command in cell.cures.iter().flat_map(|it| &it.commands) {
+        assert_eq!(Vec::from_iter(cell.cures.iter().map(|cure| cure.label)), expected);
+        for command in cell.cures.iter().flat_map(|cure| &cure.commands) {
             assert_eq!(open(LABS, &format!("{text}at 500ms {command}")).diagnostics(), []);
         }
         assert_eq!(hot_cell(&text.replace("hot 70% of 20", "uniform of 900")).cures, []);

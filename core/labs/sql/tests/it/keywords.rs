@@ -75,7 +75,10 @@ fn inapplicable_commands_explain_the_alternative() {
         ("crash controller", "`controller1`"),
     ] {
         let warnings = open(LABS, &format!("sql 2 shards\nat 1s {command}")).diagnostics();
-        assert!(matches!(&warnings[..], [it] if it.message.contains(advice)), "{warnings:?}");
+        assert!(
+            matches!(&warnings[..], [warning] if warning.message.contains(advice)),
+            "{warnings:?}"
+        );
     }
 }
 
@@ -90,6 +93,9 @@ fn shared_keywords_and_workload_options_are_completed() {
     ] {
         let text = format!("sql a: 2 shards\n{line}");
         let completions = complete(LABS, &text, text.len() as u32);
-        assert!(matches!(&completions[..], [it] if it.word == word), "{line}: {completions:?}");
+        assert!(
+            matches!(&completions[..], [completion] if completion.word == word),
+            "{line}: {completions:?}"
+        );
     }
 }

@@ -81,6 +81,9 @@ fn impossible_settings_are_explained() {
         ("retention t, cold-after 2 days, drop-after 1 day", "shorter"),
     ] {
         let (_, diagnostics) = scenario::parse(LABS, &format!("sql 2 shards\n{command}"));
-        assert!(diagnostics.iter().any(|it| it.message.contains(advice)), "{diagnostics:?}");
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(advice)),
+            "{diagnostics:?}"
+        );
     }
 }

@@ -70,7 +70,7 @@ fn outcome_of(option: &str, sql: &str, partial_option: &str, fault: &str) -> Sta
         at 5s bob: run \"select * from o; select * from o where id in (3, 4, 5, 103)\"\nend 6s\nexpect correct-results\n"
     );
     let session = run_to_end(LABS, &text);
-    assert!(session.verdicts().iter().all(|it| it.holds == Some(true)), "{text}");
+    assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)), "{text}");
     let later_results = client_results(&session, "bob");
     assert!(
         later_results.len() == 2 && !later_results.concat().contains("TimedOut"),
@@ -80,7 +80,7 @@ fn outcome_of(option: &str, sql: &str, partial_option: &str, fault: &str) -> Sta
     StatementOutcome::clone(
         &history
             .iter()
-            .find(|it| &*it.outcome.text == sql)
+            .find(|statement| &*statement.outcome.text == sql)
             .expect("the statement should have completed")
             .outcome,
     )
@@ -110,7 +110,7 @@ fn every_plan_type_completes_or_reports_the_unresponsive_shard() {
         ] {
             let mut delayed = 0;
             for (injection_point, shard) in
-                (0..injection_points).flat_map(|it| [(it, 0), (it, 1), (it, 2)])
+                (0..injection_points).flat_map(|point| [(point, 0), (point, 1), (point, 2)])
             {
                 // Spread the fault times over the statement's fault-free duration, beginning just
                 // after its start at 2 s.

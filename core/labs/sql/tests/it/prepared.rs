@@ -16,10 +16,12 @@ fn prepared_transactions_survive_crashes() {
     // Runs in which the PREPARE succeeded, and in which the crash made it fail.
     let (mut prepare_successes, mut prepare_failures) = (0, 0);
     for (node, decision) in
-        ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
+        ["gateway", "n1"].into_iter().flat_map(|node| [(node, "commit"), (node, "rollback")])
     {
         // Crash at roughly 1 ms intervals during the prepare (3 s) and the decision (4 s).
-        for crash_time_us in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
+        for crash_time_us in
+            (0..16).flat_map(|step| [3_000_000 + step * 997, 4_000_000 + step * 997])
+        {
             // `bob` sends the decision twice, because the crash may interrupt the first attempt.
             let text = format!(
                 "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
@@ -32,7 +34,7 @@ fn prepared_transactions_survive_crashes() {
             );
             let session = run_to_end(LABS, &text);
             assert!(
-                session.verdicts().iter().all(|it| it.holds == Some(true)),
+                session.verdicts().iter().all(|verdict| verdict.holds == Some(true)),
                 "{text}{:?}",
                 session.verdicts()
             );
@@ -40,7 +42,7 @@ fn prepared_transactions_survive_crashes() {
             // If Ann never learned the outcome, Bob's decision reveals it.
             let is_prepared = match ann.last().expect("a result") {
                 result if result.starts_with("Unknown") => {
-                    bob.iter().any(|it| it.ends_with("PREPARED"))
+                    bob.iter().any(|line| line.ends_with("PREPARED"))
                 }
                 result => result == "PREPARE TRANSACTION",
             };

@@ -38,7 +38,8 @@ fn a_shard_rejects_exactly_the_columns_that_it_lacks() {
         ("alter table t add a int", Ok(0)),
         ("select a from t", Ok(30)),
     ] {
-        let result = cluster.run(sql).map(|it| it[0].rows.len()).map_err(|it| it.state);
+        let result =
+            cluster.run(sql).map(|replies| replies[0].rows.len()).map_err(|error| error.state);
         assert_eq!(result, expected, "{sql}");
     }
 }
@@ -69,7 +70,7 @@ fn impossible_settings_are_explained() {
         ("backup t", "1 worker"),
     ] {
         let errors = Session::open(LABS, &format!("sql 2 shards\n{command}")).diagnostics();
-        assert!(errors.iter().any(|it| it.message.contains(advice)), "{command}: {errors:?}");
+        assert!(errors.iter().any(|error| error.message.contains(advice)), "{command}: {errors:?}");
     }
 }
 

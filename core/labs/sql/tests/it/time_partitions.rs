@@ -33,14 +33,14 @@ fn pruning_loses_no_row() {
         "update t set d = d + 7",
         "begin; update t set d = -d where id < 99",
     ] {
-        clusters.iter_mut().for_each(|it| drop(it.run(change).expect(change)));
+        clusters.iter_mut().for_each(|cluster| drop(cluster.run(change).expect(change)));
         for bound in ["-11", "-10", "0", "9", "9.5", "10", "null", "9223372036854775807"] {
             for condition in conditions {
                 let sql = format!(
                     "select count(*), sum(id) from t where {}",
                     condition.replace('?', bound)
                 );
-                let [plain, partitioned] = clusters.each_mut().map(|it| rows(it, &sql));
+                let [plain, partitioned] = clusters.each_mut().map(|cluster| rows(cluster, &sql));
                 assert_eq!(plain, partitioned, "{change}; {sql}");
             }
         }

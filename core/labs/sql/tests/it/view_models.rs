@@ -37,25 +37,27 @@ fn shows_the_new_leader_and_offline_shards() {
     assert_eq!(cluster(&session).groups[0].shards, [0, 2]);
     session.insert_statement("crash gateway");
     session.insert_statement("crash n1");
-    advance_until(&mut session, |it| it.groups[0].replicas[1..].iter().any(|it| it.is_leader));
+    advance_until(&mut session, |view| {
+        view.groups[0].replicas[1..].iter().any(|replica| replica.is_leader)
+    });
     session.insert_statement("crash n3");
     session.insert_statement("crash n5");
     let view = cluster(&session);
-    assert!(view.gateways.iter().map(|it| it.is_up).eq([false, true]));
-    assert!(view.shards.iter().map(|it| it.rows.is_some()).eq([false, true, false, true]));
+    assert!(view.gateways.iter().map(|gateway| gateway.is_up).eq([false, true]));
+    assert!(view.shards.iter().map(|shard| shard.rows.is_some()).eq([false, true, false, true]));
 }
 
 #[test]
 fn follows_a_move_and_its_cancellation() {
     let mut session = loaded("2 shards, 3 replicas");
     session.insert_statement("move s0 to g2");
-    advance_until(&mut session, |it| it.moves.iter().any(|it| it.copied_rows > 0));
+    advance_until(&mut session, |view| view.moves.iter().any(|moving| moving.copied_rows > 0));
     session.insert_statement("cancel-move s0");
-    advance_until(&mut session, |it| it.moves.is_empty());
+    advance_until(&mut session, |view| view.moves.is_empty());
     session.advance(Duration::seconds(1));
     assert_eq!(cluster(&session).shards[0].group, "g1");
     session.insert_statement("move s0 to g2");
-    advance_until(&mut session, |it| it.groups[1].shards == [0, 1]);
+    advance_until(&mut session, |view| view.groups[1].shards == [0, 1]);
     assert_eq!(cluster(&session).moves, []);
 }
 
@@ -64,8 +66,8 @@ fn follows_the_isolation_of_a_tenant() {
     let mut session = loaded("2 shards");
     let sql = command::isolate_tenant_statement("t", "7");
     session.insert_statement(&command::to_scenario_line("ann", &sql));
-    advance_until(&mut session, |it| it.resharding.is_some());
-    advance_until(&mut session, |it| it.resharding.is_none());
+    advance_until(&mut session, |view| view.resharding.is_some());
+    advance_until(&mut session, |view| view.resharding.is_none());
     // The shards apply the commit after the gateway has replied.
     session.advance(Duration::millis(100));
     let view = cluster(&session);

@@ -19,7 +19,7 @@ fn session(sql: &str, more_lines: &str) -> Session {
 
 fn row_counts(session: &Session) -> Vec<u64> {
     let tables = view_model::cluster(session, 0).unwrap().tables;
-    tables.iter().filter(|it| !it.columns.is_empty()).map(|it| it.total_rows).collect()
+    tables.iter().filter(|table| !table.columns.is_empty()).map(|table| table.total_rows).collect()
 }
 
 #[track_caller]
@@ -97,12 +97,15 @@ const TABLE: &str = "create table t (id int primary key, n int); \
 /// Also checks that the top-level spans account for the whole latency.
 fn last_waterfall(more_lines: &str) -> Waterfall {
     let mut session = session(TABLE, more_lines);
-    let seq =
-        view_model::statements(&session, 0).iter().rfind(|it| it.client == "bob").unwrap().seq;
+    let seq = view_model::statements(&session, 0)
+        .iter()
+        .rfind(|statement| statement.client == "bob")
+        .unwrap()
+        .seq;
     session.seek(Time::ZERO);
     let waterfall = waterfall::of_statement(&session, seq).unwrap();
     let mut covered = waterfall.start;
-    for span in waterfall.spans.iter().filter(|it| it.depth == 0) {
+    for span in waterfall.spans.iter().filter(|span| span.depth == 0) {
         assert!(span.start <= covered && span.start <= span.end, "{waterfall:#?}");
         covered = covered.max(span.end);
     }
@@ -119,7 +122,7 @@ fn follows_a_blocked_write_down_to_the_disks() {
     let mut rest = spans.iter();
     for label in ["Get a start", "Plan", "Lock wait for ann", "Prepare", "Raft", "fsync", "Commit"]
     {
-        assert!(rest.any(|it| it.label.starts_with(label)), "{label}: {spans:#?}");
+        assert!(rest.any(|span| span.label.starts_with(label)), "{label}: {spans:#?}");
     }
 }
 
@@ -129,6 +132,6 @@ fn excludes_concurrent_traffic_and_marks_silent_shards() {
         "workload bank, 100 accounts, 50/s\nat 1s crash n2\nat 1s crash n4\n\
          at 1100ms bob: run \"select count(*) from t\"",
     );
-    let count = |kind| spans.iter().filter(|it| it.kind == kind).count();
+    let count = |kind| spans.iter().filter(|span| span.kind == kind).count();
     assert_eq!([SpanKind::Shard, SpanKind::Unanswered, SpanKind::Fsync].map(count), [1, 1, 0]);
 }
