@@ -223,7 +223,7 @@ pub(crate) fn digest<M: Machine>(
             timer.digest(&mut hasher);
         }
         SimEventKind::WriteCompleted { bytes } => {
-            hasher.write_u64(5 << KIND_SHIFT | u64::from(*bytes))
+            hasher.write_u64(5 << KIND_SHIFT | u64::from(*bytes));
         }
         SimEventKind::Requested { id, request } => {
             hasher.write_u64(6 << KIND_SHIFT | u64::from(id.0));

@@ -29,7 +29,7 @@ pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
     for (position, table) in design.tables.iter().enumerate() {
         match &table.backfill {
             Some(relation) => {
-                waiting.entry(&relation.parent).or_default().push((position, relation))
+                waiting.entry(&relation.parent).or_default().push((position, relation));
             }
             None => ready.push(position),
         }

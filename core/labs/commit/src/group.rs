@@ -125,7 +125,7 @@ impl GroupMember {
         let mut replication = PrimaryBackup::boot(&config, disk, initial_state.clone(), ctx);
         // Everyone first addresses a group's first replica, so it runs for leader at once.
         if ctx.id == group && ctx.now == Time::ZERO {
-            replication.with_node(ctx, |node, ctx| node.campaign(ctx));
+            replication.with_node(ctx, raft::Node::campaign);
         }
         Self {
             settings: settings.clone(),

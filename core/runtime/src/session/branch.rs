@@ -17,7 +17,7 @@ use shardlab_sim::Event;
 const MAX_BRANCHES: usize = 12;
 
 /// A saved variant of the scenario.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize)]
 pub struct Branch {
     pub name: String,
     /// The scenario's text.

@@ -103,10 +103,10 @@ impl Values {
     fn find_pattern(&mut self, sql_type: &str) -> String {
         let described =
             self.cluster.describe(SCRATCH_SESSION, &format!("select null::{sql_type}"), &[]);
-        let Some((_, data_type)) = described.ok().and_then(|mut query| query.columns.pop()) else {
+        let Some(column) = described.ok().and_then(|mut query| query.columns.pop()) else {
             return foreign_pattern(sql_type).replace('#', PLACEHOLDER);
         };
-        for text in patterns(data_type) {
+        for text in patterns(column.data_type) {
             let pattern = Pattern::new(text, sql_type);
             let tests = TEST_NUMBERS.map(|number| pattern.cast.replace(PLACEHOLDER, number));
             if self.select(&tests.join(", ")).is_some() {

@@ -6,7 +6,7 @@
 //! example, `CREATE TABLE t (id inet)` is imported, but `CREATE TABLE t (id intt)` is not.
 
 use crate::dump::{Entry, split};
-use crate::lexer::{Token, TokenKind};
+use crate::lexer::TokenKind;
 use crate::reader::{TokenReader, split_commas};
 use crate::table::at_index_or_family_definition;
 use crate::types::is_foreign_type;

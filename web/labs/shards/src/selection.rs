@@ -79,7 +79,7 @@ impl HeatSelection {
         match gesture {
             Gesture::Press { cell, extends } => self.move_cursor(cell, extends),
             Gesture::Arrow { step, extends } if has_selection => {
-                self.move_cursor(step.apply(cursor), extends)
+                self.move_cursor(step.apply(cursor), extends);
             }
             // Without a selection, the first key press selects the cursor's cell without moving.
             Gesture::Arrow { .. } => self.move_cursor(cursor, /* extends */ false),

@@ -277,7 +277,7 @@ pub fn visit_scanned_columns(
         | PhysicalPlan::Distinct(input)
         | PhysicalPlan::DistinctOn(input, _)
         | PhysicalPlan::Window(input, _) => {
-            visit_scanned_columns(input, /* required */ None, visit)
+            visit_scanned_columns(input, /* required */ None, visit);
         }
         _ => {}
     }

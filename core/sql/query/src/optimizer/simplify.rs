@@ -81,7 +81,7 @@ impl Simplifier<'_> {
         match &mut plan.operation {
             LogicalOp::Values(rows) => rows.iter_mut().flatten().for_each(|expr| self.fold(expr)),
             LogicalOp::Project(_, exprs) => {
-                exprs.iter_mut().for_each(|expr| self.simplify_value(expr))
+                exprs.iter_mut().for_each(|expr| self.simplify_value(expr));
             }
             _ => {}
         }

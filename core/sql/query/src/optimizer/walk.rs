@@ -52,10 +52,10 @@ impl LogicalPlan {
                 inputs.iter_mut().for_each(visit);
             }
             LogicalOp::Lateral(join) => {
-                [&mut join.left, &mut join.right].into_iter().for_each(visit)
+                [&mut join.left, &mut join.right].into_iter().for_each(visit);
             }
             LogicalOp::OuterJoin(join) => {
-                [&mut join.left, &mut join.right].into_iter().for_each(visit)
+                [&mut join.left, &mut join.right].into_iter().for_each(visit);
             }
             LogicalOp::Aggregate(aggregation) => visit(&mut aggregation.input),
             LogicalOp::Recursive(recursive) => {
