@@ -10,6 +10,8 @@
 //! For example, a client writes x at `QUORUM`, two replicas crash, and the client reads x at `ONE`.
 //! The store is available, because nobody needs a majority after the first write. If another write
 //! at `QUORUM` followed the replicas' restart, the time without a majority would be an outage.
+//!
+//! The [crate documentation](crate) defines the other terms.
 
 use super::node::{Node, NodeConfig};
 use super::{Process, Spec};
@@ -107,6 +109,7 @@ struct RunningNodes<'w> {
     nodes: BTreeMap<NodeId, &'w Node>,
 }
 
+/// Explains why some request class in use cannot be served now, or returns `None` if all can.
 pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
@@ -176,11 +179,12 @@ impl<'w> RunningNodes<'w> {
     fn can_serve(&self, class: RequestClass, preference: &PreferenceList) -> bool {
         let (spec, layout) = (&self.config.spec, &self.config.layout);
         let PreferenceList { replicas, fallbacks } = preference;
-        // A client whose region has no replica asks those of the other regions.
+        // A local level is coordinated in the client's region, unless that has no replica.
         let has_replica = |region: &u32| replicas.iter().any(|id| layout.region(*id) == *region);
         let home_region = class.region.filter(has_replica);
         let is_local = class.region.is_some();
-        let asks_fallbacks = class.level == Some(ConsistencyLevel::Any) || spec.sloppy && !is_local;
+        let asks_fallbacks =
+            class.level == Some(ConsistencyLevel::Any) || (spec.sloppy && !is_local);
         let candidates = replicas.iter().chain(fallbacks.iter().filter(|_| asks_fallbacks));
         let mut coordinators = candidates.copied().filter(|id| {
             self.nodes.contains_key(id) && home_region.is_none_or(|home| layout.region(*id) == home)

@@ -1,5 +1,6 @@
 //! Planted bugs that a scenario can enable to show that the invariants catch them.
 
+/// A deliberate protocol error, which a scenario enables by its keyword in [`BUGS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// A delete removes the record instead of writing a tombstone.

@@ -3,13 +3,13 @@
 //! `Spec` holds the options of a scenario's `quorum` statement. It implements the traits through
 //! which the runtime parses, builds, drives and inspects the cluster.
 //!
-//! `Layout` is the hash ring that assigns keys to replicas. `CommonConfig` holds the options that
-//! all labs (simulated systems) share. A node's `short_name` lacks the cluster prefix: `n1`, not
-//! `a.n1`. An operation's *mode* is its `by` clause, which in this lab names a consistency level.
+//! A node's *short name* lacks the cluster prefix: `n1`, not `a.n1`. An operation's *mode* is its
+//! `by` clause, which in this lab names a consistency level. The [crate documentation](crate)
+//! defines the other terms.
 
 use super::availability::RequestClasses;
 use super::invariants::QuorumMonitor;
-use super::layout::{Layout, VNODES};
+use super::layout::{Layout, Member, VNODES};
 use super::metrics::QuorumMetrics;
 use super::{Config, Message, Process, Request, Spec, inspect, keywords};
 use crate::replication::{ConsistencyLevel, NodeLocation};
@@ -31,6 +31,7 @@ use shardlab_runtime::lab::{ClusterView, KeyLocation};
 use shardlab_sim::Fault;
 use shardlab_storage::Key;
 
+/// The state that the runtime keeps about a cluster once it is built, and passes to the hooks.
 #[derive(Clone, Debug)]
 pub struct QuorumCluster {
     pub layout: Rc<Layout>,
@@ -85,21 +86,22 @@ impl Setup for Spec {
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> QuorumCluster {
         let common = builder.cluster().common.clone();
-        let mut nodes = Vec::new();
+        let mut members = Vec::new();
         for number in 1..=common.nodes {
             let short_name = format!("n{number}");
             let node = builder.register_node(&short_name, Role::Storage);
-            nodes.push((node, Rc::from(short_name.as_str()), node_location(&short_name, builder)));
+            let location = node_location(&short_name, builder);
+            members.push(Member { node, name: short_name.into(), location });
         }
-        let layout = Rc::new(Layout::new(&nodes, common.replicas as usize));
+        let layout = Rc::new(Layout::new(&members, common.replicas as usize));
         let bugs: Vec<_> = builder.bugs().collect();
         let mut config = self.node_config(layout.clone(), &bugs);
         let region_of = |client: &str| node_location(client, builder).region;
         config.request_classes =
             RequestClasses::new(self, &builder.planned_operations(), region_of);
         let config = Rc::new(config);
-        for (node, ..) in nodes {
-            builder.install(node, Config::Node(config.clone()));
+        for member in members {
+            builder.install(member.node, Config::Node(config.clone()));
         }
         QuorumCluster { layout }
     }
@@ -191,8 +193,8 @@ impl InspectionHooks for Spec {
         let key = Key::new(key);
         let replicas = state.layout.preference_list(&key).replicas;
         let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
-        let explanation_steps = explain::ring_steps(key.position(), state.layout.points());
-        Some(KeyLocation { position: key.position(), lookup_steps: explanation_steps, owners })
+        let lookup_steps = explain::ring_steps(key.position(), state.layout.points());
+        Some(KeyLocation { position: key.position(), lookup_steps, owners })
     }
 
     /// Short status labels that the page draws at a node.
@@ -228,6 +230,7 @@ impl MetricHooks for Spec {
     }
 }
 
+/// The region and rack that the scenario assigns to a node or client.
 pub(crate) fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> NodeLocation {
     let location = builder.location(short_name, &builder.full_name(short_name));
     NodeLocation { region: location.region.into(), rack: location.rack.into() }

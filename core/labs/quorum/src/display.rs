@@ -1,7 +1,7 @@
-//! Formats messages, timers, requests and trace events for display.
+//! Formats messages, timers, requests and trace events for the timeline and the CLI.
 //!
-//! `Cells` are a key's concurrent values (siblings), and a `Record` is a key with its cells. A hint
-//! is a write held for an unreachable replica. A rebuild refills a wiped disk from peers.
+//! The runtime calls these functions through `Lab::FORMAT`. The [crate documentation](crate)
+//! defines the terms.
 
 use super::message::{Message, QuorumEvent, ReplicationReason, Request, Timer};
 use super::record::{Cells, Record};
@@ -13,7 +13,9 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_runtime::client::display::format_rows;
+use shardlab_runtime::lab::Trigger;
 
+/// Joins a key's siblings with ` | `.
 pub(super) fn format_values(cells: &Cells) -> String {
     let values: Vec<String> = cells.values().iter().map(|(_, cell)| cell.value.format()).collect();
     if values.is_empty() { String::from("null") } else { values.join(" | ") }
@@ -266,7 +268,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement awaits an event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<Trigger> {
     Some(match event {
         QuorumEvent::HintStored { replica, .. } => ("hinted", *replica),
         QuorumEvent::HintDelivered { replica, .. } => ("hint-delivered", *replica),

@@ -1,16 +1,14 @@
-//! Builds view models from the state of a Dynamo-style quorum cluster.
+//! Builds the view models that the page shows for a quorum cluster: the state of a node, the copies
+//! of a key, the pending hints and the differences between Merkle trees.
 //!
-//! A record's `cells` hold its concurrent values (siblings) and their causal context.
-//! `ClusterView::machine` returns a node's in-memory state, or `None` while the node is down.
-//! The `layout` is the hash ring, which gives each key its replicas; all other nodes are the key's
-//! `fallbacks`. A node is *rebuilding* while it fetches lost data from its peers.
-//! A *hint* is a write that one node holds for an unreachable replica, the hint's `target`.
+//! A node that is up is shown with the contents of its memory, and one that is down with those of
+//! its disk. The [crate documentation](crate) defines the terms.
 
 use super::display::{format_record, format_values, node_names};
 use super::node::{MERKLE_DEPTH, NodeConfig};
 use super::record::{Record, digest};
 use super::{Config, Durable, Process};
-use crate::replication::{MerkleTree, VersionVector};
+use crate::replication::{Hint, MerkleTree, VersionVector};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -18,12 +16,12 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::{ClusterView, Field};
 use shardlab_storage::{CowMap, Key};
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
+pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
     let row = |label: &str, value: String| (String::from(label), value);
     match process {
         Process::Node(node) => {
@@ -61,15 +59,14 @@ pub fn disk_summary(_: &Config, disk: &Durable) -> Option<String> {
 #[must_use]
 pub fn badges(process: &Process) -> Vec<String> {
     let Process::Node(node) = process else { return Vec::new() };
-    let hints = match node.hints().len() {
-        0 => None,
-        1 => Some(String::from("1 hint")),
-        count => Some(pluralize(count, "hint")),
+    let hint_count = node.hints().len();
+    let hints = (hint_count > 0).then(|| pluralize(hint_count, "hint"));
+    // This runs on every frame, so large stores are not scanned.
+    let keys_with_siblings = if node.records().len() <= MAX_SCANNED_RECORDS {
+        node.records().iter().filter(|record| record.cells.values().len() > 1).count()
+    } else {
+        0
     };
-    // Runs on every frame, so large stores are not scanned.
-    let scanned = (node.records().len() <= MAX_SCANNED_RECORDS).then(|| node.records().iter());
-    let records = scanned.into_iter().flatten();
-    let keys_with_siblings = records.filter(|record| record.cells.values().len() > 1).count();
     let siblings = (keys_with_siblings > 0).then(|| format!("{keys_with_siblings} with siblings"));
     let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
     [rebuilding, hints, siblings].into_iter().flatten().collect()
@@ -91,6 +88,7 @@ pub struct KeyReplicaView {
     pub hints: Vec<(String, String)>,
 }
 
+/// The copies of one key across a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyReplicasView {
     pub key: String,
@@ -119,6 +117,7 @@ pub struct MerkleDiffView {
     pub differing_leaves: Vec<u32>,
 }
 
+/// The number of hash ranges that anti-entropy compares.
 pub const MERKLE_LEAVES: u32 = 1 << MERKLE_DEPTH;
 /// Bounds the records scanned to build one view.
 const MAX_SCANNED_RECORDS: u64 = 20_000;
@@ -141,17 +140,12 @@ fn records(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&CowMap<Re
     }
 }
 
-/// A node's hints, each with its intended replica.
-fn hints_on(cluster: ClusterView<'_, Process>, node: NodeId) -> Vec<(NodeId, &Record)> {
+/// A node's hints: from memory while it is up, otherwise from disk.
+fn hints_on(cluster: ClusterView<'_, Process>, node: NodeId) -> Vec<&Hint<Record>> {
     match cluster.machine(node) {
-        Some(Process::Node(node)) => {
-            node.hints().iter().map(|hint| (hint.target, &hint.payload)).collect()
-        }
+        Some(Process::Node(node)) => node.hints().iter().collect(),
         Some(Process::Client(_)) => Vec::new(),
-        None => {
-            let hints = cluster.durable(node).into_iter().flat_map(|disk| disk.hints.values());
-            hints.map(|hint| (hint.target, &hint.payload)).collect()
-        }
+        None => cluster.durable(node).into_iter().flat_map(|disk| disk.hints.values()).collect(),
     }
 }
 
@@ -162,21 +156,29 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
     let layout = &node_config.layout;
     let target_key = Key::new(key);
     let preference = layout.preference_list(&target_key);
-    let record =
-        |node: NodeId| records(cluster, node)?.get(&target_key).filter(|it| it.key == target_key);
+    let record_on = |node: NodeId| {
+        records(cluster, node)?.get(&target_key).filter(|record| record.key == target_key)
+    };
+    let key_hints_on = |node: NodeId| {
+        let mut hints = hints_on(cluster, node);
+        hints.retain(|hint| hint.payload.key == target_key);
+        hints
+    };
+    // Collect every write of the key that exists anywhere, in a record or in a hint.
     let mut merged_context = VersionVector::default();
     for node in layout.nodes() {
-        let hints =
-            hints_on(cluster, node).into_iter().filter(|(_, hinted)| hinted.key == target_key);
-        let contexts = hints.map(|(_, hinted)| hinted.cells.context());
-        for context in contexts.chain(record(node).map(|record| record.cells.context())) {
-            merged_context.join(context);
+        for hint in key_hints_on(node) {
+            merged_context.join(hint.payload.cells.context());
+        }
+        if let Some(record) = record_on(node) {
+            merged_context.join(record.cells.context());
         }
     }
     let view = |node: NodeId, rank: Option<u32>| {
-        let record = record(node);
-        let hints =
-            hints_on(cluster, node).into_iter().filter(|(_, hinted)| hinted.key == target_key);
+        let record = record_on(node);
+        let hints = key_hints_on(node).into_iter().map(|hint| {
+            (cluster.node_table().name(hint.target), format_values(&hint.payload.cells))
+        });
         KeyReplicaView {
             node,
             name: cluster.node_table().name(node),
@@ -187,11 +189,7 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
             }),
             is_up_to_date: record
                 .is_some_and(|record| record.cells.context().includes(&merged_context)),
-            hints: hints
-                .map(|(replica, hinted)| {
-                    (cluster.node_table().name(replica), format_values(&hinted.cells))
-                })
-                .collect(),
+            hints: hints.collect(),
         }
     };
     let replicas = (1..).zip(&preference.replicas).map(|(rank, node)| view(*node, Some(rank)));
@@ -204,8 +202,8 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
 
 fn summarize(copies: &[KeyReplicaView]) -> String {
     let replicas = copies.iter().filter(|copy| copy.preference_rank.is_some());
-    let (replica_count, up_to_date_count) =
-        (replicas.clone().count(), replicas.clone().filter(|copy| copy.is_up_to_date).count());
+    let replica_count = replicas.clone().count();
+    let up_to_date_count = replicas.clone().filter(|copy| copy.is_up_to_date).count();
     if copies.iter().all(|copy| copy.values.is_empty() && copy.hints.is_empty()) {
         return String::from("This key has not been written.");
     }
@@ -270,13 +268,12 @@ pub fn most_divergent_key(cluster: ClusterView<'_, Process>) -> Option<String> {
 #[must_use]
 pub fn hints(cluster: ClusterView<'_, Process>) -> Vec<HintView> {
     let mut views: Vec<HintView> = Vec::new();
-    for hint_holder in cluster.nodes() {
-        for (replica, _) in hints_on(cluster, hint_holder) {
-            let is_same_pair =
-                |view: &&mut HintView| view.holder == hint_holder && view.target == replica;
-            match views.iter_mut().find(is_same_pair) {
+    for holder in cluster.nodes() {
+        for hint in hints_on(cluster, holder) {
+            let target = hint.target;
+            match views.iter_mut().find(|view| view.holder == holder && view.target == target) {
                 Some(view) => view.count += 1,
-                None => views.push(HintView { holder: hint_holder, target: replica, count: 1 }),
+                None => views.push(HintView { holder, target, count: 1 }),
             }
         }
     }
@@ -294,6 +291,7 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
     if record_count > MAX_SCANNED_RECORDS {
         return None;
     }
+    // The tree that `node` would build for anti-entropy with `peer`.
     let tree = |node: NodeId, peer: NodeId| {
         let mut tree = MerkleTree::new(MERKLE_DEPTH);
         for record in records(cluster, node).into_iter().flat_map(CowMap::iter) {

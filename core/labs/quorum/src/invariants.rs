@@ -1,13 +1,18 @@
-//! Checks the quorum invariants against trace events.
+//! Checks the quorum store's guarantees against the trace of a run.
 //!
-//! Writes are identified by their client-assigned versions and dots (writer ID and counter, as in
-//! dotted version vectors). An invariant that a run never exercises is reported as untested rather
-//! than as holding.
+//! A leaderless store is not linearizable, so it is held to weaker promises, which
+//! [`QuorumInvariant`] lists. The checker follows the trace and mirrors, for each key, what every
+//! disk holds and which writes have been acknowledged. Each acknowledgement, read and disk fault is
+//! then compared with that model. An invariant that a run never exercises is reported as untested
+//! rather than as holding.
 //!
-//! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
-//! key's holders are the nodes that store it, and a *copy* of a write is one node's stored instance
-//! of it. In events, `read_quorum` is the quorum size R, and `copies` counts the replicas that
-//! responded.
+//! For example, if a write is acknowledged by two of three replicas, the checker verifies that two
+//! disks hold it. A later read from two replicas must return it, but a read from one need not.
+//!
+//! This file dispatches the events. `state` has the model, `operations` checks acknowledgements,
+//! `reads` checks results, and `disks` checks durability and convergence. A *copy* of a write is
+//! its instance on one node, and `seq` is the sequence number of a trace event. The [crate
+//! documentation](crate) defines the other terms.
 
 mod deliveries;
 mod disks;
@@ -20,20 +25,21 @@ mod state;
 mod verdict;
 
 use super::message::QuorumEvent;
-use super::record::Cells;
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use disks::DiskContents;
 pub(crate) use membership::GossipMetrics;
 pub use monitor::QuorumMonitor;
+use operations::{Acknowledgement, Invocation};
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{CowMap, Key};
-use state::{KeyState, PendingOp};
+use state::{KeyState, PendingOp, StoredHint};
 
+/// A guarantee that a scenario can assert with `expect`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QuorumInvariant {
     /// A read whose quorum intersects that of the last acknowledged write observes it.
@@ -48,6 +54,7 @@ pub enum QuorumInvariant {
     MembershipConverged,
 }
 
+/// One breach of an invariant, with an explanation for the user.
 #[derive(Clone, Debug)]
 pub struct Violation {
     pub invariant: QuorumInvariant,
@@ -75,9 +82,14 @@ pub struct InvariantCoverage {
     pub reads_after_delete: u64,
 }
 
-/// A client and its operation number.
-type OpId = (NodeId, u32);
+/// Identifies an operation within a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct OpId {
+    client: NodeId,
+    op: u32,
+}
 
+/// The model of one cluster, with the violations found in it so far.
 #[derive(Clone, Debug, Default)]
 pub struct QuorumChecker {
     membership: membership::MembershipChecker,
@@ -120,16 +132,15 @@ impl QuorumChecker {
     /// Event sequence number of the first `ReadsLatestWrite` violation.
     #[must_use]
     pub fn first_stale_read(&self) -> Option<u32> {
-        self.violations
-            .iter()
-            .find(|it| it.invariant == QuorumInvariant::ReadsLatestWrite)
-            .map(|it| it.seq)
+        let mut violations = self.violations.iter();
+        let first =
+            violations.find(|found| found.invariant == QuorumInvariant::ReadsLatestWrite)?;
+        Some(first.seq)
     }
 
-    /// Keys whose replicas disagree, with each replica's sibling values (`Cells`).
-    pub fn divergent_keys(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
-        let divergent_keys = self.keys.iter().filter(|state| state.divergent_since.is_some());
-        divergent_keys.map(|state| (&state.key, &*state.records_by_node))
+    /// Keys whose replicas currently disagree.
+    pub fn divergent_keys(&self) -> impl Iterator<Item = &Key> {
+        self.keys.iter().filter(|state| state.divergent_since.is_some()).map(|state| &state.key)
     }
 
     #[must_use]
@@ -141,41 +152,44 @@ impl QuorumChecker {
         }
     }
 
+    /// If `invariant` holds only because the run never put it to the test, explains why.
     #[must_use]
     pub fn untested_reason(&self, invariant: QuorumInvariant) -> Option<&'static str> {
         if !self.holds(invariant) {
             return None;
         }
         let coverage = self.coverage;
-        let (count, message) = match invariant {
-            QuorumInvariant::ReadsLatestWrite => (coverage.checked_reads, NO_INTERSECTING_READS),
+        let unless_counted = |count: u64, reason: &'static str| (count == 0).then_some(reason);
+        match invariant {
+            QuorumInvariant::ReadsLatestWrite => {
+                unless_counted(coverage.checked_reads, NO_INTERSECTING_READS)
+            }
             // Losing every acknowledged copy to disk faults is no violation, but a run that lost a
             // write must not be reported as durable either.
             QuorumInvariant::Durability if coverage.excused_lost_writes > 0 => {
-                return Some("disk faults destroyed every acknowledged copy of a write");
-            }
-            QuorumInvariant::Converged if self.has_lost_all_records() => {
-                return Some("disk faults left no record to compare");
-            }
-            QuorumInvariant::MembershipConverged if self.membership.are_all_down() => {
-                return Some("no node is running at the end");
+                Some("disk faults destroyed every acknowledged copy of a write")
             }
             QuorumInvariant::Durability => {
-                (coverage.lost_copies, "no copy of an acknowledged write was lost")
+                unless_counted(coverage.lost_copies, "no copy of an acknowledged write was lost")
             }
-            QuorumInvariant::Converged => (
+            QuorumInvariant::Converged if self.has_lost_all_records() => {
+                Some("disk faults left no record to compare")
+            }
+            QuorumInvariant::Converged => unless_counted(
                 coverage.reconverged,
                 "no key converged after its replicas had diverged for at least 100 ms",
             ),
-            QuorumInvariant::MembershipConverged => {
-                (self.membership.suspicions(), "gossip never marked a node down")
+            QuorumInvariant::MembershipConverged if self.membership.are_all_down() => {
+                Some("no node is running at the end")
             }
-            QuorumInvariant::NoResurrection => (
+            QuorumInvariant::MembershipConverged => {
+                unless_counted(self.membership.suspicions(), "gossip never marked a node down")
+            }
+            QuorumInvariant::NoResurrection => unless_counted(
                 coverage.reads_after_delete,
                 "no read quorum had to intersect the quorum of an earlier delete",
             ),
-        };
-        (count == 0).then_some(message)
+        }
     }
 
     fn has_lost_all_records(&self) -> bool {
@@ -216,10 +230,8 @@ impl QuorumChecker {
                 )
             }
             QuorumInvariant::Durability if excused_lost_writes > 0 => {
-                let (lost, writes) = (
-                    pluralize(lost_copies, "copy"),
-                    pluralize(excused_lost_writes, "acknowledged write"),
-                );
+                let lost = pluralize(lost_copies, "copy");
+                let writes = pluralize(excused_lost_writes, "acknowledged write");
                 format!("{lost} lost; disk faults destroyed every copy of {writes}")
             }
             QuorumInvariant::Durability => {
@@ -253,80 +265,64 @@ impl QuorumChecker {
         self.keys.get_or_insert_with(key, || KeyState::new(key))
     }
 
+    /// Updates the model with an event that `node` traced, and checks whatever the event exposes.
     pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
         self.last_seq = seq;
+        // Events about an operation are traced by its client.
+        let op_id = |op: u32| OpId { client: node, op };
         match event {
             QuorumEvent::ReadInvoked { op, key, read_quorum } => {
-                let (write_version, counts_hints) = (None, false);
-                self.on_invoke((node, *op), key, write_version, (*read_quorum, counts_hints));
+                let invocation = Invocation {
+                    write_version: None,
+                    requested_quorum: *read_quorum,
+                    counts_hints: false,
+                };
+                self.on_invoke(op_id(*op), key, invocation);
             }
             QuorumEvent::WriteInvoked(write) => {
-                self.on_invoke(
-                    (node, write.op),
-                    &write.key,
-                    Some(write.version),
-                    (write.requested_quorum, write.counts_hints),
-                );
+                let invocation = Invocation {
+                    write_version: Some(write.version),
+                    requested_quorum: write.requested_quorum,
+                    counts_hints: write.counts_hints,
+                };
+                self.on_invoke(op_id(write.op), &write.key, invocation);
             }
             QuorumEvent::TombstoneVersionRaised { op, version } => {
                 // A client reads a key before deleting it. If it finds a newer version, it raises
                 // the tombstone's version above that one.
-                if let Some(pending) = self.pending.get_mut(&(node, *op)) {
+                if let Some(pending) = self.pending.get_mut(&op_id(*op)) {
                     pending.write_version = Some(*version);
                 }
             }
-            // The coordinator has applied a client's write.
             QuorumEvent::WriteCoordinated(write) => self.on_coordinated(write, at, seq),
             QuorumEvent::WriteAcked { op, dot, copies, hints } => {
-                self.on_write_acked((node, *op), *dot, *copies, *hints, seq);
+                let ack = Acknowledgement { dot: *dot, replicas: *copies, hints: *hints };
+                self.on_write_acked(op_id(*op), ack, seq);
             }
-            QuorumEvent::Abandoned { op } => self.on_abandoned((node, *op)),
+            QuorumEvent::Abandoned { op } => self.on_abandoned(op_id(*op)),
             QuorumEvent::LocalQuorumUsed { op, replicas } => {
-                if let Some(pending) = self.pending.get_mut(&(node, *op)) {
+                if let Some(pending) = self.pending.get_mut(&op_id(*op)) {
                     pending.local_replicas = Some(replicas.clone());
                 }
             }
             QuorumEvent::ReadCompleted { op, versions, live_count, copies } => {
-                self.on_read_completed((node, *op), versions, *live_count, *copies);
+                self.on_read_completed(op_id(*op), versions, *live_count, *copies);
             }
             QuorumEvent::Stored(record, _) => self.on_stored(node, record, at, seq),
             QuorumEvent::HintStored { hint_id, record, .. } => {
                 let state = self.key_state(&record.key);
-                state.hints.retain(|(hint_holder, stored_id, _)| {
-                    (*hint_holder, *stored_id) != (node, *hint_id)
-                });
-                state.hints.push((node, *hint_id, record.cells.clone()));
+                state.remove_hint(node, *hint_id);
+                let cells = record.cells.clone();
+                state.hints.push(StoredHint { holder: node, id: *hint_id, cells });
                 // If this node had lost its copy of one of these writes, it now has one again.
                 state.mark_restored(node, &record.cells);
             }
             QuorumEvent::HintDelivered { hint_id, key, .. } => {
-                let state = self.key_state(key);
-                state.hints.retain(|(hint_holder, stored_id, _)| {
-                    (*hint_holder, *stored_id) != (node, *hint_id)
-                });
+                self.key_state(key).remove_hint(node, *hint_id);
                 // The replica may have lost the write again before its acknowledgement arrived.
                 self.check_durability(key, seq);
             }
-            QuorumEvent::HintsExpired { hint_ids } => {
-                // An expired hint may have been the last copy of an acknowledged write. That is a
-                // violation, because only losses to disk faults are excused.
-                let is_expired = |hint_holder: NodeId, hint_id: u64| {
-                    hint_holder == node && hint_ids.contains(&hint_id)
-                };
-                let mut keys = Vec::new();
-                self.keys.for_each_mut(|state| {
-                    let previous_len = state.hints.len();
-                    state
-                        .hints
-                        .retain(|(hint_holder, hint_id, _)| !is_expired(*hint_holder, *hint_id));
-                    if state.hints.len() < previous_len {
-                        keys.push(state.key.clone());
-                    }
-                });
-                for key in keys {
-                    self.check_durability(&key, seq);
-                }
-            }
+            QuorumEvent::HintsExpired { hint_ids } => self.on_hints_expired(node, hint_ids, seq),
             QuorumEvent::TombstonePurged(record) => self.on_tombstone_purged(node, record, at),
             QuorumEvent::RemovedWithoutTombstone(key) => {
                 // Only a planted bug deletes a record without leaving a tombstone.
@@ -342,13 +338,12 @@ impl QuorumChecker {
             QuorumEvent::Booted(disk) => {
                 // Records that no client wrote were loaded by the scenario before the run.
                 self.register_preloaded(&disk.records, &disk.replicas_by_record);
-                self.reconcile_with_disk(
-                    node,
-                    (&disk.records, &disk.hints),
-                    disk.needs_rebuild,
-                    at,
-                    seq,
-                );
+                let contents = DiskContents {
+                    records: &disk.records,
+                    hints: &disk.hints,
+                    needs_rebuild: disk.needs_rebuild,
+                };
+                self.reconcile_with_disk(node, contents, at, seq);
             }
             QuorumEvent::QuorumFailed { .. }
             | QuorumEvent::Siblings { .. }
@@ -360,7 +355,7 @@ impl QuorumChecker {
     /// Abandons the pending operations of a client that has stopped.
     pub fn on_process_exit(&mut self, node: NodeId) {
         let abandoned: Vec<OpId> =
-            self.pending.keys().filter(|(client, _)| *client == node).copied().collect();
+            self.pending.keys().filter(|op_id| op_id.client == node).copied().collect();
         for op_id in abandoned {
             self.on_abandoned(op_id);
         }

@@ -1,5 +1,6 @@
 //! Connects the quorum store to the runtime's key-value client, to the `load` statement, and to the
-//! ledger, which is the runtime's record of the nodes that hold each key.
+//! ledger, which is the runtime's record of the nodes that hold each key. The [crate
+//! documentation](crate) defines the terms.
 
 use super::build::{QuorumCluster, node_location};
 use super::invariants::QuorumMonitor;

@@ -1,4 +1,8 @@
-//! Scenario keywords of the quorum lab.
+//! The scenario keywords of the quorum lab, with their help texts.
+//!
+//! The runtime uses these tables for the language reference, for completion and error messages, and
+//! for the sentences of verdicts. In a metric's sentence, `{count}`, `{value}` and `{subject}` are
+//! placeholders, and `[s]` or `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};

@@ -1,4 +1,11 @@
 //! Replica placement on a consistent-hash ring, aware of regions and racks.
+//!
+//! A leaderless store has no directory, so every node and client computes a key's replicas from the
+//! same `Layout`. It divides the N replicas among the regions once. A lookup then walks the ring
+//! clockwise from the key's hash, and [`PreferenceList`] picks each region's share from that walk.
+//!
+//! For example, three replicas in two regions are split two to one. Every key is stored on two
+//! nodes of the first region and one of the second.
 
 use crate::replication::{NodeLocation, PreferenceList};
 use alloc::collections::BTreeMap;
@@ -15,35 +22,45 @@ pub const VNODES: u32 = 16;
 /// Placement weight of every node, in percent of the default.
 pub(crate) const NODE_WEIGHT: u32 = 100;
 
+/// A storage node to be placed on the ring.
+#[derive(Clone, Debug)]
+pub struct Member {
+    pub node: NodeId,
+    /// Hashed to find the positions of the node's tokens.
+    pub name: Rc<str>,
+    pub location: NodeLocation,
+}
+
 /// The topology shared by all nodes and clients; fixed for a run.
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
     locations: BTreeMap<NodeId, NodeLocation>,
-    /// Pairs of region ID and replica count.
-    copies_per_region: Vec<(u32, usize)>,
+    /// The number of replicas of each key, by region ID.
+    copies_per_region: BTreeMap<u32, usize>,
 }
 
 impl Layout {
-    /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder,
-    /// and a region with too few nodes leaves the rest of its share to the others.
-    /// `copies` is the replication factor, and `nodes` holds each node's ID, name and location.
+    /// Divides `copies`, the replication factor, evenly among the regions. The lowest-numbered
+    /// regions get the remainder, and a region with too few nodes leaves the rest of its share to
+    /// the others.
     #[must_use]
-    pub fn new(nodes: &[(NodeId, Rc<str>, NodeLocation)], copies: usize) -> Self {
+    pub fn new(members: &[Member], copies: usize) -> Self {
         let (mut ring, mut locations) = (Ring::new(VNODES), BTreeMap::new());
         let mut region_sizes: BTreeMap<u32, usize> = BTreeMap::new();
-        for (node, name, location) in nodes {
+        for Member { node, name, location } in members {
             ring.join(&NodeSpec { node: *node, name, weight: NODE_WEIGHT });
             locations.insert(*node, *location);
             *region_sizes.entry(location.region).or_default() += 1;
         }
-        let mut copies_per_region: Vec<(u32, usize)> =
+        let mut copies_per_region: BTreeMap<u32, usize> =
             region_sizes.keys().map(|region| (*region, 0)).collect();
+        // Each copy goes to the region that has the fewest so far, and a node left to hold it.
         for _ in 0..copies {
             let with_room = copies_per_region
                 .iter_mut()
-                .filter(|(region, count)| *count < region_sizes[region]);
-            if let Some((_, count)) = with_room.min_by_key(|(_, count)| *count) {
+                .filter(|(region, count)| **count < region_sizes[*region]);
+            if let Some((_, count)) = with_room.min_by_key(|(_, count)| **count) {
                 *count += 1;
             }
         }
@@ -100,10 +117,14 @@ mod tests {
     #[test]
     fn replicas_are_spread_over_regions_and_nodes() {
         let location = |number: u32| NodeLocation { region: number % 2 + 1, rack: number };
-        let nodes: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..6)
-            .map(|number| (NodeId(number), format!("n{number}").as_str().into(), location(number)))
+        let members: Vec<Member> = (0..6)
+            .map(|number| Member {
+                node: NodeId(number),
+                name: format!("n{number}").into(),
+                location: location(number),
+            })
             .collect();
-        let layout = Layout::new(&nodes, 3);
+        let layout = Layout::new(&members, 3);
         let mut first_replicas = Vec::new();
         for number in 0..200 {
             let key = Key::new(&format!("k{number}"));

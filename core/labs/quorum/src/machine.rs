@@ -1,4 +1,8 @@
-//! The `Machine` implementation, which dispatches to a storage node or a client.
+//! The interface between this lab and the simulator.
+//!
+//! A simulated machine is a storage node or a client, and this module passes each input to the
+//! right one. It also defines the contents of a node's disk, and what writes and disk faults do to
+//! them. The [crate documentation](crate) defines the terms.
 
 use super::message::{Message, QuorumEvent, Reply, Request, Timer, Write};
 use super::node::{Node, NodeConfig};
@@ -14,14 +18,17 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_runtime::client::{Client, NodeEvent};
 use shardlab_storage::CowMap;
 
+/// The clocks, RNG and effects of one step of a node or client.
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
+/// The memory of one simulated machine, which a crash discards.
 #[derive(Clone, Debug)]
 pub enum Process {
     Node(Box<Node>),
     Client(Client<QuorumRouter>),
 }
 
+/// The settings with which a machine boots, which also decide its kind.
 #[derive(Clone, Debug)]
 pub enum Config {
     Node(Rc<NodeConfig>),

@@ -1,11 +1,7 @@
 //! Messages, timers, requests, trace events and disk writes of the quorum lab.
 //!
-//! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
-//! A `Dot` identifies a write by its writer and a counter, as in dotted version vectors.
-//! A `Cell` is one version of a key, `Cells` are its concurrent versions (siblings), and a `Record`
-//! is a key with its cells. A *hint* is a write that another node holds for an unreachable replica.
-//! A *ring position* is a key's hash. A node whose disk was wiped *rebuilds* it from its peers.
-//! A `Version` is a write's timestamp. R and W are the read and write quorum sizes.
+//! The simulator moves these values around, and the nodes and clients in `node` and `router` react
+//! to them. The [crate documentation](crate) defines the terms, including `op` and `token`.
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
 //! the hash of a run's trace, which tests pin.
@@ -22,9 +18,11 @@ use shardlab_runtime::client::ScanRows;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_storage::{Key, Value, Version};
 
+/// Why a node sends or stores a record, which decides how the receiver treats it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum ReplicationReason {
+    /// A coordinator replicates a client's write.
     Write = 0,
     /// Read repair or anti-entropy.
     Repair = 1,
@@ -38,6 +36,7 @@ pub enum ReplicationReason {
     Rebuild = 5,
 }
 
+/// A client's write or delete. Every retry is identical.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PutRequest {
     pub op: u32,
@@ -65,14 +64,48 @@ pub struct CoordinatedWrite {
     pub replicas: Rc<[NodeId]>,
 }
 
+/// The ring positions that one page of records covers.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct PositionRange {
+    /// Exclusive lower bound; 0 means unbounded.
+    pub after: u64,
+    /// Inclusive upper bound; `u64::MAX` on the last page.
+    pub until: u64,
+}
+
+impl PositionRange {
+    /// The rest of the ring beyond the position `after`.
+    #[must_use]
+    pub fn beyond(after: u64) -> Self {
+        Self { after, until: u64::MAX }
+    }
+
+    /// The range that a page of `records` beyond `after` covers. A full page, which has `page_size`
+    /// records, ends at its last one, since more may follow.
+    #[must_use]
+    pub fn of_page(after: u64, records: &[Record], page_size: usize) -> Self {
+        match records.last() {
+            Some(last) if records.len() == page_size => Self { after, until: last.key.position() },
+            Some(_) | None => Self::beyond(after),
+        }
+    }
+
+    #[must_use]
+    pub fn contains(self, position: u64) -> bool {
+        (position > self.after || self.after == 0) && position <= self.until
+    }
+
+    #[must_use]
+    pub fn is_last_page(self) -> bool {
+        self.until == u64::MAX
+    }
+}
+
 /// The differing Merkle leaves and one page of the sender's records in them.
 #[derive(Clone, Debug, Hash)]
-pub struct MerkleDiff {
+pub struct TreeDiffPage {
     pub leaves: Rc<[u32]>,
-    /// Exclusive lower bound on ring position; 0 means unbounded.
-    pub after: u64,
-    /// Inclusive upper bound on ring position.
-    pub until: u64,
+    pub range: PositionRange,
     pub records: Rc<[Record]>,
 }
 
@@ -81,13 +114,11 @@ pub struct MerkleDiff {
 pub struct RebuildPage {
     /// Copied from the `Message::Rebuild` that requested the page.
     pub token: u32,
-    /// Exclusive lower bound on ring position; 0 means unbounded.
-    pub after: u64,
-    /// Inclusive upper bound; `u64::MAX` on the last page.
-    pub until: u64,
+    pub range: PositionRange,
     pub records: Rc<[Record]>,
 }
 
+/// The start of a write at its client, as the checker sees it.
 #[derive(Clone, Debug, Hash)]
 pub struct WriteInvocation {
     pub op: u32,
@@ -111,6 +142,7 @@ pub struct BootState {
     pub needs_rebuild: bool,
 }
 
+/// Everything that clients and storage nodes send to each other.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Client to coordinator.
@@ -150,6 +182,7 @@ pub enum Message {
         /// Empty if the replica has no record.
         cells: Rc<Cells>,
     },
+    /// Asks the receiver to store a record and to answer with `ReplicateAck`.
     Replicate {
         token: u32,
         record: Box<Record>,
@@ -161,6 +194,7 @@ pub enum Message {
     ReplicateAck {
         token: u32,
     },
+    /// Fallback to coordinator: the hint was not stored.
     HintStoreFull {
         token: u32,
     },
@@ -168,7 +202,8 @@ pub enum Message {
     CompareTree {
         tree: Rc<MerkleTree>,
     },
-    TreeDiff(Box<MerkleDiff>),
+    /// Answers `CompareTree` if the trees differ.
+    TreeDiff(Box<TreeDiffPage>),
     /// Records that the receiver lacks or holds in a different version.
     MissingRecords {
         records: Rc<[Record]>,
@@ -255,6 +290,12 @@ fn records_bytes(records: &[Record]) -> u64 {
 }
 
 impl Message {
+    /// A `Replicate` message for a node that is not asked to hold a hint.
+    #[must_use]
+    pub fn replicate(token: u32, record: Record, reason: ReplicationReason) -> Self {
+        Self::Replicate { token, record: Box::new(record), reason, hint_target: NO_HINT_TARGET }
+    }
+
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
@@ -324,6 +365,7 @@ impl Message {
         }
     }
 
+    /// The name of the message on the timeline.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -384,6 +426,7 @@ impl Message {
     }
 }
 
+/// The timers of storage nodes and, in `NextOp` and `Timeout`, of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A coordinator's wait for replicas has elapsed.
@@ -444,8 +487,8 @@ pub enum Request {
 }
 
 tagged!(Request {
-    0 Get(a, b),
-    1 Put(a, b, c),
+    0 Get(key, level),
+    1 Put(key, value, level),
     2 SetWorkload(payload),
     3 Repair,
     4 Scan { from, count },
@@ -547,7 +590,7 @@ tagged!(QuorumEvent {
     3 Abandoned { op },
     4 WriteCoordinated(payload),
     5 QuorumFailed { key, received, needed },
-    6 Stored(a, b),
+    6 Stored(record, reason),
     7 HintStored { hint_id, replica, record },
     8 HintDelivered { hint_id, replica, key },
     9 HintsExpired { hint_ids },

@@ -1,7 +1,7 @@
 //! Per-cluster metrics derived from trace events.
 //!
 //! Events also update `common.ledger`, the runtime's record of which nodes hold each key as a
-//! replica or a hint (a write kept for an unreachable replica, as in hinted handoff).
+//! replica or a hint. The [crate documentation](crate) defines the terms.
 //!
 //! The `checked-reads` metric counts the reads that were required to see the latest write, and
 //! `missed-reads` those of them that did not.
@@ -17,6 +17,7 @@ use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::{Item, Key};
 
+/// The counters behind one cluster's metrics, which `keywords::METRICS` describes.
 #[derive(Clone, Debug, Default)]
 pub struct QuorumMetrics {
     /// This and the next three fields are copied from the monitor.
@@ -96,15 +97,7 @@ impl MetricsCollector for QuorumMetrics {
                 self.has_records |= !records.is_empty();
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
                 common.ledger.reset_from_disk(node, items.iter(), at);
-                let hint_ids: Vec<u64> = self
-                    .pending_hints
-                    .keys()
-                    .filter(|(holder, _)| *holder == node)
-                    .map(|(_, hint_id)| *hint_id)
-                    .collect();
-                for hint_id in hint_ids {
-                    self.pending_hints.remove(&(node, hint_id));
-                }
+                self.pending_hints.retain(|(holder, _), _| *holder != node);
                 for (hint_id, record) in hints.iter() {
                     self.track_hint(node, *hint_id, record, at, common);
                 }
@@ -191,13 +184,12 @@ impl MetricsCollector for QuorumMetrics {
         Some(Number::count(match name {
             "siblings" => clusters.clone().map(|metrics| metrics.max_siblings).max().unwrap_or(0),
             "convergence-time" => {
-                return gossip
-                    .map(|cluster| cluster.convergence_time(now).0)
-                    .max()
-                    .map(Number::time);
+                let longest = gossip.map(|cluster| cluster.convergence_time(now).0).max()?;
+                return Some(Number::time(longest));
             }
             "false-suspicions" => {
-                gossip.map(|cluster| cluster.false_suspicions).reduce(|a, b| a + b)?
+                // Without gossip, the metric has no value rather than the value zero.
+                gossip.map(|cluster| cluster.false_suspicions).reduce(|sum, count| sum + count)?
             }
             "read-repairs" => sum(|metrics| metrics.read_repairs),
             "hints" => sum(|metrics| metrics.hints_stored),

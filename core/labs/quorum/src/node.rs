@@ -1,19 +1,19 @@
 //! A storage node of the leaderless quorum store, which acts as both replica and coordinator.
 //!
-//! A `Record` is a key with its `Cells`: the sibling values and their causal context. A key's *ring
-//! position* is its hash. A *rebuild* refills a damaged disk from peers, page by page; each page
-//! covers the keys between its `after` and `until` bounds. An *incarnation* lasts from one boot of
-//! the node to its next crash.
+//! This file holds the node's state, dispatches its inputs, and implements the replica's part. A
+//! replica never overwrites a record. It *merges* each record that it receives with its own, so
+//! duplicates are harmless and replicas that receive the same writes in any order agree. For
+//! example, a hint that arrives after a newer write changes nothing, and is still acknowledged.
+//!
+//! The submodules add the coordinator's part and the background tasks. The [crate
+//! documentation](crate) defines the terms.
 //!
 //! Invariant: a node reports only durable state. A reply about a record with a pending disk write
-//! waits behind a fence: a barrier that delays a step's later effects until the disk has synced.
+//! waits behind a fence.
 //!
-//! Invariant: a step (the handling of one input) issues at most one record write, before any hint
-//! writes. Whatever a step does after a write is delayed until that write is durable. A second
-//! record write could thus reach the disk after a later step's newer one and overwrite it.
-//!
-//! A dot is the unique ID of a write in the causal context. Clients assign dots, not nodes, so a
-//! node that loses its disk has no counter to forget and cannot reuse a dot.
+//! Invariant: a step issues at most one record write, before any hint writes. Whatever a step does
+//! after a write is delayed until that write is durable. A second record write could thus reach the
+//! disk after a later step's newer one and overwrite it.
 
 mod anti_entropy;
 mod coordinator;
@@ -47,6 +47,7 @@ use tombstone_gc::PendingPurge;
 
 pub use anti_entropy::MERKLE_DEPTH;
 
+/// The settings that all storage nodes of a cluster share.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// Assigns keys to replicas.
@@ -57,6 +58,7 @@ pub struct NodeConfig {
     pub request_classes: RequestClasses,
 }
 
+/// The memory of a running storage node. `records` and `hints` mirror its disk.
 #[derive(Clone, Debug)]
 pub struct Node {
     config: Rc<NodeConfig>,
@@ -133,26 +135,27 @@ impl Node {
             value_forwarded_at: BTreeMap::new(),
             gc_cursor: None,
         };
-        // Report the recovered state, with each record's replicas, in a trace event.
-        let records: Vec<Record> = node.records.iter().cloned().collect();
-        let hints: Vec<(u64, Record)> =
-            node.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect();
-        let replicas = |record: &Record| config.layout.preference_list(&record.key).replicas.into();
-        let replicas: Vec<Rc<[NodeId]>> = records.iter().map(replicas).collect();
-        let (records, hints, replicas_by_record) = (records.into(), hints.into(), replicas.into());
-        ctx.trace(QuorumEvent::Booted(Box::new(BootState {
-            records,
-            hints,
-            replicas_by_record,
-            needs_rebuild: disk.needs_rebuild(),
-        })));
+        node.trace_boot(disk, ctx);
         node.start_gossip(ctx);
         node.schedule_handoff(ctx);
-        let is_first_round = true;
-        node.schedule_anti_entropy(is_first_round, ctx);
+        node.start_anti_entropy(ctx);
         node.schedule_gc(ctx);
         node.start_rebuild(disk, ctx);
         node
+    }
+
+    /// Reports the recovered state, with each record's replicas, to the checker.
+    fn trace_boot(&self, disk: &Durable, ctx: &mut ProcessContext<'_>) {
+        let layout = &self.config.layout;
+        let replicas_of = |record: &Record| -> Rc<[NodeId]> {
+            layout.preference_list(&record.key).replicas.into()
+        };
+        ctx.trace(QuorumEvent::Booted(Box::new(BootState {
+            records: self.records.iter().cloned().collect(),
+            hints: self.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect(),
+            replicas_by_record: self.records.iter().map(replicas_of).collect(),
+            needs_rebuild: disk.needs_rebuild(),
+        })));
     }
 
     #[must_use]
@@ -191,6 +194,7 @@ impl Node {
         }
         match input {
             Input::Message { from, message } => {
+                // Any message shows that its sender is alive.
                 self.suspects.retain(|node| *node != from);
                 self.on_message(from, message, ctx);
             }
@@ -212,6 +216,7 @@ impl Node {
                 }
                 ctx.reply(id, Reply::Accepted);
             }
+            // The disk's contents are unknown after a failed write, so the node must restart.
             Input::WriteFailed(_) => ctx.halt(),
         }
     }
@@ -221,7 +226,7 @@ impl Node {
             Message::Get { op, key, level } => self.coordinate_get(from, op, key, level, ctx),
             Message::Put(put) => self.coordinate_put(from, *put, ctx),
             Message::Scan { op, from: start_key, count } => {
-                self.coordinate_scan(from, op, (start_key, count), ctx);
+                self.coordinate_scan(from, op, start_key, count, ctx);
             }
             Message::ReadRange { token, from: start_key, count } => {
                 if let Some(records) = self.read_range(&start_key, count) {
@@ -238,7 +243,7 @@ impl Node {
             Message::Rebuilding { token } => self.on_read_refused(from, token, ctx),
             Message::Rebuild { token, after } => self.on_rebuild_request(from, token, after, ctx),
             Message::RebuildReply(page) if page.token == self.rebuild_token => {
-                self.on_rebuild_page(from, (page.after, page.until), &page.records, ctx);
+                self.on_rebuild_page(from, &page, ctx);
             }
             // Addressed to an earlier incarnation; the disk may have been wiped again since.
             Message::RebuildReply(_) => {}
@@ -264,6 +269,7 @@ impl Node {
                 | ReplicationReason::Repair
                 | ReplicationReason::Handoff
                 | ReplicationReason::Rebuild => {
+                    // An unchanged record causes no write, but an earlier one may be pending.
                     if !self.merge_record(&record, reason, ctx) {
                         self.fence_if_unsynced(&record.key, ctx);
                     }
@@ -283,9 +289,7 @@ impl Node {
                 }
             }
             Message::CompareTree { tree } => self.on_compare_tree(from, &tree, ctx),
-            Message::TreeDiff(diff) => {
-                self.on_tree_diff(from, &diff.leaves, (diff.after, diff.until), &diff.records, ctx);
-            }
+            Message::TreeDiff(page) => self.on_tree_diff(from, &page, ctx),
             Message::MissingRecords { records } => {
                 self.merge_from_peer(from, &records, ReplicationReason::Repair, ctx);
             }
@@ -307,15 +311,13 @@ impl Node {
 
     /// Delays subsequent effects until the last write to `key` is durable.
     fn fence_if_unsynced(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
-        if self
-            .unsynced_write_seqs
-            .get(&key.position())
-            .is_some_and(|write_seq| *write_seq > ctx.completed_writes)
-        {
+        let last_write_seq = self.unsynced_write_seqs.get(&key.position());
+        if last_write_seq.is_some_and(|write_seq| *write_seq > ctx.completed_writes) {
             ctx.fence();
         }
     }
 
+    /// Issues a disk write, and notes which keys are unsynced until it completes.
     fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
         self.writes_issued = self.writes_issued.wrapping_add(1);
         match &write {
@@ -439,6 +441,7 @@ impl Node {
         let changed: Vec<Record> =
             records.iter().filter_map(|record| self.merged(record, reason, ctx)).collect();
         if self.has_bug(Bug::NoTombstones) {
+            // The planted bug is in `store_record`, which the batched write below would bypass.
             for record in changed {
                 self.store_record(record, reason, ctx);
             }

@@ -1,7 +1,15 @@
-//! The nodes that answered a recent read and the preceding write, reconstructed from the trace.
+//! Finds the nodes that answered a recent read and the preceding write, so that the page can show
+//! how the two quorums overlap.
 //!
-//! A request goes to every replica. Its *set* holds only the nodes whose responses the coordinator
-//! had when it answered the client.
+//! A request goes to every replica, but its *set* holds only the nodes whose responses the
+//! coordinator had when it answered the client. No node records that, so this module replays the
+//! latest messages of the trace. A client's request starts an operation, the coordinator's messages
+//! to the replicas reveal its token, and the responses with that token fill its set.
+//!
+//! For example, n1 coordinates a write and answers once n2 has acknowledged, so the set is {n1,
+//! n2}, although n3 acknowledges later. A read with the set {n2, n3} overlaps it in n2.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use crate::display::format_values;
 use crate::inspect::KeyReplicaView;
@@ -14,10 +22,12 @@ use shardlab_runtime::session::Session;
 use shardlab_sim::trace::SimEventKind;
 use shardlab_storage::Key;
 
+/// Bounds the work per frame. Older events of the trace are ignored.
 const MAX_SCANNED_EVENTS: u32 = 20_000;
 /// A read and write of one key are shown in preference to a lone operation at most this much newer.
 const PAIR_LIFETIME: Duration = Duration::millis(500);
 
+/// The sets of one read and one write of a key, either of which may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct QuorumSetsView {
     /// The configured N, R and W.
@@ -34,6 +44,7 @@ pub struct QuorumSetsView {
     pub read_covers_write: bool,
 }
 
+/// The nodes whose responses decided one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct QuorumSet {
     pub members: Vec<NodeId>,
@@ -43,17 +54,32 @@ pub struct QuorumSet {
     pub level: Option<&'static str>,
 }
 
+/// A response of another node to the coordinator.
+struct Response {
+    delivery_seq: u32,
+    from: NodeId,
+}
+
+/// The coordinator's answer to the client.
+#[derive(Clone, Copy)]
+struct Reply<'t> {
+    sent_seq: u32,
+    message: &'t Message,
+}
+
+/// One coordinator's handling of a get or put. Each `seq` is an index into the trace.
 struct Operation<'t> {
     coordinator: NodeId,
-    client_and_op: (NodeId, u32),
+    client: NodeId,
+    op: u32,
     key: &'t Key,
     request: &'t Message,
     start_seq: u32,
     started_at: Time,
+    /// Known once the coordinator has contacted a replica.
     token: Option<u32>,
-    /// Remote responders, with the sequence number of each delivery.
-    responses: Vec<(u32, NodeId)>,
-    reply: Option<(u32, &'t Message)>,
+    responses: Vec<Response>,
+    reply: Option<Reply<'t>>,
 }
 
 impl Operation<'_> {
@@ -62,7 +88,7 @@ impl Operation<'_> {
     }
 
     fn to_set(&self) -> Option<QuorumSet> {
-        let (count, value) = match (self.request, self.reply?.1) {
+        let (count, value) = match (self.request, self.reply?.message) {
             (_, Message::GetReply { cells, copies, .. }) => (*copies, Some(format_values(cells))),
             (Message::Put(put), Message::PutReply { copies, hints, .. }) => {
                 (copies + hints, Some(put.cell.value.format()))
@@ -76,7 +102,8 @@ impl Operation<'_> {
             _ => None,
         };
         // The coordinator's own copy sends no message, and accounts for the rest of the count.
-        let responders = self.responses.iter().map(|(_, node)| *node).chain([self.coordinator]);
+        let responders = self.responses.iter().map(|response| response.from);
+        let responders = responders.chain([self.coordinator]);
         let level = level.map(crate::replication::ConsistencyLevel::keyword);
         Some(QuorumSet { members: responders.take(count as usize).collect(), value, level })
     }
@@ -89,16 +116,17 @@ struct Operations<'t> {
 }
 
 impl<'t> Operations<'t> {
+    /// The operations that the cluster has recently answered, in the order of their replies.
     fn scan(session: &'t Session, cluster: usize) -> Vec<Operation<'t>> {
-        let (trace, nodes) =
-            (session.timeline().trace(), session.cluster_nodes::<Process>(cluster));
+        let trace = session.timeline().trace();
+        let nodes = session.cluster_nodes::<Process>(cluster);
         let message_sent_at = |seq| match &trace.get(seq)?.kind {
             SimEventKind::Sent { message, .. } => message.get::<Process>(),
             _ => None,
         };
         let end = session.playback_run().world.next_event_seq();
         let events =
-            trace.since(end.saturating_sub(MAX_SCANNED_EVENTS)).take_while(|it| it.seq < end);
+            trace.since(end.saturating_sub(MAX_SCANNED_EVENTS)).take_while(|event| event.seq < end);
         let mut operations = Self::default();
         for event in events.filter(|event| nodes.contains(event.node)) {
             if let SimEventKind::Delivered { from } = event.kind
@@ -119,14 +147,13 @@ impl<'t> Operations<'t> {
             Message::Get { op, key, .. } => (*op, key),
             Message::Put(put) => (put.op, &put.key),
             Message::ReadReply { token, .. } | Message::ReplicateAck { token } => {
-                let operation = self
-                    .pending
-                    .iter_mut()
-                    .rfind(|it| (it.coordinator, it.token) == (to, Some(*token)));
+                let operation = self.pending.iter_mut().rfind(|operation| {
+                    operation.coordinator == to && operation.token == Some(*token)
+                });
                 if let Some(operation) = operation
-                    && operation.responses.iter().all(|(_, node)| *node != from)
+                    && operation.responses.iter().all(|response| response.from != from)
                 {
-                    operation.responses.push((seq, from));
+                    operation.responses.push(Response { delivery_seq: seq, from });
                 }
                 return;
             }
@@ -134,7 +161,8 @@ impl<'t> Operations<'t> {
         };
         self.pending.push(Operation {
             coordinator: to,
-            client_and_op: (from, op),
+            client: from,
+            op,
             key,
             request: message,
             start_seq: seq,
@@ -148,7 +176,8 @@ impl<'t> Operations<'t> {
     fn on_send(&mut self, seq: u32, cause: u32, from: NodeId, to: NodeId, message: &'t Message) {
         match message {
             Message::Read { token, .. } | Message::Replicate { token, .. } => {
-                if let Some(operation) = self.pending.iter_mut().rfind(|it| it.start_seq == cause) {
+                let mut pending = self.pending.iter_mut();
+                if let Some(operation) = pending.rfind(|operation| operation.start_seq == cause) {
                     operation.token.get_or_insert(*token);
                 }
             }
@@ -156,15 +185,15 @@ impl<'t> Operations<'t> {
             | Message::PutReply { op, .. }
             | Message::Failed { op, .. } => {
                 // A duplicated request has several entries, of which the best answered one replied.
-                let entries = self
-                    .pending
-                    .extract_if(.., |it| (it.coordinator, it.client_and_op) == (from, (to, *op)));
-                let Some(mut operation) = entries.max_by_key(|it| it.responses.len()) else {
+                let entries = self.pending.extract_if(.., |entry| {
+                    entry.coordinator == from && entry.client == to && entry.op == *op
+                });
+                let Some(mut operation) = entries.max_by_key(|entry| entry.responses.len()) else {
                     return;
                 };
                 // Responses that arrived while the reply waited for the disk did not count.
-                operation.responses.retain(|(delivery, _)| *delivery <= cause);
-                operation.reply = Some((seq, message));
+                operation.responses.retain(|response| response.delivery_seq <= cause);
+                operation.reply = Some(Reply { sent_seq: seq, message });
                 self.finished.push(operation);
             }
             _ => {}
@@ -172,20 +201,47 @@ impl<'t> Operations<'t> {
     }
 }
 
-/// The write and the read to show. The write finished before the read began.
-fn latest_pair<'a, 't>(operations: &'a [Operation<'t>]) -> [Option<&'a Operation<'t>>; 2] {
-    let Some(latest) = operations.last() else { return [None, None] };
-    let recent =
-        operations.iter().rev().take_while(|it| it.started_at + PAIR_LIFETIME > latest.started_at);
-    let pair = recent.filter(|it| it.is_read()).find_map(|read| {
-        let write = operations.iter().rfind(|it| {
-            !it.is_read()
-                && it.key == read.key
-                && it.reply.is_some_and(|(seq, _)| seq < read.start_seq)
-        })?;
-        Some([Some(write), Some(read)])
-    });
-    pair.unwrap_or(if latest.is_read() { [None, Some(latest)] } else { [Some(latest), None] })
+/// The operations to show. If there are both, the write finished before the read began.
+#[derive(Default)]
+struct Selection<'a, 't> {
+    write: Option<&'a Operation<'t>>,
+    read: Option<&'a Operation<'t>>,
+}
+
+impl<'a, 't> Selection<'a, 't> {
+    /// The latest recent read that follows a write of its key, or else the latest operation alone.
+    fn latest(operations: &'a [Operation<'t>]) -> Self {
+        let Some(latest) = operations.last() else { return Self::default() };
+        let newest_first = operations.iter().rev();
+        let recent = newest_first
+            .take_while(|operation| operation.started_at + PAIR_LIFETIME > latest.started_at);
+        for read in recent.filter(|operation| operation.is_read()) {
+            let preceding_write = operations.iter().rfind(|write| {
+                !write.is_read()
+                    && write.key == read.key
+                    && write.reply.is_some_and(|reply| reply.sent_seq < read.start_seq)
+            });
+            if preceding_write.is_some() {
+                return Self { write: preceding_write, read: Some(read) };
+            }
+        }
+        if latest.is_read() {
+            Self { write: None, read: Some(latest) }
+        } else {
+            Self { write: Some(latest), read: None }
+        }
+    }
+
+    fn read_covers_write(&self) -> bool {
+        let request = self.write.map(|write| write.request);
+        let reply = self.read.and_then(|read| read.reply).map(|reply| reply.message);
+        match (request, reply) {
+            (Some(Message::Put(put)), Some(Message::GetReply { cells, .. })) => {
+                cells.context().covers(put.dot)
+            }
+            _ => false,
+        }
+    }
 }
 
 /// The sets of `key`, or of the latest key if `key` is empty.
@@ -193,14 +249,12 @@ fn latest_pair<'a, 't>(operations: &'a [Operation<'t>]) -> [Option<&'a Operation
 pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<QuorumSetsView> {
     let spec = session.lab_view::<Process>(cluster)?.spec.lab_spec.get::<Process>()?;
     let mut operations = Operations::scan(session, cluster);
-    operations.retain(|it| key.is_empty() || it.key.text() == key);
-    let [write, read] = latest_pair(&operations);
-    let key = read.or(write).map_or(key, |it| it.key.text());
-    let read_covers_write = matches!(
-        (write.map(|it| it.request), read.and_then(|it| it.reply)),
-        (Some(Message::Put(put)), Some((_, Message::GetReply { cells, .. }))) if cells.context().covers(put.dot)
-    );
-    let [write, read] = [write, read].map(|operation| operation?.to_set());
+    operations.retain(|operation| key.is_empty() || operation.key.text() == key);
+    let selection = Selection::latest(&operations);
+    let key = selection.read.or(selection.write).map_or(key, |operation| operation.key.text());
+    let read_covers_write = selection.read_covers_write();
+    let write = selection.write.and_then(Operation::to_set);
+    let read = selection.read.and_then(Operation::to_set);
     let mut nodes = if key.is_empty() {
         Vec::new()
     } else {
@@ -208,7 +262,7 @@ pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<Quoru
     };
     // A fallback node no longer has a copy once it has delivered its hint.
     for &node in write.iter().flat_map(|set| &set.members) {
-        if nodes.iter().all(|it| it.node != node) {
+        if nodes.iter().all(|listed| listed.node != node) {
             let is_up = session.cluster_nodes::<Process>(cluster).machine(node).is_some();
             nodes.push(KeyReplicaView {
                 node,

@@ -1,7 +1,8 @@
-//! Attributes messages to the client reads that caused them.
+//! Tells the runtime which messages are a cost of reads, for the `messages-per-read` metric.
 //!
-//! Each message has a share: the fraction of it that counts as the cost of reads. If a message
-//! `propagates`, the messages that it causes can inherit its share.
+//! A get or scan is charged with its request, the coordinator's messages to and from the replicas,
+//! the reply, and any read repair. Each message has a *share*, which is the fraction of it that
+//! counts. If a message `propagates`, the messages that it causes can inherit its share.
 
 use super::key_value::Hooks;
 use super::message::ReplicationReason;

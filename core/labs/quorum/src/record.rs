@@ -1,4 +1,7 @@
-//! Versioned values and sibling sets.
+//! The data that a replica stores for a key, and the rules for comparing and expiring it.
+//!
+//! Nodes, clients and the checker all share these types. The [crate documentation](crate) defines
+//! the terms.
 
 use crate::replication::{Actor, Siblings, VersionVector};
 use alloc::rc::Rc;
@@ -19,17 +22,10 @@ pub struct Cell {
 pub type Cells = Siblings<Cell>;
 
 /// A key with its values, shared by messages, memory and disk.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Record {
     pub key: Key,
     pub cells: Rc<Cells>,
-}
-
-impl core::hash::Hash for Record {
-    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
-        self.key.hash(state);
-        self.cells.hash(state);
-    }
 }
 
 impl Keyed for Record {
@@ -49,6 +45,7 @@ pub(crate) const CELL_OVERHEAD_BYTES: u64 = 24;
 /// Size of one causal context entry.
 pub(crate) const CONTEXT_ENTRY_BYTES: u64 = 16;
 
+/// The simulated size of `cells` on the wire or on disk.
 #[must_use]
 pub fn cells_bytes(cells: &Cells) -> u64 {
     let values = cells.values().iter().map(|(_, cell)| CELL_OVERHEAD_BYTES + cell.value.bytes());
@@ -80,6 +77,7 @@ pub fn is_tombstone(cells: &Cells) -> bool {
 }
 
 impl Record {
+    /// The record of a key that the scenario loads before the run starts.
     #[must_use]
     pub fn preloaded(item: Item) -> Self {
         let mut cells = Cells::default();
@@ -102,6 +100,7 @@ impl Record {
             && self.cells.values().iter().all(|(_, cell)| is_expired(cell.version))
     }
 
+    /// The newest sibling alone, for the parts of the runtime that know one version per key.
     #[must_use]
     pub fn newest_item(&self) -> Option<Item> {
         let cell = newest(&self.cells)?;

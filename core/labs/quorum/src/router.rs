@@ -1,9 +1,9 @@
-//! Client-side routing and causality tracking.
+//! The client's side of the protocol, which chooses coordinators and tracks causality.
 //!
-//! A client sends each operation to a *coordinator* node, which contacts the key's replicas. A
-//! key's concurrent values are *siblings* (`Cells`), of which a read returns the greatest version.
-//! A write replaces the siblings that its *causal context*, a version vector, covers. In a *sloppy*
-//! quorum, fallback nodes keep *hints*: writes for unreachable replicas.
+//! The runtime's shared client handles timeouts and workloads, and calls this router to build
+//! requests and interpret replies. A client sends each operation to one coordinator, and tries the
+//! next after a failure. A read returns the sibling with the greatest version, and the client
+//! remembers its causal context, so that its next write supersedes all siblings that it read.
 //!
 //! Each write gets a strictly increasing wall-clock version and a *dot*: an actor ID, chosen at
 //! random on each boot (incarnation), plus a counter. Retries reuse both, so writes are idempotent
@@ -15,12 +15,17 @@
 //! context. A delete therefore reads the key first, as in Riak, unless the client has read it since
 //! its last write. If the client begins other writes during that read, the delete takes a new dot
 //! and version afterwards, so that both put it in the same place among the client's writes.
+//!
+//! For example, a client's write times out at n1 and is retried at n2. Both may apply it, but the
+//! two copies have the same dot, so they merge into one value instead of becoming siblings.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
 use super::message::{Message, PutRequest, QuorumEvent, Request, Timer, WriteInvocation};
 use super::record::{Cell, Cells, VERSION_NODE_BITS, newest};
-use crate::replication::{Actor, ConsistencyLevel, Dot, VersionVector};
+use crate::replication::{Actor, ConsistencyLevel, Dot, PreferenceList, VersionVector};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -33,8 +38,10 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
+/// The shared client's timeouts, together with this lab's settings.
 pub type ClientConfig = client::Config<QuorumRouterConfig>;
 
+/// A client's knowledge of its cluster.
 #[derive(Clone, Debug)]
 pub struct QuorumRouterConfig {
     pub layout: Rc<Layout>,
@@ -50,22 +57,32 @@ pub struct QuorumRouterConfig {
     pub write_quorum: u32,
 }
 
+/// A value or tombstone to write, with the identity that all of its retries share.
+#[derive(Clone, Debug)]
+struct PendingWrite {
+    cell: Cell,
+    dot: Dot,
+}
+
 /// Per-operation state that persists across retries.
 #[derive(Clone, Debug)]
 pub struct QuorumRouteState {
     level: Option<ConsistencyLevel>,
-    /// The versioned value to write and its dot; `None` for reads and scans.
-    cell: Option<(Cell, Dot)>,
+    /// `None` for reads and scans.
+    write: Option<PendingWrite>,
+    /// The writes that `write` supersedes.
     context: VersionVector,
     /// A delete that must first read the key to obtain its causal context.
     needs_read: bool,
     started_at: Time,
+    /// The number of retries so far.
     attempts: u32,
     /// Preference-list index at which coordinator selection starts.
     first_replica_index: u32,
     scan: Option<Box<ScanCursor>>,
 }
 
+/// The writes of one key that this client has read or made.
 #[derive(Clone, Debug)]
 struct ObservedKey {
     key: Key,
@@ -81,6 +98,7 @@ impl Keyed for ObservedKey {
     }
 }
 
+/// One incarnation of a client, with its causal context for each key.
 #[derive(Clone, Debug)]
 pub struct QuorumRouter {
     config: Rc<ClientConfig>,
@@ -89,9 +107,11 @@ pub struct QuorumRouter {
     last_version: Version,
     /// Identifies this incarnation in dots.
     actor: Actor,
+    /// The counter of the last dot assigned.
     write_count: u64,
 }
 
+/// The pause before trying another coordinator, after one has reported a failure.
 const RETRY_DELAY: Duration = Duration::millis(20);
 
 impl QuorumRouter {
@@ -100,9 +120,10 @@ impl QuorumRouter {
         let replicas = layout.preference_list(key).replicas;
         let is_local = |node: &&NodeId| layout.region(**node) == *region;
         match level {
-            Some(level) => level
-                .required_responses(replicas.len(), replicas.iter().filter(is_local).count())
-                as u32,
+            Some(level) => {
+                let local_count = replicas.iter().filter(is_local).count();
+                level.required_responses(replicas.len(), local_count) as u32
+            }
             None if is_write => self.config.router.write_quorum,
             None => self.config.router.read_quorum,
         }
@@ -154,10 +175,63 @@ impl QuorumRouter {
         self.observed.get(key).is_some_and(|observed| observed.read_since_write)
     }
 
+    /// The nodes that may coordinate an operation on `key`, in the order in which they are tried:
+    /// local replicas, remote replicas, and then fallbacks for sloppy or `ANY` operations.
+    fn coordinator_candidates(&self, key: &Key, route: &QuorumRouteState) -> Vec<NodeId> {
+        let QuorumRouterConfig { layout, sloppy, region, .. } = &self.config.router;
+        let PreferenceList { mut replicas, fallbacks } = layout.preference_list(key);
+        if replicas.is_empty() {
+            return Vec::new();
+        }
+        let first = route.first_replica_index as usize % replicas.len();
+        replicas.rotate_left(first);
+        let is_remote = |node: &NodeId| layout.region(*node) != *region;
+        let (remote, mut candidates): (Vec<NodeId>, Vec<NodeId>) =
+            replicas.into_iter().partition(is_remote);
+        // A remote coordinator would form its local quorum in the wrong region.
+        let is_local_level = route.level.is_some_and(ConsistencyLevel::is_local);
+        if !is_local_level || candidates.is_empty() {
+            candidates.extend(remote);
+        }
+        if route.level == Some(ConsistencyLevel::Any) || (*sloppy && !is_local_level) {
+            candidates.extend(fallbacks);
+        }
+        candidates
+    }
+
+    /// Prepares a delete with the `cells` that its preliminary read returned, so that its tombstone
+    /// supersedes them by both dot and version.
+    fn prepare_delete(
+        &mut self,
+        op: u32,
+        route: &mut QuorumRouteState,
+        cells: &Cells,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        route.needs_read = false;
+        route.context.join(cells.context());
+        let Some(PendingWrite { cell, dot }) = &mut route.write else { return };
+        // The value to delete may be newer than the delete; the tombstone must outrank it.
+        let mut newest_seen = newest_version(cells);
+        // A write with a later dot would supersede the tombstone despite a lower version.
+        if dot.counter < self.write_count {
+            self.write_count += 1;
+            dot.counter = self.write_count;
+            newest_seen = newest_seen.max(self.last_version);
+        }
+        if cell.version <= newest_seen {
+            cell.version = Version(newest_seen.0 + 1);
+            self.last_version = self.last_version.max(cell.version);
+            ctx.trace(QuorumEvent::TombstoneVersionRaised { op, version: cell.version });
+        }
+    }
+
+    /// Reports a read to the checker, remembers its context, and returns its newest sibling.
     fn complete_read(
         &mut self,
         op: u32,
-        (key, cells): (Key, &Cells),
+        key: Key,
+        cells: &Cells,
         responding_replicas: u32,
         ctx: &mut ProcessContext<'_>,
     ) -> Outcome {
@@ -218,8 +292,13 @@ impl Router for QuorumRouter {
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
         let nonce = ctx.rng.next_u64();
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
-        let (config, observed, last_version) = (config.clone(), CowMap::default(), Version(0));
-        let router = Self { config, observed, last_version, actor, write_count: 0 };
+        let router = Self {
+            config: config.clone(),
+            observed: CowMap::default(),
+            last_version: Version(0),
+            actor,
+            write_count: 0,
+        };
         Booted { router, last_op_id: nonce as u32 }
     }
 
@@ -259,6 +338,7 @@ impl Router for QuorumRouter {
         }
     }
 
+    /// Fixes everything that the operation's retries must share, and reports it to the checker.
     fn begin(
         &mut self,
         op_id: u32,
@@ -286,7 +366,7 @@ impl Router for QuorumRouter {
         let replica_count = self.config.router.layout.preference_list(&key).replicas.len() as u64;
         let requested_quorum = self.quorum_size(&key, level, op.value.is_some());
         let counts_hints =
-            level == Some(ConsistencyLevel::Any) || level.is_none() && self.config.router.sloppy;
+            level == Some(ConsistencyLevel::Any) || (level.is_none() && self.config.router.sloppy);
         let is_delete = op.value == Some(Value::Tombstone);
         let needs_read = is_delete && !self.config.router.lww && !self.was_read_since_write(&key);
         let scan = ScanCursor::for_op(op);
@@ -303,10 +383,11 @@ impl Router for QuorumRouter {
             });
         }
         let first_replica_index = ctx.rng.below(replica_count.max(1)) as u32;
-        let cell = op.value.clone().map(|value| (Cell { version, value }, dot));
+        let write =
+            op.value.clone().map(|value| PendingWrite { cell: Cell { version, value }, dot });
         QuorumRouteState {
             level,
-            cell,
+            write,
             context,
             needs_read,
             started_at: ctx.now,
@@ -316,29 +397,15 @@ impl Router for QuorumRouter {
         }
     }
 
-    /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
-    /// sloppy or `ANY` operations. The last retry before the deadline goes to all nodes that have
-    /// not been tried, so that an operation does not fail while one of them could complete it.
+    /// Tries the candidate coordinators in rotation. The last retry before the deadline goes to all
+    /// nodes that have not been tried, so that an operation does not fail while one of them could
+    /// complete it.
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        let ([Op { key, .. }], route) = (&operation.ops, &operation.route_state);
-        let QuorumRouterConfig { layout, sloppy, region, .. } = &self.config.router;
-        let preference = layout.preference_list(key);
-        let count = preference.replicas.len();
-        if count == 0 {
+        let [Op { key, .. }] = &operation.ops;
+        let route = &operation.route_state;
+        let candidates = self.coordinator_candidates(key, route);
+        if candidates.is_empty() {
             return;
-        }
-        let mut candidates = preference.replicas;
-        candidates.rotate_left(route.first_replica_index as usize % count);
-        let is_remote = |node: &NodeId| layout.region(*node) != *region;
-        let (remote, mut candidates): (Vec<NodeId>, Vec<NodeId>) =
-            candidates.into_iter().partition(is_remote);
-        // A remote coordinator would form its local quorum in the wrong region.
-        let is_local_level = route.level.is_some_and(ConsistencyLevel::is_local);
-        if !is_local_level || candidates.is_empty() {
-            candidates.extend(remote);
-        }
-        if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local_level {
-            candidates.extend(preference.fallbacks);
         }
         let attempt = route.attempts as usize;
         let next_timeout = ctx.now.since(route.started_at) + self.config.timeout;
@@ -350,7 +417,7 @@ impl Router for QuorumRouter {
             core::slice::from_ref(&candidates[attempt % candidates.len()])
         };
         let (key, level) = (key.clone(), route.level);
-        let message = match &route.cell {
+        let message = match &route.write {
             None if let Some(scan) = &route.scan => {
                 Message::Scan { op, from: scan.from.clone(), count: scan.remaining_rows }
             }
@@ -362,7 +429,7 @@ impl Router for QuorumRouter {
                 });
                 Message::Get { op, key, level }
             }
-            Some((cell, dot)) => {
+            Some(PendingWrite { cell, dot }) => {
                 let (cell, dot, context) = (cell.clone(), *dot, route.context.clone());
                 Message::Put(Box::new(PutRequest { op, key, cell, dot, context, level }))
             }
@@ -381,27 +448,8 @@ impl Router for QuorumRouter {
     ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
         match message {
             Message::GetReply { op, cells, .. } if in_flight.get(&op)?.route_state.needs_read => {
-                let route = &mut in_flight.get_mut(&op)?.route_state;
-                route.needs_read = false;
-                route.context.join(cells.context());
-                // The value to delete may be newer than the delete; the tombstone must outrank it.
-                let mut newest_seen = newest_version(&cells);
-                // A write with a later dot would supersede the tombstone despite a lower version.
-                if let Some((_, dot)) = &mut route.cell
-                    && dot.counter < self.write_count
-                {
-                    self.write_count += 1;
-                    dot.counter = self.write_count;
-                    newest_seen = newest_seen.max(self.last_version);
-                }
-                if let Some((cell, _)) = &mut route.cell
-                    && cell.version <= newest_seen
-                {
-                    cell.version = Version(newest_seen.0 + 1);
-                    self.last_version = self.last_version.max(cell.version);
-                    ctx.trace(QuorumEvent::TombstoneVersionRaised { op, version: cell.version });
-                }
                 let operation = in_flight.get_mut(&op)?;
+                self.prepare_delete(op, &mut operation.route_state, &cells, ctx);
                 self.send(op, operation, ctx);
                 None
             }
@@ -409,12 +457,12 @@ impl Router for QuorumRouter {
                 let operation = in_flight.get(&op)?;
                 let request = operation.first_op().filter(|request| request.kind == OpKind::Get)?;
                 self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);
-                let outcome = self.complete_read(op, (request.key.clone(), &cells), copies, ctx);
+                let outcome = self.complete_read(op, request.key.clone(), &cells, copies, ctx);
                 Some((op, ResponseAction::Complete([outcome])))
             }
             Message::PutReply { op, copies, hints } => {
                 let operation = in_flight.get(&op)?;
-                let (cell, dot) = operation.route_state.cell.as_ref()?;
+                let PendingWrite { cell, dot } = operation.route_state.write.as_ref()?;
                 let key = operation.first_op()?.key.clone();
                 self.trace_local_quorum(op, &key, operation.route_state.level, from, ctx);
                 ctx.trace(QuorumEvent::WriteAcked { op, dot: *dot, copies, hints });

@@ -1,7 +1,7 @@
 //! Parses cluster options: `quorum 5 nodes, 3 replicas, read 2, write 2, sloppy`.
 //!
-//! The cluster is Dynamo-style. A *hint* is a write kept for an unreachable replica, and *siblings*
-//! are concurrent values of one key. A `Layout` maps keys to their replicas.
+//! The result is a [`Spec`], from which `build` makes the cluster. The [crate documentation](crate)
+//! defines the terms.
 
 use super::availability::RequestClasses;
 use super::bugs::Bug;
@@ -17,12 +17,17 @@ use shardlab_runtime::lab::MAX_NODES;
 const MAX_REPLICAS: u64 = 8;
 const DEFAULT_SUSPECT_ROUNDS: u32 = 10;
 const DEFAULT_HINT_TTL: Duration = Duration::seconds(8);
+/// Hints must expire before tombstones, so their default lifetime is at most this percentage of the
+/// grace period.
+const DEFAULT_HINT_TTL_GRACE_PERCENT: u32 = 80;
+/// The shortest interval or timeout that an option accepts.
 const MIN_DURATION: Duration = Duration::millis(10);
 
 /// Minimum `gc_grace`, as a multiple of `quorum_timeout`. An operation in flight can still write an
 /// older value through read repair or a hint, which would resurrect it if the tombstone were gone.
 const MIN_GRACE_TIMEOUTS: u64 = 8;
 
+/// The options of a `quorum` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Replication factor N.
@@ -101,8 +106,7 @@ impl Spec {
     /// acknowledged write.
     #[must_use]
     pub fn effective_hint_ttl(&self) -> Duration {
-        // Hints must expire before tombstones (see `validate`), so the default leaves a 20 % margin.
-        let default = DEFAULT_HINT_TTL.min(self.gc_grace.scaled(80));
+        let default = DEFAULT_HINT_TTL.min(self.gc_grace.scaled(DEFAULT_HINT_TTL_GRACE_PERCENT));
         if self.sloppy { Duration(u64::MAX) } else { self.hint_ttl.unwrap_or(default) }
     }
 
@@ -180,30 +184,33 @@ impl Spec {
                     }
                 }
             }
-            _ => {
-                let count = reader.count("an option or a node count", 0, 1_000_000)?;
-                let unit = reader.peek_text();
-                reader.next_token();
-                match (unit, count) {
-                    ("nodes" | "node", 1..=MAX_NODES) => *nodes = count as u32,
-                    ("replicas" | "replica" | "copies", 1..=MAX_REPLICAS) => {
-                        self.replicas = count as u32;
-                    }
-                    ("nodes" | "node" | "replicas" | "replica" | "copies", _) => {
-                        return reader.fail(format!(
-                            "a quorum cluster must have 1 to {MAX_NODES} nodes and 1 to \
-                             {MAX_REPLICAS} replicas"
-                        ));
-                    }
-                    (other, _) => {
-                        return reader.fail(format!(
-                            "unknown quorum option `{other}`; expected one of: nodes, replicas, \
-                             read 2, write 2, lww, siblings, sloppy, anti-entropy every 1s, \
-                             tombstones keep 10s, hints keep 8s, wait 50ms, no read-repair, no \
-                             anti-entropy, no hints, gossip 100ms, timeout, deadline"
-                        ));
-                    }
-                }
+            _ => self.parse_count(reader, nodes)?,
+        }
+        Ok(())
+    }
+
+    /// Parses `5 nodes` or `3 replicas`.
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> ParseResult<()> {
+        // The bounds are wide, so that the error below can name the limit of the right unit.
+        let count = reader.count("an option or a node count", 0, 1_000_000)?;
+        let unit = reader.peek_text();
+        reader.next_token();
+        match (unit, count) {
+            ("nodes" | "node", 1..=MAX_NODES) => *nodes = count as u32,
+            ("replicas" | "replica" | "copies", 1..=MAX_REPLICAS) => self.replicas = count as u32,
+            ("nodes" | "node" | "replicas" | "replica" | "copies", _) => {
+                return reader.fail(format!(
+                    "a quorum cluster must have 1 to {MAX_NODES} nodes and 1 to {MAX_REPLICAS} \
+                     replicas"
+                ));
+            }
+            (other, _) => {
+                return reader.fail(format!(
+                    "unknown quorum option `{other}`; expected one of: nodes, replicas, read 2, \
+                     write 2, lww, siblings, sloppy, anti-entropy every 1s, tombstones keep 10s, \
+                     hints keep 8s, wait 50ms, no read-repair, no anti-entropy, no hints, gossip \
+                     100ms, timeout, deadline"
+                ));
             }
         }
         Ok(())
@@ -212,6 +219,7 @@ impl Spec {
     /// Parses `N=3`, `R=2` or `W=2`.
     fn parse_nrw(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let letter = reader.word("`N`, `R` or `W`")?;
+        // `N` sets no quorum, but the replication factor.
         let quorum_to_set = match letter {
             "N" | "n" => None,
             "R" | "r" => Some(&mut self.read),

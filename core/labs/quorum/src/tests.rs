@@ -15,7 +15,7 @@ mod repair;
 
 use super::bugs::Bug;
 use super::invariants::{QuorumChecker, QuorumInvariant};
-use super::layout::Layout;
+use super::layout::{Layout, Member};
 use super::message::{
     BootState, CoordinatedWrite, QuorumEvent, ReplicationReason, Request, WriteInvocation,
 };
@@ -47,8 +47,12 @@ struct TestCluster {
 
 impl TestCluster {
     fn new(seed: u64, node_count: u32, spec: Spec, bugs: &[Bug]) -> Self {
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..node_count)
-            .map(|node| (NodeId(node), format!("n{node}").as_str().into(), NodeLocation::default()))
+        let members: Vec<Member> = (0..node_count)
+            .map(|node| Member {
+                node: NodeId(node),
+                name: format!("n{node}").into(),
+                location: NodeLocation::default(),
+            })
             .collect();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());

@@ -1,4 +1,8 @@
-//! Owned, serializable data for the UI of the leaderless (quorum) replication lab.
+//! The functions through which the page reads the state of a quorum cluster.
+//!
+//! Each finds the cluster in a session and returns owned, serializable data that `inspect` builds.
+//! A `cluster` is an index into the scenario's clusters. The [crate documentation](crate) defines
+//! the other terms.
 
 use crate::inspect;
 use alloc::vec::Vec;

@@ -12,29 +12,15 @@
 //! and `replicated` are untested. If n3 is down or partitioned, or could only learn of the write
 //! from a future read or round of anti-entropy, they fail.
 
-use super::state::{KeyState, MAX_REPLICATION_LAG, has_write};
+use super::state::{KeyState, MAX_REPLICATION_LAG, WriteRef};
 use crate::node::Node;
 use crate::record::{Cells, Record};
-use crate::replication::Dot;
 use crate::{Message, Process};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_runtime::lab::ClusterView;
-use shardlab_storage::{Key, Version};
-
-/// A write that every replica of its key should hold.
-#[derive(Clone, Copy)]
-struct RequiredWrite {
-    dot: Dot,
-    version: Version,
-}
-
-impl RequiredWrite {
-    fn is_in(self, cells: &Cells, state: &KeyState) -> bool {
-        has_write(cells, (self.dot, self.version, state.lww), &state.superseded_dots)
-    }
-}
+use shardlab_storage::Key;
 
 /// The replication work that was unfinished when the run ended.
 pub(super) struct Deliveries<'w> {
@@ -76,29 +62,35 @@ impl<'w> Deliveries<'w> {
     /// Whether the key's replicas differ only in writes that are on their way.
     pub(super) fn explain_divergence(&self, state: &KeyState) -> bool {
         let stored = state.records_by_node.iter().flat_map(|(_, cells)| cells.values());
-        let writes = stored.map(|(dot, cell)| RequiredWrite { dot: *dot, version: cell.version });
+        let lww = state.lww;
+        let writes = stored.map(|(dot, cell)| WriteRef { dot: *dot, version: cell.version, lww });
         self.are_missing_copies_on_their_way(state, writes)
     }
 
     /// Whether the key will be fully replicated once the writes that are on their way have arrived.
     pub(super) fn explain_under_replication(&self, state: &KeyState) -> bool {
         let acked = state.acked_writes.iter();
-        let writes = acked.map(|write| RequiredWrite { dot: write.dot, version: write.version });
+        let lww = state.lww;
+        let writes = acked.map(|write| WriteRef { dot: write.dot, version: write.version, lww });
         state.corrupt_on.is_empty()
             && state.replicas.iter().all(|replica| self.running_node(*replica).is_some())
             && self.are_missing_copies_on_their_way(state, writes)
     }
 
-    /// False if no copy is missing, because then something else is wrong with the key.
+    /// Whether every one of `writes` that a replica lacks is on its way there. Returns false if no
+    /// copy is missing, because then something else is wrong with the key.
     fn are_missing_copies_on_their_way(
         &self,
         state: &KeyState,
-        writes: impl Iterator<Item = RequiredWrite>,
+        writes: impl Iterator<Item = WriteRef>,
     ) -> bool {
         let mut is_any_missing = false;
         for write in writes {
             for &replica in state.replicas.iter() {
-                if state.cells_on(replica).is_some_and(|cells| write.is_in(cells, state)) {
+                if state
+                    .cells_on(replica)
+                    .is_some_and(|cells| write.is_in(cells, &state.superseded_dots))
+                {
                     continue;
                 }
                 if !self.is_on_its_way(write, replica, state) {
@@ -110,13 +102,15 @@ impl<'w> Deliveries<'w> {
         is_any_missing
     }
 
-    fn is_on_its_way(&self, write: RequiredWrite, replica: NodeId, state: &KeyState) -> bool {
+    fn is_on_its_way(&self, write: WriteRef, replica: NodeId, state: &KeyState) -> bool {
         let Some(node) = self.running_node(replica) else { return false };
         let in_memory = node.records().get(&state.key).map(|record| &*record.cells);
         let incoming = self.incoming.get(&(replica, state.key.clone())).into_iter().flatten();
-        if incoming.copied().chain(in_memory).any(|cells| write.is_in(cells, state)) {
+        let mut within_reach = incoming.copied().chain(in_memory);
+        if within_reach.any(|cells| write.is_in(cells, &state.superseded_dots)) {
             return true;
         }
+        // Otherwise, another node must hold the write and have a reason to send it.
         let is_recent = state.recent_writes.iter().any(|known| {
             known.dot == write.dot
                 && self.cluster.now().since(known.applied_at) < MAX_REPLICATION_LAG
@@ -127,7 +121,8 @@ impl<'w> Deliveries<'w> {
                 && self.running_node(holder).is_some()
                 && !self.cluster.are_disconnected(holder, replica)
         };
-        state.nodes_holding(|cells| write.is_in(cells, state)).into_iter().any(will_send)
+        let holders = state.nodes_holding(|cells| write.is_in(cells, &state.superseded_dots));
+        holders.into_iter().any(will_send)
     }
 }
 

@@ -9,13 +9,13 @@
 //! disks that held it were wiped, the loss is *excused*, and `no-lost-writes` is untested. If only
 //! one was wiped, the store itself dropped the other copy, which is a violation.
 //!
-//! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. `seq`
-//! is the sequence number of the trace event being checked.
+//! `seq` is the sequence number of the trace event being checked. The [crate documentation](crate)
+//! defines the other terms.
 
 use super::overlap::DiskCounts;
 use super::state::{
-    AckedWrite, KeyState, MAX_REPLICATION_LAG, PendingOp, has_acked_write, is_on_any_disk,
-    record_losses,
+    AckedWrite, KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint, has_acked_write,
+    is_on_any_disk, record_losses,
 };
 use super::{QuorumChecker, QuorumInvariant};
 use crate::record::{Cells, Record, newest};
@@ -25,6 +25,37 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Key, Version};
+
+/// The contents of a node's disk, at startup or after a fault.
+#[derive(Clone, Copy)]
+pub(super) struct DiskContents<'d> {
+    pub(super) records: &'d [Record],
+    /// The hinted records, by hint ID.
+    pub(super) hints: &'d [(u64, Record)],
+    /// The node can tell that it has lost data.
+    pub(super) needs_rebuild: bool,
+}
+
+/// For each of the key's acknowledged writes, the disks that hold it.
+fn acked_write_disks(state: &KeyState) -> Vec<Vec<NodeId>> {
+    let disks_with_write = |acked: &AckedWrite| {
+        state.nodes_holding(|cells| has_acked_write(cells, acked, &state.superseded_dots))
+    };
+    state.acked_writes.iter().map(disks_with_write).collect()
+}
+
+/// Counts the copies of the key's last write, if it has one, followed by those of each delete.
+fn quorum_disk_counts(state: &KeyState) -> Vec<DiskCounts> {
+    let records = &state.records_by_node;
+    let mut counts = Vec::new();
+    if let Some(last) = &state.last_write {
+        counts.push(last.quorum.count_on_disks(records, last.dot));
+    }
+    for delete in &state.deletes {
+        counts.push(delete.quorum.count_on_disks(records, delete.dot));
+    }
+    counts
+}
 
 impl QuorumChecker {
     pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
@@ -65,6 +96,22 @@ impl QuorumChecker {
         self.update_divergence(&record.key, at);
     }
 
+    /// An expired hint may have been the last copy of an acknowledged write. That is a violation,
+    /// because only losses to disk faults are excused.
+    pub(super) fn on_hints_expired(&mut self, node: NodeId, hint_ids: &[u64], seq: u32) {
+        let mut affected_keys = Vec::new();
+        self.keys.for_each_mut(|state| {
+            let previous_len = state.hints.len();
+            state.hints.retain(|hint| hint.holder != node || !hint_ids.contains(&hint.id));
+            if state.hints.len() < previous_len {
+                affected_keys.push(state.key.clone());
+            }
+        });
+        for key in affected_keys {
+            self.check_durability(&key, seq);
+        }
+    }
+
     /// Notes which records of the running `node` are no longer among those `on_disk`.
     pub(super) fn on_corrupted(&mut self, node: NodeId, on_disk: &CowMap<Record>) {
         let is_corrupt = |state: &&KeyState| {
@@ -90,39 +137,21 @@ impl QuorumChecker {
     /// Applies a destructive `change` to every key, and records which copies of acknowledged and
     /// pending writes it destroyed.
     ///
-    /// `loss_detected` is true if the node knows that it lost data, as after a wipe or corruption. It then
-    /// refuses reads until it has rebuilt, so quorums still intersect while one copy survives. An
-    /// undetected loss is worse, because the node answers reads without the write. It therefore
-    /// shrinks the write's `quorum`: the checker's record of the copies that reads can rely on.
+    /// `loss_detected` is true if the node knows that it lost data, as after a wipe or corruption.
+    /// It then refuses reads until it has rebuilt, so quorums still intersect while one copy
+    /// survives. An undetected loss is worse, because the node answers reads without the write. It
+    /// therefore shrinks the write's `quorum`: the checker's record of the copies that reads can
+    /// rely on.
     fn apply_loss(&mut self, seq: u32, loss_detected: bool, change: impl Fn(&mut KeyState)) {
         let (mut lost_keys, mut lost_copies) = (Vec::new(), 0);
         let pending_disks_before = self.pending_write_disks();
         self.keys.for_each_mut(|state| {
-            let disks_per_write = |state: &KeyState| -> Vec<Vec<NodeId>> {
-                let disks_with_write = |acked: &AckedWrite| {
-                    state.nodes_holding(|cells| {
-                        has_acked_write(cells, acked, &state.superseded_dots)
-                    })
-                };
-                state.acked_writes.iter().map(disks_with_write).collect()
-            };
-            let before = disks_per_write(state);
-            // Counts the copies of the key's last write, followed by those of each delete.
-            let disk_counts =
-                |state: &KeyState| -> Vec<DiskCounts> {
-                    let last = state
-                        .last_write
-                        .iter()
-                        .map(|last| last.quorum.count_on_disks(&state.records_by_node, last.dot));
-                    let deleted = state.deletes.iter();
-                    last.chain(deleted.map(|delete| {
-                        delete.quorum.count_on_disks(&state.records_by_node, delete.dot)
-                    }))
-                    .collect()
-                };
-            let counts_before = disk_counts(state);
+            let disks_before = acked_write_disks(state);
+            let counts_before = quorum_disk_counts(state);
             change(state);
-            let counts_after = disk_counts(state);
+
+            // Shrink the quorums on which reads rely, in the order of `quorum_disk_counts`.
+            let counts_after = quorum_disk_counts(state);
             let last = state.last_write.iter_mut().map(|last| &mut last.quorum);
             let quorums = last.chain(state.deletes.iter_mut().map(|deleted| &mut deleted.quorum));
             for ((quorum, before), after) in quorums.zip(counts_before).zip(counts_after) {
@@ -131,8 +160,11 @@ impl QuorumChecker {
                 }
                 quorum.record_loss(before, after, loss_detected);
             }
-            let after = disks_per_write(state);
-            for ((acked, before), after) in state.acked_writes.iter_mut().zip(before).zip(after) {
+
+            // Note which nodes lost each acknowledged write.
+            let disks_after = acked_write_disks(state);
+            let disk_changes = disks_before.into_iter().zip(disks_after);
+            for (acked, (before, after)) in state.acked_writes.iter_mut().zip(disk_changes) {
                 let newly_lost = record_losses(&mut acked.lost_on, &before, &after);
                 lost_copies += newly_lost;
                 if newly_lost > 0 && after.is_empty() {
@@ -141,10 +173,10 @@ impl QuorumChecker {
             }
         });
         self.coverage.lost_copies += lost_copies;
-        let after = self.pending_write_disks();
-        for ((pending, before), after) in
-            self.pending.values_mut().zip(pending_disks_before).zip(after)
-        {
+
+        // A write can also lose copies before it is acknowledged.
+        let disk_changes = pending_disks_before.into_iter().zip(self.pending_write_disks());
+        for (pending, (before, after)) in self.pending.values_mut().zip(disk_changes) {
             record_losses(&mut pending.lost_on, &before, &after);
         }
         for key in lost_keys {
@@ -156,7 +188,7 @@ impl QuorumChecker {
     fn pending_write_disks(&self) -> Vec<Vec<NodeId>> {
         let disks_of = |pending: &PendingOp| {
             let state = self.keys.get(&pending.key)?;
-            // Each retry of a write is an attempt with its own dot; any of them counts.
+            // Each coordinator that applies the write makes an attempt, and any of them counts.
             let covers = |cells: &Cells| {
                 pending.attempts.iter().any(|attempt| cells.context().covers(attempt.dot))
             };
@@ -176,30 +208,27 @@ impl QuorumChecker {
         }
     }
 
-    /// Reconciles the checker's state with the `records` and `hints` (each with its ID) on a
-    /// node's disk, at startup or after a fault. Anything missing counts as lost.
+    /// Reconciles the checker's state with a node's disk. Anything missing counts as lost.
     pub(super) fn reconcile_with_disk(
         &mut self,
         node: NodeId,
-        (records, hints): (&[Record], &[(u64, Record)]),
-        loss_detected: bool,
+        disk: DiskContents<'_>,
         at: Time,
         seq: u32,
     ) {
-        let recovered: BTreeMap<(u64, &str), &Rc<Cells>> = records
-            .iter()
-            .map(|record| ((record.key.position(), record.key.text()), &record.cells))
-            .collect();
+        let DiskContents { records, hints, needs_rebuild: loss_detected } = disk;
+        let recovered: BTreeMap<&str, &Rc<Cells>> =
+            records.iter().map(|record| (record.key.text(), &record.cells)).collect();
         self.apply_loss(seq, loss_detected, |state| {
             state.records_by_node.retain(|(holder, _)| *holder != node);
             state.corrupt_on.retain(|holder| *holder != node);
-            if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
+            if let Some(cells) = recovered.get(state.key.text()) {
                 state.records_by_node.push((node, (*cells).clone()));
             }
             // A disk that lied about removing a hint has it again after a crash.
-            state.hints.retain(|(hint_holder, ..)| *hint_holder != node);
-            for (hint_id, record) in hints.iter().filter(|(_, record)| record.key == state.key) {
-                state.hints.push((node, *hint_id, record.cells.clone()));
+            state.hints.retain(|hint| hint.holder != node);
+            for (id, record) in hints.iter().filter(|(_, record)| record.key == state.key) {
+                state.hints.push(StoredHint { holder: node, id: *id, cells: record.cells.clone() });
             }
         });
         let keys: Vec<Key> = self.keys.iter().map(|state| state.key.clone()).collect();
@@ -239,6 +268,7 @@ impl QuorumChecker {
         self.update_sibling_status(key);
     }
 
+    /// Queues the key's status for the ledger, if it has changed.
     pub(super) fn update_sibling_status(&mut self, key: &Key) {
         let state = self.key_state(key);
         let status = state.sibling_status();
@@ -247,15 +277,17 @@ impl QuorumChecker {
         }
     }
 
+    /// Tracks since when the key's replicas have disagreed.
     pub(super) fn update_divergence(&mut self, key: &Key, at: Time) {
         let state = self.key_state(key);
-        let before = state.divergent_since;
-        let is_converged = state.is_converged();
-        state.divergent_since = if is_converged { None } else { Some(before.unwrap_or(at)) };
-        match (before, is_converged) {
-            (None, false) => self.divergent_count += 1,
-            (Some(_), true) => self.divergent_count -= 1,
-            (None, true) | (Some(_), false) => {}
+        let was_divergent = state.divergent_since.is_some();
+        let is_divergent = !state.is_converged();
+        if is_divergent && !was_divergent {
+            state.divergent_since = Some(at);
+            self.divergent_count += 1;
+        } else if was_divergent && !is_divergent {
+            state.divergent_since = None;
+            self.divergent_count -= 1;
         }
     }
 }

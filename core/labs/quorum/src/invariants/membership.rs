@@ -20,6 +20,7 @@ use shardlab_base::{Duration, NodeId, Time};
 /// The speed and accuracy of failure detection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GossipMetrics {
+    /// How often a node marked a peer down that had not crashed.
     pub(crate) false_suspicions: u64,
     /// Whether there has been a crash or restart for gossip to spread.
     pub(crate) has_changes: bool,
@@ -52,6 +53,7 @@ pub(super) struct FinalNetwork {
     pub(super) cut_links: BTreeSet<(NodeId, NodeId)>,
 }
 
+/// The true state of each node, and the view that gossip has given it of the others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MembershipChecker {
     /// The peers that each running node has marked down.
@@ -65,6 +67,7 @@ pub(super) struct MembershipChecker {
     /// The time of each crash or restart that some running node has yet to learn of.
     spreading: BTreeMap<NodeId, Time>,
     longest_spread: Duration,
+    /// How often a node marked a peer down, rightly or not.
     suspicions: u64,
     false_suspicions: u64,
 }
@@ -120,12 +123,14 @@ impl MembershipChecker {
         self.disturbed_at = at;
     }
 
+    /// Starts to time the spread of a crash or restart of `node`.
     fn on_change(&mut self, node: NodeId, at: Time) {
         self.longest_spread = self.convergence_time(at);
         self.spreading.insert(node, at);
         self.settle(at);
     }
 
+    /// Stops timing the changes that every view now reflects.
     fn settle(&mut self, at: Time) {
         self.longest_spread = self.convergence_time(at);
         self.spreading.retain(|node, _| {
@@ -160,6 +165,7 @@ impl MembershipChecker {
         self.suspicions
     }
 
+    /// The number of running nodes whose view is wrong about any peer.
     pub(super) fn wrong_views(&self) -> usize {
         self.wrong_views_among(|_, _| true)
     }
@@ -170,10 +176,9 @@ impl MembershipChecker {
         let is_settled = |node: NodeId| self.changed_at.get(&node).is_none_or(|at| is_old(*at));
         let is_gossip_settled = is_old(self.disturbed_at);
         let is_overdue = |viewer: NodeId, peer: NodeId| {
-            is_settled(viewer)
-                && is_settled(peer)
-                && (is_gossip_settled
-                    || self.is_running(peer) && !self.can_gossip_reach(peer, viewer, network))
+            let is_cut_off =
+                || self.is_running(peer) && !self.can_gossip_reach(peer, viewer, network);
+            is_settled(viewer) && is_settled(peer) && (is_gossip_settled || is_cut_off())
         };
         self.wrong_views_among(is_overdue) > 0
     }

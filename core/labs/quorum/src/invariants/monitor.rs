@@ -1,10 +1,16 @@
-//! Feeds a run's events to the `QuorumChecker`, and its findings to the runtime's ledger, on which
-//! `durable` and `replicated` rest.
+//! Feeds a run's events to the `QuorumChecker`, and its findings to the runtime's ledger, from
+//! which the `durable` and `replicated` verdicts are computed.
 //!
-//! A node reports what its disk holds when it boots. That is too late if it never boots again: a
-//! run that destroys the last copy of a key and then ends must not pass as durable.
+//! The monitor adds what the nodes' own trace events cannot tell the checker. For example, a node
+//! reports what its disk holds when it boots, which is too late if it never boots again. The
+//! monitor therefore inspects the simulated disk after each fault, so that a run that destroys the
+//! last copy of a key and then ends does not pass as durable. It also inspects the final state, to
+//! tell a violation from work that the end of the run interrupted.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::deliveries::Deliveries;
+use super::disks::DiskContents;
 use super::membership::FinalNetwork;
 use super::reads::PendingScan;
 use super::{OpId, QuorumChecker, QuorumInvariant};
@@ -21,6 +27,11 @@ use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Obse
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 use shardlab_storage::{Item, Key};
+
+/// The rate of a clock without drift, in parts per million.
+const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
+/// A heartbeat that another node relays may spend two round trips on the network.
+const RELAYED_HEARTBEAT_HOPS: u64 = 4;
 
 /// The state on which the invariants of one cluster are decided.
 #[derive(Clone, Debug, Default)]
@@ -71,12 +82,15 @@ impl Monitor<Process> for QuorumMonitor {
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         self.has_ended = true;
-        self.ended_while_converging = self.checker.divergent_count > 0 && {
+        if self.checker.divergent_count > 0 {
             let deliveries = Deliveries::new(*cluster);
-            let keys = self.checker.keys.iter();
-            keys.filter(|state| state.divergent_since.is_some())
-                .all(|state| deliveries.explain_divergence(state))
-        };
+            let mut divergent =
+                self.checker.keys.iter().filter(|state| state.divergent_since.is_some());
+            self.ended_while_converging =
+                divergent.all(|state| deliveries.explain_divergence(state));
+        } else {
+            self.ended_while_converging = false;
+        }
         self.final_network = final_network(cluster);
     }
 }
@@ -141,9 +155,9 @@ impl QuorumMonitor {
         {
             let read_quorum = config.router.read_quorum;
             let scan = PendingScan { limit, read_quorum, started_seq: meta.seq };
-            self.scans.insert((meta.node, invocation.op), scan);
+            self.scans.insert(OpId { client: meta.node, op: invocation.op }, scan);
         } else if let ClientEvent::Completed { op, outcome } = event
-            && let Some(scan) = self.scans.remove(&(meta.node, *op))
+            && let Some(scan) = self.scans.remove(&OpId { client: meta.node, op: *op })
             && let Outcome::Rows(rows) = outcome
         {
             self.checker.on_scan_completed(scan, rows);
@@ -162,7 +176,7 @@ impl QuorumMonitor {
             Fault::Crashed | Fault::Halted => {
                 self.checker.membership.on_crash(node, at);
                 self.checker.on_process_exit(node);
-                self.scans.retain(|(client, _), _| *client != node);
+                self.scans.retain(|op_id, _| op_id.client != node);
             }
             Fault::Paused => self.checker.membership.on_pause(node, at),
             Fault::Resumed => self.checker.membership.on_resume(node, at),
@@ -171,6 +185,7 @@ impl QuorumMonitor {
             }
             _ => {}
         }
+        // If the fault damaged a disk, tell the ledger and the checker what is left on it.
         let Some(disk) = damaged_disk(cluster, node, fault) else { return };
         let items: Vec<Item> = disk.records.iter().filter_map(Record::newest_item).collect();
         common.ledger.reset_from_disk(node, items.iter(), at);
@@ -187,17 +202,17 @@ impl QuorumMonitor {
             let records: Vec<Record> = disk.records.iter().cloned().collect();
             let hints: Vec<(u64, Record)> =
                 disk.hints.values().map(|hint| (hint.id, hint.payload.clone())).collect();
-            self.checker.reconcile_with_disk(
-                node,
-                (&records, &hints),
-                disk.needs_rebuild(),
-                at,
-                seq,
-            );
+            let contents = DiskContents {
+                records: &records,
+                hints: &hints,
+                needs_rebuild: disk.needs_rebuild(),
+            };
+            self.checker.reconcile_with_disk(node, contents, at, seq);
         }
     }
 }
 
+/// The links that are cut at the end of the run, and the time that gossip needs over the others.
 /// `None` without gossip.
 fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
     let config = cluster.nodes().find_map(|node| match cluster.config(node)? {
@@ -207,8 +222,8 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
     let nominal_time = config.spec.detection_time()?;
     // Each node times its rounds by its own clock, so the slowest clock sets the pace.
     let lowest_drift_ppm = config.layout.nodes().map(|node| cluster.drift_ppm(node)).min()?;
-    let clock_rate_ppm = 1_000_000 - u64::from(lowest_drift_ppm.min(0).unsigned_abs());
-    let time_for_rounds = Duration(nominal_time.0.saturating_mul(1_000_000) / clock_rate_ppm);
+    let clock_rate_ppm = NOMINAL_CLOCK_RATE_PPM - u64::from(lowest_drift_ppm.min(0).unsigned_abs());
+    let time_for_rounds = nominal_time.0.saturating_mul(NOMINAL_CLOCK_RATE_PPM) / clock_rate_ppm;
     let (mut slowest_link, mut cut_links) = (Duration::ZERO, BTreeSet::new());
     for from in config.layout.nodes() {
         for to in config.layout.nodes().filter(|to| *to != from) {
@@ -219,9 +234,8 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
             }
         }
     }
-    // A heartbeat may also spend two round trips on the network, if another node relays it.
-    let detection_time =
-        Duration(time_for_rounds.0.saturating_add(slowest_link.0.saturating_mul(4)));
+    let time_on_network = slowest_link.0.saturating_mul(RELAYED_HEARTBEAT_HOPS);
+    let detection_time = Duration(time_for_rounds.saturating_add(time_on_network));
     Some(FinalNetwork { detection_time, cut_links })
 }
 

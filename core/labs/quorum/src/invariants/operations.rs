@@ -2,8 +2,8 @@
 //!
 //! A coordinator with a bug may acknowledge a write that too few replicas have stored. The checker
 //! therefore compares the number of copies that an acknowledgement claims with the quorum that the
-//! client asked for, and with the copies that exist in `records_by_node` or in hints. A *hint* is a
-//! write that another node holds for an unreachable replica.
+//! client asked for, and with the copies that exist in records and hints. For example, an
+//! acknowledgement that claims two replicas is false if one of the two copies is only a hint.
 //!
 //! An acknowledged write also creates obligations, which this module records for later checks:
 //!
@@ -13,13 +13,12 @@
 //!   applied, a read whose quorum intersects this write's quorum must return it.
 //! - A delete also joins `deletes`, so that `reads` can notice if a deleted value comes back.
 //!
-//! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
-//! causal context. A write's `replaces` is the set of dots that it supersedes, or `None` under last
-//! write wins (`lww`). `seq` is the trace event at which a violation is reported.
+//! `seq` is the trace event at which a violation is reported. The [crate documentation](crate)
+//! defines the other terms.
 
 use super::overlap::WriteQuorum;
 use super::state::{
-    AckedDelete, AckedWrite, KnownWrite, LastWrite, PendingOp, WriteAttempt, has_write,
+    AckedDelete, AckedWrite, KeyState, KnownWrite, LastWrite, PendingOp, WriteAttempt, WriteRef,
     push_bounded,
 };
 use super::{OpId, QuorumChecker, QuorumInvariant};
@@ -27,46 +26,75 @@ use crate::message::CoordinatedWrite;
 use crate::record::{Cells, is_tombstone, newest};
 use crate::replication::Dot;
 use alloc::format;
-use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_base::number::pluralize;
-use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
 
+/// The read or write that a client asked for.
+#[derive(Clone, Copy)]
+pub(super) struct Invocation {
+    /// `None` for a read.
+    pub(super) write_version: Option<Version>,
+    /// The operation's R or W.
+    pub(super) requested_quorum: u32,
+    /// Whether hints count toward `requested_quorum`.
+    pub(super) counts_hints: bool,
+}
+
+/// A coordinator's claim that so many replicas and hint holders have stored the write `dot`.
+#[derive(Clone, Copy)]
+pub(super) struct Acknowledgement {
+    pub(super) dot: Dot,
+    pub(super) replicas: u32,
+    pub(super) hints: u32,
+}
+
+impl Acknowledgement {
+    fn disks(self) -> u32 {
+        self.replicas.saturating_add(self.hints)
+    }
+}
+
+/// The copies that a write really has when it is acknowledged. A copy that a fault has destroyed
+/// since it was stored counts too, because the coordinator could not know of its loss.
+struct ActualCopies {
+    replicas: usize,
+    /// The nodes that hold the write in a record or in a hint.
+    disks: usize,
+    /// False only for a write at `LOCAL_QUORUM` that too few replicas of its region hold.
+    has_local_quorum: bool,
+    /// A tombstone that covers the write has been purged, so no copy needs to remain.
+    is_purged: bool,
+}
+
 impl QuorumChecker {
-    /// Registers an operation; `write_version` is `None` for a read. `counts_hints` is whether
-    /// hints count toward `requested_quorum`, the R or W that the client asked for.
-    pub(super) fn on_invoke(
-        &mut self,
-        op_id: OpId,
-        key: &Key,
-        write_version: Option<Version>,
-        (requested_quorum, counts_hints): (u32, bool),
-    ) {
+    /// Registers an operation, and notes what had been written to its key by then.
+    pub(super) fn on_invoke(&mut self, op_id: OpId, key: &Key, invocation: Invocation) {
+        let Invocation { write_version, requested_quorum, counts_hints } = invocation;
         let started_seq = self.last_seq;
         let state = self.key_state(key);
         if write_version.is_some() {
             state.pending_writes += 1;
             state.writes_started = state.writes_started.wrapping_add(1);
         }
-        let (uncontended, writes_at_start) = (state.pending_writes <= 1, state.writes_started);
-        let max_acked_at_start = state.max_acked_version;
+        let uncontended = state.pending_writes <= 1;
         let max_stored_at_start =
             if write_version.is_some() && uncontended { state.max_stored_version() } else { None };
-        let (key, attempts, local_replicas, lost_on) = (key.clone(), Vec::new(), None, Vec::new());
         let pending = PendingOp {
-            key,
+            key: key.clone(),
             write_version,
             requested_quorum,
             counts_hints,
             uncontended,
-            writes_at_start,
+            writes_at_start: state.writes_started,
             started_seq,
-            max_acked_at_start,
+            max_acked_at_start: state.max_acked_version,
             max_stored_at_start,
-            attempts,
-            local_replicas,
-            lost_on,
+            attempts: Vec::new(),
+            local_replicas: None,
+            lost_on: Vec::new(),
         };
         self.pending.insert(op_id, pending);
     }
@@ -83,13 +111,9 @@ impl QuorumChecker {
             is_delete,
             replicas,
         } = write;
-        let pending = self.pending.get_mut(&(*client, *op));
+        let pending = self.pending.get_mut(&OpId { client: *client, op: *op });
         let pending = pending.filter(|pending| pending.write_version == Some(*version));
-        // A *late* write takes effect after its client has stopped waiting. Reads may return it
-        // instead of `last_write`, so it is treated as a newly started write, unless the checks
-        // below show that it has been applied before.
         let is_awaited = pending.is_some();
-        let mut is_late_write = !is_awaited;
         if let Some(pending) = pending {
             pending.attempts.push(WriteAttempt {
                 dot: *dot,
@@ -128,9 +152,12 @@ impl QuorumChecker {
                 state.acked_writes.iter_mut().for_each(|acked| acked.lww = true);
             }
         }
-        is_late_write &= state.nodes_holding(|cells| cells.context().covers(*dot)).is_empty();
-        // A duplicate of an acknowledged write adds no value, so `last_write` stays valid.
-        is_late_write &= !state.acked_dots.covers(*dot);
+        // A *late* write takes effect after its client has stopped waiting. Reads may return it
+        // instead of `last_write`, so it is treated as a newly started write. A duplicate of a
+        // stored or acknowledged write adds no value, so it is not late.
+        let is_late_write = !is_awaited
+            && state.nodes_holding(|cells| cells.context().covers(*dot)).is_empty()
+            && !state.acked_dots.covers(*dot);
         if is_late_write {
             state.writes_started = state.writes_started.wrapping_add(1);
         }
@@ -144,153 +171,43 @@ impl QuorumChecker {
             );
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
-        // Track since when the key's replicas have disagreed.
         self.update_divergence(key, at);
     }
 
-    /// Checks the coordinator's claim that `copies` replicas and `hints` hint holders stored a
-    /// write.
-    pub(super) fn on_write_acked(
-        &mut self,
-        op_id: OpId,
-        dot: Dot,
-        copies: u32,
-        hints: u32,
-        seq: u32,
-    ) {
+    /// Checks an acknowledgement, and records the obligations that it creates.
+    pub(super) fn on_write_acked(&mut self, op_id: OpId, ack: Acknowledgement, seq: u32) {
         let Some(pending) = self.pending.remove(&op_id) else { return };
         let Some(version) = pending.write_version else { return };
-        let required = pending.required_copies();
-        // `local_replicas` is set only for `LOCAL_QUORUM`. `lost_on` lists the nodes that stored
-        // the write but lost it before the acknowledgement.
-        let (local_replicas, lost_on, claimed_disks) =
-            (pending.local_replicas, pending.lost_on, copies.saturating_add(hints));
-        let claimed_replicas = copies;
-        // Check against the level that the client requested, not the coordinator's claim.
-        let quorum_met = required <= if pending.counts_hints { claimed_disks } else { copies };
-        let promised_replica_copies = if pending.counts_hints { 0 } else { required };
-        let lost_locally = |replicas: &Rc<[NodeId]>| {
-            lost_on.iter().filter(|node| replicas.contains(node)).count() as u32
-        };
-        let local_quorum = local_replicas.clone().map(|replicas| {
-            let surviving = required.saturating_sub(lost_locally(&replicas));
-            (replicas, surviving)
-        });
-        // Later reads must see the write if they intersect this many replicas: as many as were
-        // claimed or promised to the client, whichever is more, less the copies already lost.
-        let surviving_copies =
-            copies.max(promised_replica_copies).saturating_sub(lost_on.len() as u32);
-        let write_quorum = WriteQuorum::new(surviving_copies, local_quorum);
         let state = self.key_state(&pending.key);
         state.pending_writes = state.pending_writes.saturating_sub(1);
-        state.acked_dots.observe(dot);
-        // The claimed copies must exist, unless they have since been lost or purged with a
-        // tombstone.
-        let lww = state.lww;
-        let contains_write =
-            |cells: &Cells| has_write(cells, (dot, version, lww), &state.superseded_dots);
-        let replica_copies =
-            state.records_by_node.iter().filter(|(_, cells)| contains_write(cells)).count();
-        let had_write = |node: &&NodeId| {
-            lost_on.contains(node)
-                || state.cells_on(**node).is_some_and(|cells| contains_write(cells))
-        };
-        let local_quorum_met = local_replicas.as_ref().is_none_or(|local_replicas| {
-            required as usize <= local_replicas.iter().filter(had_write).count()
-        });
-        let mut disks = state.nodes_holding(contains_write);
-        disks.extend(&lost_on);
-        disks.sort();
-        disks.dedup();
-        let (replica_copies, disks) = (replica_copies + lost_on.len(), disks.len());
-        let purged = state.purged_dots.covers(dot) || lww && state.max_purged_version >= version;
-        // Coordinators skip a write that a later write of the same client has superseded. It then
-        // has no attempt, but counts as applied because `has_write` accepts the superseding write.
-        let was_applied = !pending.attempts.is_empty() || disks > 0 || purged;
-        let claim_holds = purged
-            || local_quorum_met
-                && claimed_replicas as usize <= replica_copies
-                && claimed_disks as usize <= disks;
-        if !was_applied || !claim_holds || !quorum_met {
-            let key = pending.key.text();
-            let message = match (was_applied, quorum_met) {
-                (false, _) => {
-                    format!("a write of {key} was acknowledged, but no coordinator applied it")
-                }
-                (true, false) => format!(
-                    "a write of {key} with W = {required} was acknowledged with only {claimed_replicas} \
-                     replicas and {hints} hints"
-                ),
-                (true, true) if !local_quorum_met => {
-                    format!(
-                        "a write of {key} was acknowledged before {required} replicas in the \
-                         local region had stored it"
-                    )
-                }
-                (true, true) if claimed_disks as usize <= disks => format!(
-                    "a write of {key} was acknowledged with {claimed_replicas} replicas, but was on \
-                     only {replica_copies}"
-                ),
-                (true, true) => format!(
-                    "a write of {key} was acknowledged with {claimed_replicas} replicas and {hints} \
-                     hints, but was on {}",
-                    pluralize(disks as u64, "disk")
-                ),
-            };
-            self.report_violation(QuorumInvariant::Durability, seq, message);
-        }
-        let state = self.key_state(&pending.key);
+        state.acked_dots.observe(ack.dot);
         state.max_acked_version = state.max_acked_version.max(version);
         (state.last_write, state.lost_write, state.lost_delete) = (None, None, None);
-        let is_delete = pending.attempts.iter().any(|attempt| attempt.is_delete);
-        // Find the highest version of the writes that ended before this one began. An
-        // unacknowledged one may still vanish with its few copies, so it is known to have displaced
-        // this write only if no node stores this write.
-        let is_stored = |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == version);
-        let earlier = match pending.max_stored_at_start {
-            Some(stored) if state.lww && state.nodes_holding(is_stored).is_empty() => {
-                stored.max(pending.max_acked_at_start)
-            }
-            _ => pending.max_acked_at_start,
-        };
-        self.check_write_order(&pending.key, version, is_delete, earlier);
+
+        let write = WriteRef { dot: ack.dot, version, lww: state.lww };
+        let actual = count_copies(state, &pending, write);
+        let earlier = highest_earlier_version(state, &pending, version);
+        if let Some(message) = find_false_claim(&pending, ack, &actual) {
+            self.report_violation(QuorumInvariant::Durability, seq, message);
+        }
+        self.check_write_order(&pending.key, version, pending.is_delete(), earlier);
+
+        // A write that no coordinator applied, because it was superseded, creates no obligation.
+        let Some(first_attempt) = pending.attempts.first() else { return };
         let state = self.key_state(&pending.key);
-        let Some(first) = pending.attempts.first() else { return };
-        let lww = first.replaces.is_none();
-        // A value may disappear if any attempt superseded it.
-        let supersedes = |attempt: &WriteAttempt, acked: &AckedWrite| {
-            let earlier = acked.dot.actor == dot.actor && acked.dot.counter < dot.counter;
-            match &attempt.replaces {
-                Some(context) => earlier || context.covers(acked.dot),
-                None => acked.version < version,
-            }
-        };
-        let replaced_by_any_attempt =
-            |acked: &AckedWrite| pending.attempts.iter().any(|attempt| supersedes(attempt, acked));
-        let uncontended = pending.uncontended && state.writes_started == pending.writes_at_start;
-        if uncontended {
-            let quorum = write_quorum.clone();
-            state.last_write = Some(LastWrite { version, dot, quorum, is_delete, acked_seq: seq });
-        }
-        // A coordinator skips a delete that is already superseded, which then removes nothing.
-        if is_delete && !state.superseded_dots.covers(dot) {
-            let delete = AckedDelete {
-                version,
-                dot,
-                replaces: first.replaces.clone(),
-                max_acked_at_start: pending.max_acked_at_start,
-                earlier_values: state.applied_values.clone(),
-                quorum: write_quorum,
-                acked_seq: seq,
-            };
-            if state.known_writes().any(|write| delete.removes(&write)) {
-                push_bounded(&mut state.deletes, delete);
-            }
-        }
-        state.acked_writes.retain(|acked| !replaced_by_any_attempt(acked));
+        record_read_obligations(state, &pending, version, ack, seq);
+        state.acked_writes.retain(|acked| !supersedes(&pending, write, acked));
         // A write whose tombstone has been purged need not be on any disk.
-        if !purged || !is_delete && disks > 0 {
-            let acked = AckedWrite { version, dot, lww, is_delete, copies: claimed_disks, lost_on };
+        let is_delete = pending.is_delete();
+        if !actual.is_purged || (!is_delete && actual.disks > 0) {
+            let acked = AckedWrite {
+                version,
+                dot: ack.dot,
+                lww: first_attempt.replaces.is_none(),
+                is_delete,
+                copies: ack.disks(),
+                lost_on: pending.lost_on,
+            };
             push_bounded(&mut state.acked_writes, acked);
         }
         self.check_durability(&pending.key, seq);
@@ -320,4 +237,146 @@ impl QuorumChecker {
             self.report_violation(QuorumInvariant::Durability, self.last_seq, message);
         }
     }
+}
+
+fn count_copies(state: &KeyState, pending: &PendingOp, write: WriteRef) -> ActualCopies {
+    let lost_on = &pending.lost_on;
+    let contains_write = |cells: &Cells| write.is_in(cells, &state.superseded_dots);
+    let stored = state.records_by_node.iter().filter(|(_, cells)| contains_write(cells)).count();
+    let had_write = |node: &&NodeId| {
+        lost_on.contains(node) || state.cells_on(**node).is_some_and(|cells| contains_write(cells))
+    };
+    let has_local_quorum = pending.local_replicas.as_ref().is_none_or(|local_replicas| {
+        pending.required_copies() as usize <= local_replicas.iter().filter(had_write).count()
+    });
+    let mut disks = state.nodes_holding(contains_write);
+    disks.extend(lost_on);
+    disks.sort();
+    disks.dedup();
+    let is_purged = state.purged_dots.covers(write.dot)
+        || (write.lww && state.max_purged_version >= write.version);
+    ActualCopies {
+        replicas: stored + lost_on.len(),
+        disks: disks.len(),
+        has_local_quorum,
+        is_purged,
+    }
+}
+
+/// Explains what is wrong with `ack`, or returns `None` if it tells the truth.
+fn find_false_claim(
+    pending: &PendingOp,
+    ack: Acknowledgement,
+    actual: &ActualCopies,
+) -> Option<String> {
+    let key = pending.key.text();
+    let Acknowledgement { replicas, hints, .. } = ack;
+    // Coordinators skip a write that a later write of the same client has superseded. It then has
+    // no attempt, but counts as applied because the superseding write counts as a copy of it.
+    let was_applied = !pending.attempts.is_empty() || actual.disks > 0 || actual.is_purged;
+    if !was_applied {
+        return Some(format!("a write of {key} was acknowledged, but no coordinator applied it"));
+    }
+
+    // The claim must satisfy the level that the client requested.
+    let required = pending.required_copies();
+    let counted = if pending.counts_hints { ack.disks() } else { replicas };
+    if counted < required {
+        return Some(format!(
+            "a write of {key} with W = {required} was acknowledged with only {replicas} replicas \
+             and {hints} hints"
+        ));
+    }
+
+    // The claimed copies must exist, unless they have been purged with a tombstone.
+    if actual.is_purged {
+        None
+    } else if !actual.has_local_quorum {
+        Some(format!(
+            "a write of {key} was acknowledged before {required} replicas in the local region had \
+             stored it"
+        ))
+    } else if ack.disks() as usize > actual.disks {
+        Some(format!(
+            "a write of {key} was acknowledged with {replicas} replicas and {hints} hints, but was \
+             on {}",
+            pluralize(actual.disks as u64, "disk")
+        ))
+    } else if replicas as usize > actual.replicas {
+        Some(format!(
+            "a write of {key} was acknowledged with {replicas} replicas, but was on only {}",
+            actual.replicas
+        ))
+    } else {
+        None
+    }
+}
+
+/// The highest version of the writes that ended before the `pending` write of `version` began.
+///
+/// An unacknowledged one may still vanish with its few copies, so it is known to have displaced
+/// this write only if no node stores this write.
+fn highest_earlier_version(state: &KeyState, pending: &PendingOp, version: Version) -> Version {
+    let is_stored = |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == version);
+    match pending.max_stored_at_start {
+        Some(stored) if state.lww && state.nodes_holding(is_stored).is_empty() => {
+            stored.max(pending.max_acked_at_start)
+        }
+        _ => pending.max_acked_at_start,
+    }
+}
+
+/// The copies on which later reads may rely: as many as were claimed or promised to the client,
+/// whichever is more, less those that are already lost.
+fn reliable_copies(pending: &PendingOp, ack: Acknowledgement) -> WriteQuorum {
+    let required = pending.required_copies();
+    // Reads do not see hints, so a quorum that counts them promises no replica.
+    let promised = if pending.counts_hints { 0 } else { required };
+    let lost_on = &pending.lost_on;
+    let quorum = WriteQuorum::new(ack.replicas.max(promised).saturating_sub(lost_on.len() as u32));
+    let Some(local_replicas) = &pending.local_replicas else { return quorum };
+    let lost_locally = lost_on.iter().filter(|node| local_replicas.contains(node)).count() as u32;
+    quorum.with_local(local_replicas.clone(), required.saturating_sub(lost_locally))
+}
+
+/// Records what reads must return from now on: this write if no other overlapped it, and none of
+/// the values that it deleted.
+fn record_read_obligations(
+    state: &mut KeyState,
+    pending: &PendingOp,
+    version: Version,
+    ack: Acknowledgement,
+    acked_seq: u32,
+) {
+    let (dot, is_delete) = (ack.dot, pending.is_delete());
+    let quorum = reliable_copies(pending, ack);
+    if pending.uncontended && state.writes_started == pending.writes_at_start {
+        let quorum = quorum.clone();
+        state.last_write = Some(LastWrite { version, dot, quorum, is_delete, acked_seq });
+    }
+    // A coordinator skips a delete that is already superseded, which then removes nothing.
+    if is_delete && !state.superseded_dots.covers(dot) {
+        let delete = AckedDelete {
+            version,
+            dot,
+            replaces: pending.attempts.first().and_then(|attempt| attempt.replaces.clone()),
+            max_acked_at_start: pending.max_acked_at_start,
+            earlier_values: state.applied_values.clone(),
+            quorum,
+            acked_seq,
+        };
+        if state.known_writes().any(|write| delete.removes(&write)) {
+            push_bounded(&mut state.deletes, delete);
+        }
+    }
+}
+
+/// Whether any attempt of the `pending` operation, which is `write`, superseded `acked`.
+fn supersedes(pending: &PendingOp, write: WriteRef, acked: &AckedWrite) -> bool {
+    let is_own_earlier_write =
+        acked.dot.actor == write.dot.actor && acked.dot.counter < write.dot.counter;
+    pending.attempts.iter().any(|attempt| match &attempt.replaces {
+        Some(context) => is_own_earlier_write || context.covers(acked.dot),
+        None => acked.version < write.version,
+    })
 }

@@ -8,7 +8,7 @@
 //! A replica that knows of its loss, as after a wipe, rebuilds its data before it serves reads. It
 //! therefore still counts toward W, as long as one acknowledged copy is left to rebuild from.
 //!
-//! A `Dot` identifies one write, and `Cells` holds a key's sibling values and causal context.
+//! The [crate documentation](crate) defines the terms.
 
 use crate::record::Cells;
 use crate::replication::Dot;
@@ -20,8 +20,14 @@ use shardlab_base::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WriteQuorum {
     overall: CopyCount,
-    /// The replicas in the coordinator's region, and the copies among them.
-    local: Option<(Rc<[NodeId]>, CopyCount)>,
+    local: Option<LocalCopies>,
+}
+
+/// The replicas in the coordinator's region, and the copies among them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct LocalCopies {
+    replicas: Rc<[NodeId]>,
+    count: CopyCount,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,9 +50,10 @@ impl CopyCount {
     }
 
     fn record_loss(&mut self, count: u32, detected: bool) {
-        match detected {
-            true => self.wiped = self.wiped.saturating_add(count),
-            false => self.acked = self.acked.saturating_sub(count),
+        if detected {
+            self.wiped = self.wiped.saturating_add(count);
+        } else {
+            self.acked = self.acked.saturating_sub(count);
         }
     }
 }
@@ -59,13 +66,14 @@ pub(super) struct DiskCounts {
 }
 
 impl WriteQuorum {
-    /// `acked` counts the acknowledged copies. For a `LOCAL_QUORUM` write, `local` has the replicas
-    /// in the coordinator's region and the count among them.
-    pub(super) fn new(acked: u32, local: Option<(Rc<[NodeId]>, u32)>) -> Self {
-        Self {
-            overall: CopyCount::new(acked),
-            local: local.map(|(replicas, acked)| (replicas, CopyCount::new(acked))),
-        }
+    /// `acked` counts the acknowledged copies.
+    pub(super) fn new(acked: u32) -> Self {
+        Self { overall: CopyCount::new(acked), local: None }
+    }
+
+    /// Marks a write at `LOCAL_QUORUM`, with `acked` copies among the `replicas` of its region.
+    pub(super) fn with_local(self, replicas: Rc<[NodeId]>, acked: u32) -> Self {
+        Self { local: Some(LocalCopies { replicas, count: CopyCount::new(acked) }), ..self }
     }
 
     pub(super) fn acked(&self) -> u32 {
@@ -75,8 +83,8 @@ impl WriteQuorum {
     /// Counts the disks that hold the write `dot` or a later write that supersedes it.
     pub(super) fn count_on_disks(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> DiskCounts {
         let covering = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
-        let local = self.local.as_ref().map_or(0, |(replicas, _)| {
-            covering().filter(|(holder, _)| replicas.contains(holder)).count() as u32
+        let local = self.local.as_ref().map_or(0, |local| {
+            covering().filter(|(holder, _)| local.replicas.contains(holder)).count() as u32
         });
         DiskCounts { overall: covering().count() as u32, local }
     }
@@ -84,8 +92,8 @@ impl WriteQuorum {
     /// Forgets earlier wipes. Call this when every replica holds the write again.
     pub(super) fn record_full_replication(&mut self) {
         self.overall.wiped = 0;
-        if let Some((_, local)) = &mut self.local {
-            local.wiped = 0;
+        if let Some(local) = &mut self.local {
+            local.count.wiped = 0;
         }
     }
 
@@ -93,8 +101,8 @@ impl WriteQuorum {
     /// as after a wipe.
     pub(super) fn record_loss(&mut self, before: DiskCounts, after: DiskCounts, detected: bool) {
         self.overall.record_loss(before.overall.saturating_sub(after.overall), detected);
-        if let Some((_, local)) = &mut self.local {
-            local.record_loss(before.local.saturating_sub(after.local), detected);
+        if let Some(local) = &mut self.local {
+            local.count.record_loss(before.local.saturating_sub(after.local), detected);
         }
     }
 
@@ -106,7 +114,7 @@ impl WriteQuorum {
         replica_count: usize,
     ) -> bool {
         let read_quorum = read_quorum as usize;
-        let intersects_locally = |(replicas, count): &(Rc<[NodeId]>, CopyCount)| {
+        let intersects_locally = |LocalCopies { replicas, count }: &LocalCopies| {
             read_region_replicas == Some(replicas)
                 && quorums_intersect(read_quorum, count.guaranteed() as usize, replicas.len())
         };

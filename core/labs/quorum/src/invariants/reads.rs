@@ -12,6 +12,8 @@
 //!
 //! The quorums are taken from the key's state when the read completes, because they shrink if a
 //! disk loses its copy during the read. A scan is checked as one read of each key in its range.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::overlap::WriteQuorum;
 use super::state::{AckedDelete, KeyState, LastWrite};
@@ -48,13 +50,15 @@ struct KeyRead<'r> {
 }
 
 impl KeyRead<'_> {
+    /// Whether a write was acknowledged before this read began, by a quorum that the read's quorum
+    /// must intersect.
     fn meets(&self, write_quorum: &WriteQuorum, acked_seq: u32, state: &KeyState) -> bool {
         acked_seq < self.started_seq
             && write_quorum.intersects_read(self.quorum, self.local_replicas, state.replicas.len())
     }
 
     fn observes(&self, last: &LastWrite) -> bool {
-        self.versions.contains(&last.version) || last.is_delete && !self.has_value
+        self.versions.contains(&last.version) || (last.is_delete && !self.has_value)
     }
 
     /// Whether the scan found a sibling that hides the write of `version`. A scan that found

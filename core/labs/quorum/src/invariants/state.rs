@@ -1,11 +1,9 @@
 //! The checker's model of keys and pending operations.
 //!
-//! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
-//! causal context. A *hint* is a write that another node holds for an unreachable replica.
-//!
-//! A `Version` is the timestamp that the client gave a write; `lww` (last write wins) means that
-//! the greatest version replaces all others. A `WriteQuorum` counts the acknowledged copies of a
-//! write that survive, which tells the checker whether a later read quorum must intersect them.
+//! A `KeyState` mirrors what each disk holds of one key, and lists the writes of that key that
+//! later checks depend on. The sibling modules update it from trace events, and ask it questions
+//! such as whether a write is still on some disk. The [crate documentation](crate) defines the
+//! terms.
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
@@ -89,6 +87,16 @@ pub(super) struct WriteAttempt {
     pub(super) is_delete: bool,
 }
 
+/// A hint on the disk of `holder`.
+#[derive(Clone, Debug)]
+pub(super) struct StoredHint {
+    pub(super) holder: NodeId,
+    /// Unique among the holder's hints.
+    pub(super) id: u64,
+    pub(super) cells: Rc<Cells>,
+}
+
+/// Everything that the checker knows about one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyState {
     pub(super) key: Key,
@@ -97,12 +105,16 @@ pub(super) struct KeyState {
     pub(super) records_by_node: Vec<(NodeId, Rc<Cells>)>,
     /// Running nodes whose entry in `records_by_node` is corrupt on disk, but intact in memory.
     pub(super) corrupt_on: Vec<NodeId>,
-    /// Durable hints as (holder, hint ID, values).
-    pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
+    pub(super) hints: Vec<StoredHint>,
+    /// The writes that must stay on some disk.
     pub(super) acked_writes: Vec<AckedWrite>,
+    /// The number of writes for which a client is still waiting.
     pub(super) pending_writes: u32,
+    /// The number of writes that have ever begun. The counter may wrap.
     pub(super) writes_started: u32,
+    /// The write that reads must return if their quorums intersect its own.
     pub(super) last_write: Option<LastWrite>,
+    /// The deletes whose values must not come back.
     pub(super) deletes: Vec<AckedDelete>,
     /// The latest `MAX_TRACKED_WRITES` writes, oldest first.
     pub(super) recent_writes: Vec<KnownWrite>,
@@ -137,6 +149,7 @@ impl Keyed for KeyState {
     }
 }
 
+/// A read or write that a client has invoked, and has neither completed nor abandoned.
 #[derive(Clone, Debug)]
 pub(super) struct PendingOp {
     pub(super) key: Key,
@@ -165,6 +178,10 @@ pub(super) struct PendingOp {
 }
 
 impl PendingOp {
+    pub(super) fn is_delete(&self) -> bool {
+        self.attempts.iter().any(|attempt| attempt.is_delete)
+    }
+
     /// The requested quorum size; for `LOCAL_QUORUM`, a majority of the local replicas.
     pub(super) fn required_copies(&self) -> u32 {
         let local_replicas = self.local_replicas.as_ref();
@@ -223,6 +240,10 @@ impl KeyState {
         self.records_by_node.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
     }
 
+    pub(super) fn remove_hint(&mut self, holder: NodeId, id: u64) {
+        self.hints.retain(|hint| hint.holder != holder || hint.id != id);
+    }
+
     pub(super) fn max_stored_version(&self) -> Option<Version> {
         let newest_cells = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
         newest_cells.map(|cell| cell.version).max()
@@ -230,13 +251,10 @@ impl KeyState {
 
     /// Distinct nodes with a record or hint that satisfies `predicate`.
     pub(super) fn nodes_holding(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
-        let stored = self
-            .records_by_node
-            .iter()
-            .filter(|(_, cells)| predicate(cells))
-            .map(|(node, _)| *node);
+        let records = self.records_by_node.iter();
+        let stored = records.filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
         let hinted =
-            self.hints.iter().filter(|(_, _, cells)| predicate(cells)).map(|(node, ..)| *node);
+            self.hints.iter().filter(|hint| predicate(&hint.cells)).map(|hint| hint.holder);
         let mut nodes: Vec<NodeId> = stored.chain(hinted).collect();
         nodes.sort();
         nodes.dedup();
@@ -246,10 +264,10 @@ impl KeyState {
     /// Removes `node`, which now stores `cells`, from `lost_on` of every write found in `cells`.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
         let superseded = &self.superseded_dots;
-        for acked in
-            self.acked_writes.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded))
-        {
-            acked.lost_on.retain(|lost| *lost != node);
+        for acked in &mut self.acked_writes {
+            if has_acked_write(cells, acked, superseded) {
+                acked.lost_on.retain(|lost| *lost != node);
+            }
         }
     }
 
@@ -293,13 +311,15 @@ impl KeyState {
         self.recent_writes.iter().copied().chain(stored)
     }
 
+    /// Whether corruption has destroyed every stored copy of a write that a running node may still
+    /// serve.
     pub(super) fn is_only_in_memory(&self, acked: &AckedWrite) -> bool {
         let contains_write = |cells: &Cells| has_acked_write(cells, acked, &self.superseded_dots);
         let mut intact =
             self.records_by_node.iter().filter(|(node, _)| !self.corrupt_on.contains(node));
         !self.corrupt_on.is_empty()
             && !intact.any(|(_, cells)| contains_write(cells))
-            && !self.hints.iter().any(|(_, _, cells)| contains_write(cells))
+            && !self.hints.iter().any(|hint| contains_write(&hint.cells))
     }
 
     fn has_lost_write(&self) -> bool {
@@ -308,15 +328,13 @@ impl KeyState {
             let mut stored = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
             stored.any(|cell| cell.value != Value::Tombstone && cell.version < delete.version)
         };
-        self.lost_write.as_ref().is_some_and(is_still_lost)
-            || self
-                .lost_delete
-                .as_ref()
-                .is_some_and(|delete| is_still_lost(delete) && leaves_older_value(delete))
-            || self
-                .acked_writes
-                .iter()
-                .any(|acked| !acked.is_delete && self.is_only_in_memory(acked))
+        let has_lost_value = self.lost_write.as_ref().is_some_and(is_still_lost);
+        let has_lost_delete = self
+            .lost_delete
+            .as_ref()
+            .is_some_and(|delete| is_still_lost(delete) && leaves_older_value(delete));
+        let mut values = self.acked_writes.iter().filter(|acked| !acked.is_delete);
+        has_lost_value || has_lost_delete || values.any(|acked| self.is_only_in_memory(acked))
     }
 
     /// Looks for acknowledged writes that are lost or under-replicated. The ledger compares only
@@ -339,6 +357,7 @@ impl KeyState {
         }
     }
 
+    /// Whether all replicas hold the same values.
     pub(super) fn is_converged(&self) -> bool {
         // A purged tombstone is equivalent to a present one.
         let live_values = |node: &NodeId| {
@@ -351,26 +370,36 @@ impl KeyState {
     }
 }
 
+/// The facts about a write by which it can be recognized in a key's cells.
+#[derive(Clone, Copy)]
+pub(super) struct WriteRef {
+    pub(super) dot: Dot,
+    pub(super) version: Version,
+    /// Whether the store resolves conflicts by last write wins.
+    pub(super) lww: bool,
+}
+
+impl WriteRef {
+    /// Whether `cells` holds the write or a successor: a greater version under last write wins,
+    /// otherwise a write that observed it. If the context of `cells` covers the dot but
+    /// `superseded` (`KeyState::superseded_dots`) does not, no writer replaced the write, so it was
+    /// lost.
+    pub(super) fn is_in(self, cells: &Cells, superseded: &VersionVector) -> bool {
+        if self.lww {
+            return newest(cells).is_some_and(|cell| cell.version >= self.version);
+        }
+        cells.contains(self.dot)
+            || (cells.context().covers(self.dot) && superseded.covers(self.dot))
+    }
+}
+
+/// Whether `cells` holds `acked` or a successor, as `WriteRef::is_in` defines it.
 pub(super) fn has_acked_write(
     cells: &Cells,
     acked: &AckedWrite,
     superseded: &VersionVector,
 ) -> bool {
-    has_write(cells, (acked.dot, acked.version, acked.lww), superseded)
-}
-
-/// Whether `cells` holds the write or a successor: a greater version under last write wins,
-/// otherwise a write that observed it. If the context of `cells` covers the dot but `superseded`
-/// (`KeyState::superseded_dots`) does not, no writer replaced the write, so it was lost.
-pub(super) fn has_write(
-    cells: &Cells,
-    (dot, version, lww): (Dot, Version, bool),
-    superseded: &VersionVector,
-) -> bool {
-    match lww {
-        true => newest(cells).is_some_and(|cell| cell.version >= version),
-        false => cells.contains(dot) || cells.context().covers(dot) && superseded.covers(dot),
-    }
+    WriteRef { dot: acked.dot, version: acked.version, lww: acked.lww }.is_in(cells, superseded)
 }
 
 /// Adds the nodes in `before` but not in `after` to `lost` and returns their number.
@@ -385,5 +414,5 @@ pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[
 pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
     let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.superseded_dots);
     let stored = state.records_by_node.iter().any(|(_, cells)| contains_write(cells));
-    stored || state.hints.iter().any(|(_, _, cells)| contains_write(cells))
+    stored || state.hints.iter().any(|hint| contains_write(&hint.cells))
 }

@@ -1,4 +1,7 @@
 //! Turns the state of the monitor into the verdict of an `expect` line.
+//!
+//! The runtime asks whether an invariant holds, and then whether that is vacuous. An invariant that
+//! the end of the run left undecided answers yes to both, which makes it *untested*.
 
 use super::{QuorumInvariant, QuorumMonitor};
 use crate::Process;
@@ -62,6 +65,7 @@ impl Invariant<Process> for QuorumInvariant {
         inputs: &[CheckInput<'_, QuorumMonitor, QuorumMetrics>],
         _: &NodeTable,
     ) -> String {
+        // There is one input per cluster. Describe the first that fails, or else the first of all.
         let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
         let Some(input) = reported else { return String::new() };
         if self.is_undermined_by_corruption(*input) {

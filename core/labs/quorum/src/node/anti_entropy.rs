@@ -1,19 +1,25 @@
 //! Anti-entropy with Merkle trees (DeCandia et al., 2007).
 //!
+//! A replica can miss a write for good if its hint is lost and nobody reads the key. Each node
+//! therefore compares its data with one peer after another, using a tree of hashes so that only the
+//! differing ranges of the ring are transferred:
+//!
 //! 1. A node sends `CompareTree` with its whole tree over the keys that it shares with a peer.
 //! 2. The peer replies with `TreeDiff`: the differing leaves and a page of its records in them.
 //! 3. The node merges these and returns what the peer lacks in `MissingRecords`.
 //!
-//! A *record* is a key with its concurrent values (`cells`). Records are ordered by the key's hash,
-//! its ring *position*.
+//! For example, if n2 missed one write, the trees of n1 and n2 differ in one leaf. n2 answers n1
+//! with its records in that leaf, and n1 sends back the one record that differs.
 //!
-//! A tombstone *expires* after `gc_grace`, and replicas purge it at different times. Trees omit
-//! expired tombstones, so a replica that has purged one still matches a replica that has not. If a
-//! peer sends a value that an expired tombstone deletes, `merge_from_peer` returns the tombstone.
+//! Replicas purge an expired tombstone at different times. Trees omit expired tombstones, so a
+//! replica that has purged one still matches a replica that has not. If a peer sends a value that
+//! an expired tombstone deletes, `merge_from_peer` returns the tombstone.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::machine::ProcessContext;
-use crate::message::{MerkleDiff, Message, QuorumEvent, ReplicationReason, Timer};
+use crate::message::{Message, PositionRange, QuorumEvent, ReplicationReason, Timer, TreeDiffPage};
 use crate::record::{Record, digest};
 use crate::replication::MerkleTree;
 use alloc::boxed::Box;
@@ -22,16 +28,16 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
+/// A tree is sent whole, so it is kept small: 64 leaves take 1 KiB.
 pub const MERKLE_DEPTH: u32 = 6;
 /// Page size; the next comparison resumes after the last record sent.
 const PAGE_RECORDS: usize = 256;
 
 impl Node {
-    pub(super) fn schedule_anti_entropy(&self, is_first_round: bool, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn start_anti_entropy(&self, ctx: &mut ProcessContext<'_>) {
         if let Some(interval) = self.config.spec.anti_entropy_interval {
             // Jitter staggers nodes that start together.
-            let delay =
-                if is_first_round { Duration(1 + ctx.rng.below(interval.0)) } else { interval };
+            let delay = Duration(1 + ctx.rng.below(interval.0));
             ctx.set_timer(Timer::AntiEntropy, delay);
         }
     }
@@ -85,7 +91,9 @@ impl Node {
             let tree = Rc::new(self.merkle_tree(*peer, ctx));
             ctx.send(*peer, Message::CompareTree { tree });
         }
-        self.schedule_anti_entropy(/* is_first_round */ false, ctx);
+        if let Some(interval) = self.config.spec.anti_entropy_interval {
+            ctx.set_timer(Timer::AntiEntropy, interval);
+        }
     }
 
     pub(super) fn on_compare_tree(
@@ -96,75 +104,60 @@ impl Node {
     ) {
         let local = self.merkle_tree(from, ctx);
         let Some(diff) = local.difference(tree) else { return };
-        let (differing_leaves, hashes_compared) =
-            (diff.differing_leaves.len() as u32, diff.hashes_compared);
+        let differing_leaves = diff.differing_leaves.len() as u32;
+        let hashes_compared = diff.hashes_compared;
         ctx.trace(QuorumEvent::TreesCompared { peer: from, differing_leaves, hashes_compared });
-        if differing_leaves > 0 {
-            // Resume after the ring position at which the previous page for this peer ended.
-            let after = self.diff_cursors.remove(&from).unwrap_or(0);
-            let bounds = (after, u64::MAX);
-            let records: Rc<[Record]> = self
-                .records_in_leaves(from, &diff.differing_leaves, bounds, ctx)
-                .take(PAGE_RECORDS)
-                .cloned()
-                .collect();
-            let until = match records.last() {
-                Some(last) if records.len() == PAGE_RECORDS => last.key.position(),
-                Some(_) | None => u64::MAX,
-            };
-            if until != u64::MAX {
-                self.diff_cursors.insert(from, until);
-            }
-            let leaves = diff.differing_leaves.into();
-            ctx.send(
-                from,
-                Message::TreeDiff(Box::new(MerkleDiff { leaves, after, until, records })),
-            );
+        if differing_leaves == 0 {
+            return;
         }
+        // Resume after the ring position at which the previous page for this peer ended.
+        let after = self.diff_cursors.remove(&from).unwrap_or(0);
+        let records: Rc<[Record]> = self
+            .records_in_leaves(from, &diff.differing_leaves, PositionRange::beyond(after), ctx)
+            .take(PAGE_RECORDS)
+            .cloned()
+            .collect();
+        let range = PositionRange::of_page(after, &records, PAGE_RECORDS);
+        if !range.is_last_page() {
+            self.diff_cursors.insert(from, range.until);
+        }
+        let page = TreeDiffPage { leaves: diff.differing_leaves.into(), range, records };
+        ctx.send(from, Message::TreeDiff(Box::new(page)));
     }
 
-    /// Shared records in `leaves` with ring positions in `(after, until]`.
+    /// The records shared with `peer` that are both in `range` and in one of the sorted `leaves`.
     fn records_in_leaves<'n>(
         &'n self,
         peer: NodeId,
         leaves: &[u32],
-        (after, until): (u64, u64),
+        range: PositionRange,
         ctx: &ProcessContext<'_>,
     ) -> impl Iterator<Item = &'n Record> {
         // An empty tree, used only to map positions to leaves.
         let tree = MerkleTree::new(MERKLE_DEPTH);
         self.shared_records(peer, ctx).filter(move |record| {
             let position = record.key.position();
-            // A lower bound of 0 means unbounded.
-            (position > after || after == 0)
-                && position <= until
-                && leaves.binary_search(&tree.leaf(position)).is_ok()
+            range.contains(position) && leaves.binary_search(&tree.leaf(position)).is_ok()
         })
     }
 
     pub(super) fn on_tree_diff(
         &mut self,
         from: NodeId,
-        leaves: &[u32],
-        page_bounds: (u64, u64),
-        records: &[Record],
+        page: &TreeDiffPage,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let peer_records: BTreeMap<(u64, &str), &Record> = records
-            .iter()
-            .map(|record| ((record.key.position(), record.key.text()), record))
-            .collect();
+        let peer_records: BTreeMap<&str, &Record> =
+            page.records.iter().map(|record| (record.key.text(), record)).collect();
         let peer_has_record = |record: &Record| {
-            peer_records
-                .get(&(record.key.position(), record.key.text()))
-                .is_some_and(|it| *it == record)
+            peer_records.get(record.key.text()).is_some_and(|peer_record| *peer_record == record)
         };
-        let local = self.records_in_leaves(from, leaves, page_bounds, ctx);
+        let local = self.records_in_leaves(from, &page.leaves, page.range, ctx);
         let missing_on_peer: Vec<Record> =
             local.filter(|record| !peer_has_record(record)).take(PAGE_RECORDS).cloned().collect();
         if !missing_on_peer.is_empty() {
             ctx.send(from, Message::MissingRecords { records: missing_on_peer.into() });
         }
-        self.merge_from_peer(from, records, ReplicationReason::Repair, ctx);
+        self.merge_from_peer(from, &page.records, ReplicationReason::Repair, ctx);
     }
 }

@@ -1,29 +1,28 @@
 //! Coordinates quorum reads and writes, including read repair and sloppy quorums (DeCandia et al.,
 //! 2007).
 //!
-//! Writes go to every replica and reads to every eligible one; the consistency level sets how many
-//! responses the client waits for. An operation stays pending after the reply, until all have
-//! responded or it times out: late responses drive read repair, and unresponsive replicas get
-//! hints.
+//! Waiting for all replicas would let one slow node stall every operation. The coordinator
+//! therefore sends a write to every replica and a read to every eligible one, but answers the
+//! client as soon as W or R have responded. A replica is *eligible* if it counts toward the
+//! consistency level, which for a local level means that it is in the coordinator's region.
 //!
-//! A `Cell` is one version of a key, and `Cells` are its siblings with their causal context. `op`
-//! is the client's operation ID, and `token` is the coordinator's request ID (not a ring token). A
-//! `Dot` identifies one write. A replica is *eligible* if it counts toward the consistency level,
-//! which for a local level means that it is in the coordinator's region.
+//! An operation stays pending after the reply, until all replicas have responded or it times out. A
+//! read then repairs the replicas whose responses were stale. A write places a hint for each silent
+//! replica, and waits for one more timeout, in which the hints of a sloppy quorum can still
+//! complete it.
 //!
-//! A *step* is the handling of one message or timer, and its *effects* are the sends, timers and
-//! disk writes issued through `ctx`. Effects that follow a disk write in the same step wait until
-//! that write is durable. A *fence* makes them wait in the same way for a write of an earlier step.
-//! The node infers which records are durable by counting completed writes, so record writes must
-//! reach the disk in the order in which they were issued.
+//! For example, with replicas n1, n2 and n3 and W = 2, n1 coordinates a write while n3 is down. It
+//! answers once its own copy is durable and n2 has acknowledged. At the timeout it stores a hint
+//! for n3. If n3 returns and answers a read before the hint arrives, that read repairs it.
 //!
-//! A `Bug` is a deliberate defect that a scenario can enable to test the checkers.
+//! The order of disk writes within a step matters here, for the reason given in the parent module.
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{
-    CoordinatedWrite, Message, NO_HINT_TARGET, PutRequest, QuorumEvent, ReplicationReason, Timer,
+    CoordinatedWrite, Message, PutRequest, QuorumEvent, ReplicationReason, Timer,
 };
 use crate::record::{Cell, Cells, Record, is_tombstone, resolve_lww};
 use crate::replication::{
@@ -32,13 +31,33 @@ use crate::replication::{
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Key, Value};
 
 /// An operation older than this many timeouts triggers no repair or hints: the node was paused, and
 /// its data is too stale to propagate.
 const STALE_AFTER_TIMEOUTS: u64 = 4;
 
+fn is_stale_operation(age: Duration, quorum_timeout: Duration) -> bool {
+    age.0 > STALE_AFTER_TIMEOUTS * quorum_timeout.0
+}
+
+/// The responses that an operation waits for.
+struct Quorum {
+    needed: u32,
+    /// The replicas whose responses count.
+    eligible: Vec<NodeId>,
+}
+
+/// A node that was asked to keep a write for the replica `target`.
+#[derive(Clone, Copy, Debug)]
+struct HintPlacement {
+    /// A fallback, or the coordinator itself.
+    holder: NodeId,
+    target: NodeId,
+}
+
+/// A read for which some replica has yet to respond.
 #[derive(Clone, Debug)]
 pub(super) struct PendingGet {
     client: NodeId,
@@ -50,9 +69,11 @@ pub(super) struct PendingGet {
     response_count: u32,
     /// Needed only by `Bug::RepairIgnoresVersions`.
     first_response: Option<Rc<Cells>>,
+    /// The client has its answer, and further responses matter only for read repair.
     replied: bool,
 }
 
+/// A write that some replica has yet to acknowledge.
 #[derive(Clone, Debug)]
 pub(super) struct PendingPut {
     client: NodeId,
@@ -60,9 +81,9 @@ pub(super) struct PendingPut {
     record: Record,
     started_at: Time,
     unacked_replicas: Vec<NodeId>,
-    /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
-    /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.
-    hint_placements: Vec<(NodeId, NodeId)>,
+    /// Entries outlive their acknowledgement so that no peer is asked twice, because two hints on
+    /// one disk are only one copy.
+    hint_placements: Vec<HintPlacement>,
     /// Fallback nodes (non-replicas that hold a hint) that have acknowledged.
     fallback_acks: Vec<NodeId>,
     /// Replicas that count toward the consistency level.
@@ -83,26 +104,48 @@ pub(super) struct PendingPut {
     hints_placed: bool,
 }
 
+impl PendingPut {
+    /// The acknowledgements that count toward `needed`.
+    fn counted_acks(&self) -> u32 {
+        let hints = if self.counts_hints { self.hinted_replicas.len() as u32 } else { 0 };
+        self.eligible_acks + hints
+    }
+}
+
+impl PendingGet {
+    /// The responders that lack something in the merge of all responses.
+    fn stale_replicas(&self, is_expired_tombstone: bool) -> Vec<NodeId> {
+        let mut stale = self.quorum.stale_replicas();
+        if is_expired_tombstone {
+            // A replica without the key does not need an expired tombstone.
+            for (node, _) in self.quorum.responses().filter(|(_, cells)| cells.is_empty()) {
+                stale.retain(|replica| *replica != node);
+            }
+        }
+        stale
+    }
+}
+
 impl Node {
-    /// The quorum size and the replicas that count toward it.
+    /// The quorum at `level`. Without a level, it is `default_size` of all replicas.
     fn quorum(
         &self,
         preference: &PreferenceList,
         level: Option<ConsistencyLevel>,
         default_size: u32,
         local_id: NodeId,
-    ) -> (u32, Vec<NodeId>) {
+    ) -> Quorum {
         let layout = &self.config.layout;
         let region = layout.region(local_id);
         let replicas = &preference.replicas;
         let local: Vec<NodeId> =
             replicas.iter().copied().filter(|node| layout.region(*node) == region).collect();
         match level {
-            None => (default_size, replicas.clone()),
-            Some(level) => {
-                let needed = level.required_responses(replicas.len(), local.len()) as u32;
-                (needed, if level.is_local() { local } else { replicas.clone() })
-            }
+            None => Quorum { needed: default_size, eligible: replicas.clone() },
+            Some(level) => Quorum {
+                needed: level.required_responses(replicas.len(), local.len()) as u32,
+                eligible: if level.is_local() { local } else { replicas.clone() },
+            },
         }
     }
 
@@ -115,7 +158,7 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) {
         let preference = self.config.layout.preference_list(&key);
-        let (needed, targets) =
+        let Quorum { needed, eligible: targets } =
             self.quorum(&preference, level, self.config.spec.read_quorum(), ctx.id);
         if needed as usize > targets.len() {
             ctx.trace(QuorumEvent::QuorumFailed { key, received: 0, needed });
@@ -123,17 +166,15 @@ impl Node {
             return;
         }
         let token = self.next_token();
-        let quorum = QuorumTracker::new(targets.iter().copied(), needed as usize);
-        let (started_at, response_count, first_response) = (ctx.now, 0, None);
         let pending = PendingGet {
             client,
             op,
             key: key.clone(),
-            quorum,
-            started_at,
+            quorum: QuorumTracker::new(targets.iter().copied(), needed as usize),
+            started_at: ctx.now,
             needed,
-            response_count,
-            first_response,
+            response_count: 0,
+            first_response: None,
             replied: false,
         };
         self.gets.insert(token, pending);
@@ -166,6 +207,7 @@ impl Node {
         }
     }
 
+    /// Counts a response, and answers the client if that completes the quorum.
     pub(super) fn on_read_reply(
         &mut self,
         from: NodeId,
@@ -185,8 +227,8 @@ impl Node {
         let should_reply = status == QuorumStatus::Reached && !pending.replied;
         pending.replied |= should_reply;
         let (client, op, key) = (pending.client, pending.op, pending.key.clone());
-        let (response_count, merged) =
-            (pending.response_count, should_reply.then(|| pending.quorum.merged()));
+        let response_count = pending.response_count;
+        let merged = should_reply.then(|| pending.quorum.merged());
         if all_responded {
             // `finish_get` may write a repair to the local disk, so it must precede the fence
             // below. If the fence delayed that write, a later step's write could overtake it.
@@ -211,7 +253,6 @@ impl Node {
     /// Fails the read if it missed its quorum, then performs read repair.
     fn finish_get(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         let Some(pending) = self.gets.remove(&token) else { return };
-        let spec = self.config.spec;
         for node in pending.quorum.pending() {
             self.suspect(node);
         }
@@ -220,11 +261,16 @@ impl Node {
             ctx.trace(QuorumEvent::QuorumFailed { key: pending.key.clone(), received, needed });
             ctx.send(pending.client, Message::Failed { op: pending.op, received, needed });
         }
-        let is_stale_operation =
-            ctx.now.since(pending.started_at).0 > STALE_AFTER_TIMEOUTS * spec.quorum_timeout.0;
-        if !spec.read_repair || is_stale_operation {
-            return;
+        let spec = &self.config.spec;
+        let is_stale = is_stale_operation(ctx.now.since(pending.started_at), spec.quorum_timeout);
+        if spec.read_repair && !is_stale {
+            self.read_repair(pending, ctx);
         }
+    }
+
+    /// Sends the merge of a read's responses to the replicas that responded with less.
+    fn read_repair(&mut self, pending: PendingGet, ctx: &mut ProcessContext<'_>) {
+        let spec = self.config.spec;
         // This bug overwrites replicas with the first response instead of the merged versions.
         let has_blind_repair_bug = self.has_bug(Bug::RepairIgnoresVersions);
         let mut cells = match &pending.first_response {
@@ -235,21 +281,11 @@ impl Node {
             resolve_lww(&mut cells);
         }
         let record = Record { key: pending.key.clone(), cells: Rc::new(cells) };
-        let expired = record.is_expired_tombstone(spec.gc_grace, ctx.wall);
-        let outdated_replicas: Vec<NodeId> = match has_blind_repair_bug {
-            true => {
-                let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
-                pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
-            }
-            false => {
-                let mut stale = pending.quorum.stale_replicas();
-                // A replica without the key does not need an expired tombstone.
-                stale.retain(|node| {
-                    let response = pending.quorum.responses().find(|(other, _)| other == node);
-                    !expired || response.is_some_and(|(_, cells)| !cells.is_empty())
-                });
-                stale
-            }
+        let outdated_replicas: Vec<NodeId> = if has_blind_repair_bug {
+            let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
+            pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
+        } else {
+            pending.stale_replicas(record.is_expired_tombstone(spec.gc_grace, ctx.wall))
         };
         if outdated_replicas.is_empty() {
             return;
@@ -260,17 +296,15 @@ impl Node {
         });
         let (token, local_id) = (self.next_token(), ctx.id);
         for &node in outdated_replicas.iter().filter(|node| **node != local_id) {
-            let (record, reason, hint_target) =
-                (record.clone(), ReplicationReason::Repair, NO_HINT_TARGET);
-            let record = Box::new(record);
-            ctx.send(node, Message::Replicate { token, record, reason, hint_target });
+            ctx.send(node, Message::replicate(token, record.clone(), ReplicationReason::Repair));
         }
-        // Last, because effects after a disk write wait for it.
+        // The local repair comes last, because the effects after a disk write wait for it.
         if outdated_replicas.contains(&local_id) {
             self.merge_record(&record, ReplicationReason::Repair, ctx);
         }
     }
 
+    /// Applies a client's write to the key's siblings, and sends the result to every replica.
     pub(super) fn coordinate_put(
         &mut self,
         client: NodeId,
@@ -278,11 +312,12 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) {
         let PutRequest { op, key, cell, dot, context, level } = request;
+        // A retry of a write that is still pending here is answered together with the original.
         if self.puts.values().any(|pending| (pending.client, pending.op) == (client, op)) {
             return;
         }
         let preference = self.config.layout.preference_list(&key);
-        let (needed, eligible) =
+        let Quorum { needed, eligible } =
             self.quorum(&preference, level, self.config.spec.write_quorum(), ctx.id);
         let is_level_any = level == Some(ConsistencyLevel::Any);
         if needed as usize > eligible.len() && !is_level_any {
@@ -290,6 +325,8 @@ impl Node {
             ctx.send(client, Message::Failed { op, received: 0, needed });
             return;
         }
+
+        // Build the new record.
         let token = self.next_token();
         let is_replica = preference.replicas.contains(&ctx.id);
         let mut cells = if is_replica { self.cells(&key) } else { Rc::default() };
@@ -297,15 +334,16 @@ impl Node {
         let is_duplicate = cells.context().covers(dot);
         if !is_duplicate {
             let (version, is_delete) = (cell.version, cell.value == Value::Tombstone);
-            let (written, context) = self.apply_put(&cells, cell, dot, context);
-            cells = Rc::new(written);
+            // Under last write wins, the higher version prevails and the causal context is unused.
+            let superseded_writes = (!self.config.spec.lww).then_some(context);
+            cells = Rc::new(with_write(&cells, cell, dot, superseded_writes.as_ref()));
             ctx.trace(QuorumEvent::WriteCoordinated(Box::new(CoordinatedWrite {
                 client,
                 op,
                 key: key.clone(),
                 version,
                 dot,
-                superseded_writes: (!self.config.spec.lww).then_some(context),
+                superseded_writes,
                 is_delete,
                 replicas: preference.replicas.clone().into(),
             })));
@@ -316,6 +354,8 @@ impl Node {
             // arrived after the purge, it would resurrect the key.
             self.value_forwarded_at.insert(key.position(), ctx.now);
         }
+
+        // Replicate it, and wait for the acknowledgements.
         self.puts.insert(
             token,
             PendingPut {
@@ -328,7 +368,7 @@ impl Node {
                 fallback_acks: Vec::new(),
                 eligible,
                 needed,
-                counts_hints: is_level_any || self.config.spec.sloppy && level.is_none(),
+                counts_hints: is_level_any || (self.config.spec.sloppy && level.is_none()),
                 replica_acks: 0,
                 eligible_acks: 0,
                 hinted_replicas: Vec::new(),
@@ -340,22 +380,21 @@ impl Node {
         ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
         let local_id = ctx.id;
         for &replica in preference.replicas.iter().filter(|replica| **replica != local_id) {
-            let (record, reason, hint_target) =
-                (record.clone(), ReplicationReason::Write, NO_HINT_TARGET);
-            let record = Box::new(record);
-            ctx.send(replica, Message::Replicate { token, record, reason, hint_target });
+            ctx.send(replica, Message::replicate(token, record.clone(), ReplicationReason::Write));
         }
         if is_replica {
-            match is_duplicate {
-                true => self.fence_if_unsynced(&key, ctx),
-                false => self.store_record(record, ReplicationReason::Write, ctx),
+            if is_duplicate {
+                self.fence_if_unsynced(&key, ctx);
+            } else {
+                self.store_record(record, ReplicationReason::Write, ctx);
             }
-            // Set after the write, so the timer fires once it is durable.
-            ctx.set_timer(Timer::LocalWriteDurable { token }, shardlab_base::Duration::ZERO);
+            // The timer is set after the write, so it fires once that is durable.
+            ctx.set_timer(Timer::LocalWriteDurable { token }, Duration::ZERO);
         }
-        // Place hints after the local record write. A step's second disk write waits for its first,
-        // so a later step's write can overtake it. That is harmless for a hint, but not for a
-        // record (see the module documentation).
+
+        // A sloppy quorum does not wait for suspected replicas. Their hints are placed after the
+        // local record write, because a later step's write can overtake this step's second one.
+        // That is harmless for a hint, but not for a record.
         if self.config.spec.sloppy {
             let suspected = |replica: &NodeId| self.suspects.contains(replica);
             let suspected: Vec<NodeId> =
@@ -366,41 +405,21 @@ impl Node {
         }
     }
 
-    /// Returns the new sibling set and the causal context that the write superseded.
-    fn apply_put(
-        &self,
-        existing: &Cells,
-        cell: Cell,
-        dot: Dot,
-        context: VersionVector,
-    ) -> (Cells, VersionVector) {
-        let mut cells = existing.clone();
-        let lww = self.config.spec.lww;
-        // Under last-write-wins, the higher version prevails and the causal context is unused.
-        let context = if lww { VersionVector::default() } else { context };
-        cells.apply(&context, dot, cell);
-        if lww {
-            resolve_lww(&mut cells);
-        }
-        (cells, context)
-    }
-
     pub(super) fn on_local_write_durable(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         self.on_replicate_ack(ctx.id, token, ctx);
     }
 
+    /// Counts a hint on the coordinator's own disk, unless that disk already counts as a copy.
     pub(super) fn on_local_hint_durable(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         let local_id = ctx.id;
         if let Some(put) = self.puts.get_mut(&token)
             && !put.local_disk_counted
-            && let waiting = &put.unacked_replicas
-            && let Some((_, replica)) = put
-                .hint_placements
-                .iter()
-                .find(|(node, replica)| *node == local_id && waiting.contains(replica))
+            && let Some(placement) = put.hint_placements.iter().find(|placement| {
+                placement.holder == local_id && put.unacked_replicas.contains(&placement.target)
+            })
         {
             put.local_disk_counted = true;
-            put.hinted_replicas.push(*replica);
+            put.hinted_replicas.push(placement.target);
         }
         self.reply_if_quorum(token, ctx);
     }
@@ -420,21 +439,17 @@ impl Node {
             put.hinted_replicas.retain(|replica| *replica != from);
             put.replica_acks += 1;
             put.eligible_acks += u32::from(put.eligible.contains(&from));
-        } else if let Some((_, replica)) =
-            put.hint_placements.iter().find(|(node, _)| *node == from)
+        } else if let Some(placement) =
+            put.hint_placements.iter().find(|placement| placement.holder == from)
             && !put.fallback_acks.contains(&from)
         {
-            let replica = *replica;
+            let target = placement.target;
             put.fallback_acks.push(from);
-            match has_hints_as_replicas_bug {
-                true => {
-                    (put.replica_acks, put.eligible_acks) =
-                        (put.replica_acks + 1, put.eligible_acks + 1);
-                }
-                false if put.unacked_replicas.contains(&replica) => {
-                    put.hinted_replicas.push(replica);
-                }
-                false => {}
+            if has_hints_as_replicas_bug {
+                put.replica_acks += 1;
+                put.eligible_acks += 1;
+            } else if put.unacked_replicas.contains(&target) {
+                put.hinted_replicas.push(target);
             }
         } else {
             return;
@@ -442,10 +457,11 @@ impl Node {
         self.reply_if_quorum(token, ctx);
     }
 
+    /// Answers the client once a write has its quorum, and forgets the write once it has all
+    /// replicas.
     fn reply_if_quorum(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         let Some(put) = self.puts.get_mut(&token) else { return };
-        let hints = if put.counts_hints { put.hinted_replicas.len() as u32 } else { 0 };
-        if put.eligible_acks + hints >= put.needed && !put.replied {
+        if put.counted_acks() >= put.needed && !put.replied {
             put.replied = true;
             let (op, copies, hints) = (put.op, put.replica_acks, put.hinted_replicas.len() as u32);
             ctx.send(put.client, Message::PutReply { op, copies, hints });
@@ -466,10 +482,8 @@ impl Node {
             put.hints_placed = true;
             // After a long pause the write is old, but its hint would get a full lifetime and could
             // deliver it long after it was overwritten or deleted.
-            let is_stale_operation =
-                ctx.now.since(put.started_at).0 > STALE_AFTER_TIMEOUTS * timeout.0;
-            let unresponsive =
-                if is_stale_operation { Vec::new() } else { put.unacked_replicas.clone() };
+            let is_stale = is_stale_operation(ctx.now.since(put.started_at), timeout);
+            let unresponsive = if is_stale { Vec::new() } else { put.unacked_replicas.clone() };
             ctx.set_timer(Timer::QuorumTimeout { token }, timeout);
             for replica in unresponsive {
                 self.suspect(replica);
@@ -480,8 +494,7 @@ impl Node {
         if let Some(put) = self.puts.remove(&token)
             && !put.replied
         {
-            let hints = if put.counts_hints { put.hinted_replicas.len() as u32 } else { 0 };
-            let (received, needed) = (put.eligible_acks + hints, put.needed);
+            let (received, needed) = (put.counted_acks(), put.needed);
             ctx.trace(QuorumEvent::QuorumFailed { key: put.record.key, received, needed });
             ctx.send(put.client, Message::Failed { op: put.op, received, needed });
         }
@@ -506,27 +519,40 @@ impl Node {
     fn place_hint(&mut self, token: u32, replica: NodeId, ctx: &mut ProcessContext<'_>) {
         let sloppy = self.config.spec.sloppy;
         let Some(put) = self.puts.get(&token) else { return };
-        let has_hint = put.hint_placements.iter().any(|(_, other)| *other == replica);
+        let has_hint = put.hint_placements.iter().any(|placement| placement.target == replica);
         if has_hint || !self.config.spec.hinted_handoff || replica == ctx.id {
             return;
         }
-        let (key, record, counts_for_quorum) =
-            (put.record.key.clone(), put.record.clone(), put.counts_hints);
-        let candidates = self.config.layout.preference_list(&key).fallbacks;
-        let is_used = |node: &NodeId| put.hint_placements.iter().any(|(other, _)| other == node);
-        let is_available = |node: &&NodeId| !is_used(node) && !self.suspects.contains(node);
-        let candidate =
-            candidates.iter().find(|node| is_available(node) && **node != ctx.id).copied();
-        let fallback = candidate.filter(|_| sloppy).unwrap_or(ctx.id);
+        let (record, counts_for_quorum) = (put.record.clone(), put.counts_hints);
+        let fallbacks = self.config.layout.preference_list(&record.key).fallbacks;
+        let can_hold_hint = |node: &NodeId| {
+            let is_used = put.hint_placements.iter().any(|placement| placement.holder == *node);
+            !is_used && !self.suspects.contains(node) && *node != ctx.id
+        };
+        let fallback = if sloppy { fallbacks.into_iter().find(can_hold_hint) } else { None };
+        let holder = fallback.unwrap_or(ctx.id);
         if let Some(put) = self.puts.get_mut(&token) {
-            put.hint_placements.push((fallback, replica));
+            put.hint_placements.push(HintPlacement { holder, target: replica });
         }
-        if fallback != ctx.id {
+        if holder != ctx.id {
             let reason = ReplicationReason::Hint;
             let record = Box::new(record);
-            ctx.send(fallback, Message::Replicate { token, record, reason, hint_target: replica });
+            ctx.send(holder, Message::Replicate { token, record, reason, hint_target: replica });
         } else if self.store_hint(replica, record, counts_for_quorum, ctx) {
-            ctx.set_timer(Timer::LocalHintDurable { token }, shardlab_base::Duration::ZERO);
+            ctx.set_timer(Timer::LocalHintDurable { token }, Duration::ZERO);
         }
     }
+}
+
+/// The `existing` siblings after a write of `cell`. The write supersedes those that its `context`
+/// covers. Without a context, the last write wins.
+fn with_write(existing: &Cells, cell: Cell, dot: Dot, context: Option<&VersionVector>) -> Cells {
+    let mut cells = existing.clone();
+    if let Some(context) = context {
+        cells.apply(context, dot, cell);
+    } else {
+        cells.apply(&VersionVector::default(), dot, cell);
+        resolve_lww(&mut cells);
+    }
+    cells
 }

@@ -1,7 +1,13 @@
 //! Heartbeat gossip (van Renesse, Minsky and Hayden, 1998), in its push-pull form.
 //!
-//! In each round, a node increments its own heartbeat and exchanges all heartbeats that it knows
-//! with a random peer. A node whose heartbeat has not risen for a number of rounds is marked down.
+//! Nodes should learn of a crash without every node probing every other. Each node therefore has a
+//! *heartbeat*, which is a counter that it increments in every round. It then exchanges all
+//! heartbeats that it knows with one random peer, and both keep the higher of each. A node whose
+//! heartbeat has not risen for `suspect-rounds` rounds is marked down.
+//!
+//! For example, n1 learns that n3 is alive if n2 reports a heartbeat of 8 for n3 where n1 knew 7.
+//! If n3 then crashes, no higher number appears anywhere. Every node marks it down, and sloppy
+//! writes use a fallback without waiting for it.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -10,6 +16,7 @@ use crate::{Message, QuorumEvent, Timer};
 use alloc::collections::BTreeMap;
 use shardlab_base::{Duration, NodeId};
 
+/// One node's own heartbeat, and the highest that it has seen of each peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gossip {
     heartbeat: u64,
@@ -29,6 +36,7 @@ impl Node {
         let peers = self.config.layout.nodes().filter(|node| *node != ctx.id);
         self.gossip.peers = peers.map(|node| (node, Peer::default())).collect();
         ctx.trace(QuorumEvent::GossipStarted);
+        // A random phase keeps nodes that start together from gossiping in lockstep.
         let phase = Duration(ctx.rng.between(1, interval.0));
         ctx.set_timer(Timer::Gossip, phase);
     }
@@ -52,6 +60,7 @@ impl Node {
         }
     }
 
+    /// A message that is not a reply asks the receiver for its own heartbeats.
     pub(super) fn send_heartbeats(&self, to: NodeId, is_reply: bool, ctx: &mut ProcessContext<'_>) {
         let peers = self.gossip.peers.iter().map(|(node, peer)| (*node, peer.heartbeat));
         let heartbeats = peers.chain([(ctx.id, self.gossip.heartbeat)]).collect();

@@ -1,6 +1,11 @@
 //! Hinted handoff (DeCandia et al., 2007): stores writes for unreachable replicas and delivers them
 //! later.
 //!
+//! A write should not be lost to a replica just because that replica was briefly down. The node
+//! that holds a hint therefore resends it periodically, and removes it once the replica
+//! acknowledges. For example, n1 stores a hint while n3 restarts, and n3 has the write within a
+//! quarter of a second of its return, without any read or anti-entropy.
+//!
 //! Hints are durable and age by the monotonic clock, so restarts and wall-clock jumps do not affect
 //! them. A hint that counts toward a quorum never expires, because it may be the only copy.
 //!
@@ -11,13 +16,12 @@
 //! the tombstone may also be on only one disk. Losing that disk would then leave no trace of either
 //! the write or the delete.
 //!
-//! A record's `cells` are the versions of its key. A `token` is a request ID that pairs a message
-//! with its acknowledgement.
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
-use crate::message::{Message, NO_HINT_TARGET, QuorumEvent, ReplicationReason, Timer, Write};
+use crate::message::{Message, QuorumEvent, ReplicationReason, Timer, Write};
 use crate::record::{Record, is_tombstone, resolve_lww};
 use crate::replication::Hint;
 use alloc::boxed::Box;
@@ -26,6 +30,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
 const HANDOFF_INTERVAL: Duration = Duration::millis(250);
+/// The most hints that one round sends to one replica.
 const HANDOFF_BATCH_SIZE: usize = 16;
 
 impl Node {
@@ -53,7 +58,7 @@ impl Node {
         // already infinite.
         let ttl_start =
             if counts_for_quorum && !self.config.spec.sloppy { Time::NEVER } else { ctx.now };
-        let Some(hint_id) = self.hints.store(replica, record.clone(), (ttl_start, ctx.now)) else {
+        let Some(hint_id) = self.hints.store(replica, record.clone(), ttl_start, ctx.now) else {
             return false;
         };
         let hint = Hint { target: replica, ttl_start, payload: record.clone(), id: hint_id };
@@ -65,6 +70,7 @@ impl Node {
         true
     }
 
+    /// Stores a hint as a fallback, at the request of the coordinator `from`.
     pub(super) fn on_hint_request(
         &mut self,
         from: NodeId,
@@ -99,7 +105,7 @@ impl Node {
         // times are indexed by the key's ring position.
         let grace = self.config.spec.gc_grace;
         let last_sent_at = self.value_forwarded_at.get(&tombstone.key.position());
-        let none_in_flight = last_sent_at.is_none_or(|at| ctx.now.since(*at) > grace);
+        let none_in_flight = last_sent_at.is_none_or(|sent_at| ctx.now.since(*sent_at) > grace);
         let can_purge = key_hints.is_empty() && none_in_flight;
         for mut hint in key_hints {
             let mut cells = (*tombstone.cells).clone();
@@ -152,6 +158,7 @@ impl Node {
                 .map(|hint| (hint.id, hint.payload.clone()))
                 .collect();
             for (hint_id, record) in due {
+                // A resent hint keeps its token, so that a late acknowledgement still counts.
                 let in_flight =
                     self.in_flight_hints.iter().find(|(_, sent_id)| **sent_id == hint_id);
                 let token = match in_flight.map(|(token, _)| *token) {
@@ -162,10 +169,7 @@ impl Node {
                 if !is_tombstone(&record.cells) {
                     self.value_forwarded_at.insert(record.key.position(), ctx.now);
                 }
-                // The receiver is the intended replica, so it has no one to hold a hint for.
-                let (reason, hint_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
-                let record = Box::new(record);
-                ctx.send(replica, Message::Replicate { token, record, reason, hint_target });
+                ctx.send(replica, Message::replicate(token, record, ReplicationReason::Handoff));
             }
         }
         self.schedule_handoff(ctx);

@@ -6,16 +6,21 @@
 //! for the incarnation that requested them. Cassandra has operators replace the node, which streams
 //! before serving; Dynamo and Riak answer immediately.
 //!
+//! For example, x is acknowledged by n1 and n2, and n1 is wiped. A read from n1 and n3 would miss
+//! x. n1 therefore refuses that read until both n2 and n3 have sent their last page.
+//!
 //! A corrupt record is the same loss on a smaller scale. Its key cannot be trusted either, so the
 //! node keeps its other records but rebuilds in the same way.
 //!
 //! Every disk starts with an initialization marker that a wipe removes (`disk.wiped`). This
 //! distinguishes a wiped node from a new, empty one. The marker is preinstalled because writing it
 //! at first startup could tear. `Write::RebuildComplete` restores it once all pages are durable.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::machine::{Durable, ProcessContext};
-use crate::message::{Message, RebuildPage, ReplicationReason, Timer, Write};
+use crate::message::{Message, PositionRange, RebuildPage, ReplicationReason, Timer, Write};
 use crate::record::Record;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -45,6 +50,8 @@ impl Node {
         self.request_rebuild_pages(ctx);
     }
 
+    /// Asks each unfinished peer for its next page. The timer repeats this, since messages get
+    /// lost.
     pub(super) fn request_rebuild_pages(&mut self, ctx: &mut ProcessContext<'_>) {
         if self.rebuild_cursors.is_empty() {
             self.finish_rebuild(ctx);
@@ -82,39 +89,34 @@ impl Node {
         after: u64,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let is_after_cursor = |record: &&Record| after == 0 || record.key.position() > after;
+        let is_after_cursor =
+            |record: &&Record| PositionRange::beyond(after).contains(record.key.position());
         let records: Rc<[Record]> = self
             .shared_records_with_expired(from, ctx)
             .filter(is_after_cursor)
             .take(RECORDS_PER_PAGE)
             .cloned()
             .collect();
-        let until = match records.last() {
-            Some(last) if records.len() == RECORDS_PER_PAGE => last.key.position(),
-            Some(_) | None => u64::MAX,
-        };
-        ctx.send(
-            from,
-            Message::RebuildReply(Box::new(RebuildPage { token, after, until, records })),
-        );
+        let range = PositionRange::of_page(after, &records, RECORDS_PER_PAGE);
+        ctx.send(from, Message::RebuildReply(Box::new(RebuildPage { token, range, records })));
     }
 
-    /// Merges the page of ring positions in `(after, until]`. The last page ends at `u64::MAX`.
+    /// Merges a page, and asks its sender for the next one.
     pub(super) fn on_rebuild_page(
         &mut self,
         from: NodeId,
-        (after, until): (u64, u64),
-        records: &[Record],
+        page: &RebuildPage,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if self.rebuild_cursors.get(&from) != Some(&after) {
+        // A page that does not start at the cursor is a duplicate.
+        if self.rebuild_cursors.get(&from) != Some(&page.range.after) {
             return;
         }
-        self.merge_from_peer(from, records, ReplicationReason::Rebuild, ctx);
-        if until < u64::MAX {
-            self.rebuild_cursors.insert(from, until);
+        self.merge_from_peer(from, &page.records, ReplicationReason::Rebuild, ctx);
+        if !page.range.is_last_page() {
+            self.rebuild_cursors.insert(from, page.range.until);
             let token = self.rebuild_token;
-            ctx.send(from, Message::Rebuild { token, after: until });
+            ctx.send(from, Message::Rebuild { token, after: page.range.until });
             return;
         }
         self.rebuild_cursors.remove(&from);

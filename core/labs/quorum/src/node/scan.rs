@@ -6,7 +6,11 @@
 //! tombstones then leaves fewer than `count` rows, the client resumes after that key (Cassandra's
 //! short read protection). Scans perform no read repair.
 //!
-//! `op` is the client's operation ID, and `token` correlates the nodes' replies with the scan.
+//! For example, a scan for two rows gets `a, b` from n1 and `a, c` from n2. The result stops at
+//! `b`, because n1 may hold a key between `b` and `c`. If `a` is deleted, the client receives only
+//! `b` and asks again for what follows it.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::machine::ProcessContext;
@@ -20,6 +24,7 @@ use shardlab_base::NodeId;
 use shardlab_runtime::client::ScanRows;
 use shardlab_storage::{Key, Value};
 
+/// A scan for up to `count` keys, starting at `from`, with the pages that nodes have returned.
 #[derive(Clone, Debug)]
 pub(super) struct PendingScan {
     client: NodeId,
@@ -35,7 +40,8 @@ impl Node {
         &mut self,
         client: NodeId,
         op: u32,
-        (from, count): (Key, u16),
+        from: Key,
+        count: u16,
         ctx: &mut ProcessContext<'_>,
     ) {
         let (token, local_id) = (self.next_token(), ctx.id);
@@ -105,11 +111,10 @@ impl PendingScan {
         let last_key = full_pages.filter_map(|records| Some(records.last()?.key.text())).min();
         let mut merged: BTreeMap<&str, Record> = BTreeMap::new();
         let all_records = self.responses.values().flat_map(|records| records.iter());
-        for record in
-            all_records.filter(|it| last_key.is_none_or(|last_key| it.key.text() <= last_key))
-        {
+        let is_covered =
+            |record: &&Record| last_key.is_none_or(|last_key| record.key.text() <= last_key);
+        for record in all_records.filter(is_covered) {
             let entry = merged.entry(record.key.text()).or_insert_with(|| record.clone());
-            // `cells` holds the key's concurrent versions (siblings) and their causal context.
             if entry.cells != record.cells {
                 Rc::make_mut(&mut entry.cells).merge(&record.cells);
             }
@@ -117,7 +122,7 @@ impl PendingScan {
         let live_items = merged
             .values()
             .filter_map(Record::newest_item)
-            .filter(|it| it.value != Value::Tombstone);
+            .filter(|item| item.value != Value::Tombstone);
         // Appending a NUL gives the smallest key after `last_key`.
         let resume_key = last_key.map(|last_key| Key::new(&format!("{last_key}\0")));
         // Only labs whose clients scan partition by partition fill in this list.

@@ -1,9 +1,14 @@
 //! Tombstone garbage collection.
 //!
-//! A tombstone is *expired* once its version is older than the grace period. A replica purges it
-//! when every replica also confirms having held it for that long, so that no older value is stored
-//! or in flight. Cassandra instead relies on operators repairing within the grace period; a longer
-//! outage can resurrect data there.
+//! A tombstone cannot simply be dropped, because a replica that missed the delete would bring the
+//! value back. A replica therefore purges an expired tombstone only when every other replica
+//! confirms having held it for the grace period, so that no older value is stored or in flight.
+//! Cassandra instead relies on operators repairing within the grace period; a longer outage can
+//! resurrect data there.
+//!
+//! For example, n3 is down while x is deleted. n1 and n2 keep the tombstone however long that
+//! lasts. When n3 returns, a request for confirmation gives it the tombstone, and one grace period
+//! later it confirms.
 //!
 //! With hinted handoff, every node must also confirm that it holds no hint for the key and sent
 //! none during the grace period, because a write at consistency level `ANY` can leave a hint on any
@@ -14,18 +19,22 @@
 //! Tombstones accumulate while a node is down or takes longer than a GC interval to reply, since
 //! each round discards the confirmations of the last. The grace period must exceed the maximum
 //! message delay: a duplicate put that arrives after the purge would resurrect the deleted value.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::Node;
 use crate::machine::ProcessContext;
-use crate::message::{Message, NO_HINT_TARGET, QuorumEvent, ReplicationReason, Timer, Write};
+use crate::message::{Message, QuorumEvent, ReplicationReason, Timer, Write};
 use crate::record::{Record, is_tombstone};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::Bound;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Key, OrderedStore};
 
+/// The most tombstones for which one round requests confirmations.
 const GC_BATCH_SIZE: usize = 32;
+const GC_ROUNDS_PER_GRACE_PERIOD: u64 = 4;
 const MIN_GC_INTERVAL: Duration = Duration::millis(250);
 
 /// A tombstone awaiting confirmations.
@@ -37,8 +46,8 @@ pub(super) struct PendingPurge {
 
 impl Node {
     pub(super) fn schedule_gc(&self, ctx: &mut ProcessContext<'_>) {
-        let interval = Duration(self.config.spec.gc_grace.0 / 4).max(MIN_GC_INTERVAL);
-        ctx.set_timer(Timer::TombstoneGc, interval);
+        let interval = Duration(self.config.spec.gc_grace.0 / GC_ROUNDS_PER_GRACE_PERIOD);
+        ctx.set_timer(Timer::TombstoneGc, interval.max(MIN_GC_INTERVAL));
     }
 
     /// Requests confirmations for the next batch of expired tombstones.
@@ -46,26 +55,8 @@ impl Node {
         self.schedule_gc(ctx);
         // Unconfirmed tombstones start over.
         self.pending_purges.clear();
-        let (grace, wall) = (self.config.spec.gc_grace, ctx.wall);
-        let tombstones = self.records.iter().filter(|record| is_tombstone(&record.cells));
-        let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
-        // A position is a key's hash. Records iterate in hash order, so `positions` is sorted.
-        self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
-        // `value_forwarded_at` records when this node last sent a value for a key that it does not
-        // replicate. After a grace period, that value is no longer in flight.
-        self.value_forwarded_at.retain(|_, at| ctx.now.since(*at) <= grace);
-        for position in positions {
-            self.tombstone_since.entry(position).or_insert(ctx.now);
-        }
-        let is_due = |record: &&Record| {
-            record.is_expired_tombstone(grace, wall) && self.held_for_grace_period(record, ctx)
-        };
-        // Resume at the cursor and wrap around.
-        let cursor = self.gc_cursor.as_ref();
-        let tail = (cursor.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let head = cursor.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
-        let wrapped = self.records.scan(tail).chain(head.into_iter().flatten());
-        let expired: Vec<Record> = wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect();
+        self.update_ages(ctx.now);
+        let expired = self.next_due_tombstones(ctx);
         self.gc_cursor = expired.last().map(|record| record.key.clone());
         for record in expired {
             // `supersede_hints` replaces hints older than the tombstone. It returns false while a
@@ -73,18 +64,17 @@ impl Node {
             if !self.supersede_hints(&record, ctx) {
                 continue;
             }
-            let mut unconfirmed_nodes: Vec<NodeId> = match self.config.spec.hinted_handoff {
-                true => self.config.layout.nodes().collect(),
-                false => self.config.layout.preference_list(&record.key).replicas,
+            // Any node may hold a hint, but without hints only the replicas matter.
+            let mut unconfirmed_nodes: Vec<NodeId> = if self.config.spec.hinted_handoff {
+                self.config.layout.nodes().collect()
+            } else {
+                self.config.layout.preference_list(&record.key).replicas
             };
             unconfirmed_nodes.retain(|peer| *peer != ctx.id);
-            // The token is a request ID, which the confirmations echo.
             let token = self.next_token();
             for &peer in &unconfirmed_nodes {
-                let (record, reason, hint_target) =
-                    (record.clone(), ReplicationReason::ConfirmTombstone, NO_HINT_TARGET);
-                let record = Box::new(record);
-                ctx.send(peer, Message::Replicate { token, record, reason, hint_target });
+                let reason = ReplicationReason::ConfirmTombstone;
+                ctx.send(peer, Message::replicate(token, record.clone(), reason));
             }
             let has_no_peers = unconfirmed_nodes.is_empty();
             self.pending_purges.insert(token, PendingPurge { record, unconfirmed_nodes });
@@ -96,6 +86,34 @@ impl Node {
                 return;
             }
         }
+    }
+
+    /// Notes when each new tombstone was first seen, and forgets the times that no longer matter.
+    fn update_ages(&mut self, now: Time) {
+        let tombstones = self.records.iter().filter(|record| is_tombstone(&record.cells));
+        let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
+        // Records iterate in the order of their positions, so `positions` is sorted.
+        self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
+        for position in positions {
+            self.tombstone_since.entry(position).or_insert(now);
+        }
+        // A value that this node forwarded a grace period ago is no longer in flight.
+        let grace = self.config.spec.gc_grace;
+        self.value_forwarded_at.retain(|_, sent_at| now.since(*sent_at) <= grace);
+    }
+
+    /// A batch of the tombstones that are old enough to purge. The search resumes at the cursor and
+    /// wraps around.
+    fn next_due_tombstones(&self, ctx: &ProcessContext<'_>) -> Vec<Record> {
+        let is_due = |record: &&Record| {
+            record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall)
+                && self.held_for_grace_period(record, ctx)
+        };
+        let cursor = self.gc_cursor.as_ref();
+        let tail = (cursor.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let head = cursor.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
+        let wrapped = self.records.scan(tail).chain(head.into_iter().flatten());
+        wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect()
     }
 
     /// Whether this node has held the tombstone long enough that nothing it sent before the delete

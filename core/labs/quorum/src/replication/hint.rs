@@ -1,12 +1,19 @@
-//! Hinted handoff: buffers writes for a replica that is down.
+//! The store for hinted handoff, in which a node buffers writes for replicas that are down.
 //!
-//! Hints are bounded by capacity and TTL. Dropped hints are counted, because each is a write that
-//! its replica lacks until another mechanism, such as anti-entropy, repairs it.
+//! A replica may stay down indefinitely, so the store is bounded: it rejects new hints when it is
+//! full, and drops those that outlive their time to live (TTL). Both losses are counted, because
+//! each is a write that its replica lacks until another mechanism, such as anti-entropy, repairs
+//! it.
+//!
+//! Reading a hint does not remove it, since its delivery may fail. For example, a node stores a
+//! hint for n3, resends whatever `pending_for` returns until n3 acknowledges it, and only then
+//! calls `remove`.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// A write, the `payload`, that waits to be delivered to the replica `target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hint<T> {
     pub target: NodeId,
@@ -44,7 +51,7 @@ impl<T> HintStore<T> {
         entries: impl IntoIterator<Item = Hint<T>>,
     ) -> Self {
         let mut entries: Vec<Hint<T>> = entries.into_iter().collect();
-        entries.sort_by_key(|it| it.id);
+        entries.sort_by_key(|hint| hint.id);
         let next_id = entries.last().map_or(0, |hint| hint.id.saturating_add(1));
         Self { entries: entries.into(), next_id, ..Self::new(capacity, ttl) }
     }
@@ -57,12 +64,7 @@ impl<T> HintStore<T> {
     /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
     /// towards a quorum. If the hint does count towards a sloppy quorum, the caller can keep it
     /// from expiring by passing a `ttl_start` in the future.
-    pub fn store(
-        &mut self,
-        target: NodeId,
-        payload: T,
-        (ttl_start, now): (Time, Time),
-    ) -> Option<u64> {
+    pub fn store(&mut self, target: NodeId, payload: T, ttl_start: Time, now: Time) -> Option<u64> {
         self.expire(now);
         if self.entries.len() >= self.capacity {
             self.rejected = self.rejected.saturating_add(1);
@@ -124,13 +126,12 @@ mod tests {
     #[test]
     fn restart_preserves_ids_and_ages() {
         let mut hints = HintStore::new(8, Duration(100));
-        let ids: Vec<u64> = (0..4)
-            .filter_map(|i| hints.store(NodeId(1), i, (Time(10 * i), Time(10 * i))))
-            .collect();
+        let ids: Vec<u64> =
+            (0..4).filter_map(|i| hints.store(NodeId(1), i, Time(10 * i), Time(10 * i))).collect();
         assert!(hints.remove(ids[1]));
         let entries: Vec<Hint<u64>> = hints.iter().cloned().collect();
         let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());
-        assert_eq!(restored.store(NodeId(2), 9, (Time(105), Time(105))), Some(ids[3] + 1));
+        assert_eq!(restored.store(NodeId(2), 9, Time(105), Time(105)), Some(ids[3] + 1));
         let remaining: Vec<u64> = restored.iter().map(|hint| hint.id).collect();
         assert_eq!(remaining, [ids[2], ids[3], ids[3] + 1], "the first hint should have expired");
         assert_eq!(restored.expired, 1);
@@ -154,7 +155,7 @@ mod tests {
                     0 => {
                         model.retain(|(_, _, ttl_start)| now.since(*ttl_start) <= ttl);
                         expired += (previous_len - model.len()) as u64;
-                        let stored = hints.store(node, payload, (now, now));
+                        let stored = hints.store(node, payload, now, now);
                         assert_eq!(stored.is_some(), model.len() < capacity);
                         match stored {
                             Some(id) => model.push((id, node, now)),

@@ -1,4 +1,8 @@
-//! Cassandra's consistency levels.
+//! Cassandra's consistency levels, with which a client overrides R or W for one operation.
+//!
+//! A coordinator asks the level how many responses it needs. With three replicas, for example,
+//! `QUORUM` needs two. A read at `QUORUM` then meets every write at `QUORUM`, because 2 + 2 > 3,
+//! but a read at `ONE` may miss it.
 
 /// The number of replicas that must respond for an operation to succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,6 +21,7 @@ pub enum ConsistencyLevel {
 }
 
 impl ConsistencyLevel {
+    /// Each level with its keyword in scenarios, in the order of the discriminants.
     pub const KEYWORDS: [(&'static str, Self); 7] = [
         ("ANY", Self::Any),
         ("ONE", Self::One),
@@ -29,7 +34,8 @@ impl ConsistencyLevel {
 
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        Self::KEYWORDS[self as usize].0
+        let (keyword, _) = Self::KEYWORDS[self as usize];
+        keyword
     }
 
     #[must_use]

@@ -1,12 +1,18 @@
-//! Merkle trees over the 64-bit token space, for anti-entropy.
+//! Merkle trees, with which two replicas find the keys on which they differ without exchanging all
+//! of them.
 //!
-//! A leaf is the sum of the entry hashes in its range, so it can be updated incrementally in any
-//! order. An inner node hashes its children. Comparison skips equal subtrees: d differing leaves
-//! cost at most 2·d·depth + 1 comparisons.
+//! The 64-bit ring is divided into 2^depth equal ranges, one per leaf. A leaf is the sum of the
+//! hashes of the entries in its range, so it can be updated incrementally and in any order. An
+//! inner node hashes its two children. A comparison starts at the roots and skips every subtree
+//! whose hashes are equal, so d differing leaves cost at most 2·d·depth + 1 comparisons.
+//!
+//! For example, two trees of depth 6 that differ in one key are compared in 13 steps: the root, and
+//! two children on each level. The replicas then exchange only the keys of one leaf in 64.
 
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
+/// Bounds a tree to 65,536 leaves, which is 1 MiB of hashes.
 pub const MAX_DEPTH: u32 = 16;
 
 /// A tree of hashes. The root is at 1, the children of `i` at `2i` and `2i + 1`.
@@ -16,9 +22,10 @@ pub struct MerkleTree {
     nodes: Vec<u64>,
 }
 
+/// The result of comparing two trees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MerkleDiff {
-    /// Indexes of the differing leaves.
+    /// Indexes of the differing leaves, in increasing order.
     pub differing_leaves: Vec<u32>,
     /// Number of hashes compared.
     pub hashes_compared: u32,
@@ -62,7 +69,7 @@ impl MerkleTree {
     /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        8 * self.nodes.len() as u64
+        (size_of::<u64>() * self.nodes.len()) as u64
     }
 
     /// Returns `None` if the depths differ.
@@ -71,8 +78,9 @@ impl MerkleTree {
         if self.depth != other.depth {
             return None;
         }
-        let (mut differing_leaves, mut hashes_compared, first_leaf) =
-            (Vec::new(), 0, 1 << self.depth);
+        let first_leaf = 1 << self.depth;
+        let mut differing_leaves = Vec::new();
+        let mut hashes_compared = 0;
         let mut stack = alloc::vec![1_usize];
         while let Some(index) = stack.pop() {
             hashes_compared += 1;
@@ -82,12 +90,14 @@ impl MerkleTree {
             if index >= first_leaf {
                 differing_leaves.push((index - first_leaf) as u32);
             } else {
+                // The left child is pushed last, so that the leaves are found in order.
                 stack.extend([2 * index + 1, 2 * index]);
             }
         }
         Some(MerkleDiff { differing_leaves, hashes_compared })
     }
 
+    /// Changes the leaf that covers `position`, and rehashes the path from there to the root.
     fn update(&mut self, position: u64, update: impl FnOnce(u64) -> u64) {
         let mut index = (1 << self.depth) + self.leaf(position) as usize;
         self.nodes[index] = update(self.nodes[index]);
@@ -99,6 +109,7 @@ impl MerkleTree {
 
     fn rehash(&mut self, index: usize) {
         let (left, right) = (self.nodes[2 * index], self.nodes[2 * index + 1]);
+        // The children are treated differently, so that swapping them changes the hash.
         self.nodes[index] = mix(mix(left).wrapping_add(right.rotate_left(32)));
     }
 }

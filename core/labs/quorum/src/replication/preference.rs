@@ -1,18 +1,25 @@
 //! Preference lists: region- and rack-aware replica placement on a hash ring.
 //!
-//! Each region has its own replication factor. Within a region, the first node of each rack is
-//! chosen, in ring order. If there are too few racks, the nodes that were passed over fill the
-//! rest. In a sloppy quorum, nodes that are not replicas store hints for replicas that are down.
+//! A key's replicas are normally the first nodes that follow it on the ring, but those may share a
+//! rack and fail together. Each region therefore has its own replication factor, and within a
+//! region the first node of each rack is chosen, in ring order. If there are too few racks, the
+//! nodes that were passed over fill the rest.
+//!
+//! For example, suppose that a key is followed by n1 and n2 in rack A, and then by n3 in rack B.
+//! Two replicas go to n1 and n3, and n2 is a fallback.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// The failure domains of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeLocation {
     pub region: u32,
     pub rack: u32,
 }
 
+/// The nodes that store a key, and those that can hold its hints in a sloppy quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PreferenceList {
     /// In ring order, starting at the key.
@@ -22,13 +29,13 @@ pub struct PreferenceList {
 }
 
 impl PreferenceList {
-    /// `walk` follows the ring from the key and may repeat nodes. `replication_factors` holds
-    /// `(region, replica count)` pairs; other regions get no replicas.
+    /// `walk` follows the ring from the key and may repeat nodes. `replication_factors` holds the
+    /// number of replicas by region; other regions get none.
     #[must_use]
     pub fn from_ring_walk(
         walk: impl IntoIterator<Item = NodeId>,
         location: impl Fn(NodeId) -> NodeLocation,
-        replication_factors: &[(u32, usize)],
+        replication_factors: &BTreeMap<u32, usize>,
     ) -> Self {
         let mut visited: Vec<NodeId> = Vec::new();
         for node in walk {
@@ -41,6 +48,7 @@ impl PreferenceList {
             let in_region: Vec<usize> = (0..visited.len())
                 .filter(|position| location(visited[*position]).region == *region)
                 .collect();
+            // Positions in `visited`: `chosen` are the first of their rack, and `skipped` the rest.
             let (mut racks, mut skipped, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
             for position in in_region {
                 let rack = location(visited[position]).rack;
@@ -55,25 +63,15 @@ impl PreferenceList {
                 is_replica[position] = true;
             }
         }
-        let pick = |select_replicas: bool| {
-            let selected = visited
-                .iter()
-                .zip(&is_replica)
-                .filter(move |(_, replica)| **replica == select_replicas);
-            selected.map(|(node, _)| *node).collect()
-        };
-        Self { replicas: pick(true), fallbacks: pick(false) }
-    }
-
-    /// Lists the replicas, pairing each one that is down with a distinct live fallback, if any is
-    /// left.
-    #[must_use]
-    pub fn sloppy_targets(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, Option<NodeId>)> {
-        let mut live_fallbacks = self.fallbacks.iter().copied().filter(|node| is_up(*node));
-        let with_fallback = |replica: &NodeId| {
-            (*replica, if is_up(*replica) { None } else { live_fallbacks.next() })
-        };
-        self.replicas.iter().map(with_fallback).collect()
+        let mut preference = Self::default();
+        for (node, is_replica) in visited.into_iter().zip(is_replica) {
+            if is_replica {
+                preference.replicas.push(node);
+            } else {
+                preference.fallbacks.push(node);
+            }
+        }
+        preference
     }
 }
 
@@ -94,7 +92,8 @@ mod tests {
                 .collect();
             let location = |node: NodeId| locations[node.index()];
             let walk: Vec<NodeId> = (0..40).map(|_| NodeId(rng.below(nodes) as u32)).collect();
-            let replication_factors = [(0, rng.below(4) as usize), (1, rng.below(4) as usize)];
+            let replication_factors =
+                BTreeMap::from([(0, rng.below(4) as usize), (1, rng.below(4) as usize)]);
             let preference = PreferenceList::from_ring_walk(
                 walk.iter().copied(),
                 location,
@@ -133,17 +132,5 @@ mod tests {
             reused_racks > 100 && undersized_regions > 100,
             "{reused_racks} reused racks, {undersized_regions} undersized regions"
         );
-    }
-
-    #[test]
-    fn each_fallback_is_used_once() {
-        let location = |_| NodeLocation::default();
-        let preference = PreferenceList::from_ring_walk((0..5).map(NodeId), location, &[(0, 3)]);
-        // Replicas 0 and 1 and fallback 3 are down, so only replica 0 gets a fallback: node 4.
-        let targets = preference.sloppy_targets(|node| node.0 > 1 && node.0 != 3);
-        let expected = [(NodeId(0), Some(NodeId(4))), (NodeId(1), None), (NodeId(2), None)];
-        assert_eq!(targets, expected);
-        let all_up = |_| true;
-        assert!(preference.sloppy_targets(all_up).iter().all(|(_, fallback)| fallback.is_none()));
     }
 }

@@ -1,13 +1,20 @@
-//! Coordinator-side tracking of replica responses.
+//! Collects the replicas' responses to a read, on its coordinator.
 //!
-//! A response carries `Siblings`: the replica's concurrent values of a key, with their causal
-//! context.
+//! Replicas may disagree, so a read waits for R of them and merges what they hold. A response
+//! carries `Siblings`: the replica's concurrent values of the key, with their causal context. A
+//! replica is *stale* if the merge of all responses would change its state, and read repair then
+//! sends it that merge.
+//!
+//! For example, with R = 2 of three replicas, n1 answers with an old value and n2 with the value
+//! that superseded it. The quorum is reached, the merge holds only the new value, and n1 is stale.
+//! If n3 later answers with the old value, it is stale too.
 
 use super::version::Siblings;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// Whether enough replicas have responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum QuorumStatus {

@@ -1,10 +1,18 @@
 //! Dotted version vectors (Preguiça et al., 2010).
 //!
-//! A *dot* (actor, counter) identifies a write. A read returns the values and a causal context; a
-//! write passes that context back and supersedes exactly the values it covers. Concurrent values
-//! remain as *siblings*. Plain per-node version vectors either lose concurrent writes through one
-//! coordinator or accumulate siblings; with dots, there are never more siblings than concurrent
-//! writes.
+//! Without a leader, writes of one key arrive at its replicas in any order, and a replica must tell
+//! an overwrite from a concurrent write. A *dot*, which is an actor and a counter, therefore
+//! identifies each write. A read returns the values and a causal context, which covers the dots
+//! that the replica has seen. A write passes that context back and supersedes exactly the values
+//! that it covers. Concurrent values remain as *siblings*.
+//!
+//! For example, A writes "milk" with the dot A1, and B, having read nothing, writes "eggs" with B1.
+//! Both remain. A then reads them with the context {A1, B1} and writes "milk, eggs" as A2, which
+//! supersedes both. A replica that missed A2 drops the old values when it merges, because the other
+//! replica's context covers dots whose values that replica no longer holds.
+//!
+//! Plain per-node version vectors either lose concurrent writes through one coordinator or
+//! accumulate siblings. With dots, there are never more siblings than concurrent writes.
 //!
 //! Our actors are clients, not nodes. A retry at another coordinator therefore keeps its dot, and a
 //! new or wiped node has no counter to recover. The cost is a context that grows with the number of
@@ -27,7 +35,8 @@ pub struct Dot {
     pub counter: u64,
 }
 
-/// A causal context: covers each actor's dots up to a counter.
+/// A causal context, which covers each actor's dots up to a counter. It holds the last dot of each
+/// actor, sorted by actor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct VersionVector(Vec<Dot>);
 
@@ -121,6 +130,7 @@ impl<V: Clone> Siblings<V> {
         if self.context.covers(dot) {
             return false;
         }
+        // The write is merged like the state of a replica that holds nothing else.
         let mut write = Self::default();
         write.context.join(context);
         write.context.observe(Dot { counter: dot.counter - 1, ..dot });
@@ -137,6 +147,7 @@ impl<V: Clone> Siblings<V> {
         let before = self.values.len();
         self.values.retain(|(dot, _)| other.contains(*dot) || !other.context.covers(*dot));
         let mut changed = self.values.len() < before || !self.context.includes(&other.context);
+        // Adopt the values that are new here. One that is covered but absent has been superseded.
         for (dot, value) in &other.values {
             if !self.context.covers(*dot) {
                 self.put(*dot, value.clone());

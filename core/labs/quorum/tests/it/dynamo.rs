@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use shardlab_base::{Duration, NodeId, Rng};
-use shardlab_lab_quorum::layout::Layout;
+use shardlab_lab_quorum::layout::{Layout, Member};
 use shardlab_lab_quorum::replication::NodeLocation;
 use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
@@ -44,8 +44,12 @@ struct TestCluster {
 
 impl TestCluster {
     fn new(seed: u64) -> Self {
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..NODES)
-            .map(|node| (NodeId(node), format!("n{node}").into(), NodeLocation::default()))
+        let members: Vec<Member> = (0..NODES)
+            .map(|node| Member {
+                node: NodeId(node),
+                name: format!("n{node}").into(),
+                location: NodeLocation::default(),
+            })
             .collect();
         let spec = Spec::default();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use shardlab_base::machine::{Context, Effect, Input, Machine};
 use shardlab_base::{Duration, NodeId, Rng, Time};
-use shardlab_lab_quorum::layout::Layout;
+use shardlab_lab_quorum::layout::{Layout, Member};
 use shardlab_lab_quorum::message::PutRequest;
 use shardlab_lab_quorum::record::Cell;
 use shardlab_lab_quorum::replication::{Actor, Dot, NodeLocation, VersionVector};
@@ -95,8 +95,12 @@ struct TestCluster {
 
 impl TestCluster {
     fn new(seed: u64, read_quorum: u32, write_quorum: u32, network: NetworkModel) -> Self {
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..NODES)
-            .map(|node| (NodeId(node), format!("n{node}").into(), NodeLocation::default()))
+        let members: Vec<Member> = (0..NODES)
+            .map(|node| Member {
+                node: NodeId(node),
+                name: format!("n{node}").into(),
+                location: NodeLocation::default(),
+            })
             .collect();
         let spec = Spec {
             read: Some(read_quorum),
@@ -144,9 +148,8 @@ impl TestCluster {
                 )
             };
             // Under `RandomReplica`, only the request with this index is delivered.
-            let chosen_request = self
-                .rng
-                .below(effects.iter().filter(|it| is_replica_request(it)).count().max(1) as u64);
+            let request_count = effects.iter().filter(|effect| is_replica_request(effect)).count();
+            let chosen_request = self.rng.below(request_count.max(1) as u64);
             let mut request_index = 0;
             for effect in effects {
                 let to_replica = is_replica_request(&effect);

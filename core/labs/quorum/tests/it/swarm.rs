@@ -32,7 +32,7 @@ fn invariants_hold_under_random_faults() {
             if !run.checker.holds(invariant) {
                 let summary = run.checker.summary(invariant);
                 let divergent: Vec<&str> =
-                    run.checker.divergent_keys().map(|(key, _)| key.text()).collect();
+                    run.checker.divergent_keys().map(shardlab_storage::Key::text).collect();
                 failures.push(format!(
                     "seed {seed}: {invariant:?}: {summary} {divergent:?}; {:?}",
                     run.spec

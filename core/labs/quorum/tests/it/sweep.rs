@@ -65,7 +65,11 @@ fn invariants_hold_in_random_scenarios() {
         // An invariant is untested if the run never exercised it. `sweep` sums the counts of all
         // seeds and fails on any violation.
         let untested = ["quorum-intersection", "no-resurrection", "converged", "no-lost-writes"]
-            .map(|name| u64::from(verdicts.iter().any(|it| it.text == name && it.is_untested())));
+            .map(|name| {
+                u64::from(
+                    verdicts.iter().any(|verdict| verdict.text == name && verdict.is_untested()),
+                )
+            });
         let counts = [&counters(&session, names)[..], &untested].concat();
         (<[u64; 9]>::try_from(counts).expect("nine counters"), violations(&session))
     });

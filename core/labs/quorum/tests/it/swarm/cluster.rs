@@ -10,7 +10,7 @@ use std::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_quorum::bugs::Bug;
 use shardlab_lab_quorum::invariants::{QuorumChecker, QuorumInvariant};
-use shardlab_lab_quorum::layout::Layout;
+use shardlab_lab_quorum::layout::{Layout, Member};
 use shardlab_lab_quorum::replication::{ConsistencyLevel, NodeLocation};
 use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
@@ -52,6 +52,7 @@ pub(super) struct Coverage {
     pub(super) events: u64,
 }
 
+/// One randomly configured cluster, with the checker that follows it.
 pub(super) struct SwarmRun {
     pub(super) world: World<Process>,
     pub(super) rng: Rng,
@@ -97,8 +98,12 @@ impl SwarmRun {
             ..LinkProfile::default()
         };
         let location = |node: u32| NodeLocation { region: node % regions, rack: 0 };
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..node_count)
-            .map(|node| (NodeId(node), format!("n{node}").into(), location(node)))
+        let members: Vec<Member> = (0..node_count)
+            .map(|node| Member {
+                node: NodeId(node),
+                name: format!("n{node}").into(),
+                location: location(node),
+            })
             .collect();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, links);
