@@ -11,6 +11,8 @@
 //! in the newest map, or if some node still serves it under the map that this node has. Either way,
 //! that node must hold the key: a controller that forgets a join leaves keys on a node that no map
 //! lists.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::Process;
 use super::map::ClusterMap;
@@ -22,6 +24,7 @@ use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Key, Version};
 
+/// Explains why some key cannot be served now, or returns `None` if all can.
 pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
@@ -29,7 +32,8 @@ pub(super) fn outage(
     let newest = &newest_map(cluster)?.ownership;
     let network = Reachability::new(cluster);
     let members: Vec<NodeId> = newest.serving_members().collect();
-    // A key has several owners, so a few impaired members cannot make it unavailable.
+    // This check runs often, so it looks at the keys only if it must. A key has several owners, so
+    // a few impaired members cannot make it unavailable.
     let unimpaired = members.iter().filter(|node| network.can_coordinate(**node, &members));
     let impaired_count = newest.members().len() - unimpaired.count();
     let is_forgotten = |node: NodeId| match cluster.running_machine(node) {
@@ -52,13 +56,17 @@ pub(super) fn outage(
         let owners = owners.as_slice();
         let has_owner =
             owners.iter().any(|node| holds(node) && network.can_coordinate(*node, owners));
-        has_owner && !newest.is_stranded(key)
-            || network.ready.iter().any(|(node, storage)| {
-                storage.serves(key, *node) && holds(node) && {
-                    let owners = storage.cluster_map().ownership.serving_owners(key);
-                    network.can_coordinate(*node, owners.as_slice())
-                }
-            })
+        if has_owner && !newest.is_stranded(key) {
+            return true;
+        }
+        // A node may still serve the key under the older map that it has.
+        network.ready.iter().any(|(node, storage)| {
+            if !storage.serves(key, *node) || !holds(node) {
+                return false;
+            }
+            let known_owners = storage.cluster_map().ownership.serving_owners(key);
+            network.can_coordinate(*node, known_owners.as_slice())
+        })
     };
     let is_outage = ledger.live_versions().any(|(key, version)| !is_served(key, version));
     is_outage.then_some("some key has no owner in service that can reach the other owners")
@@ -100,7 +108,7 @@ impl<'w> Reachability<'w> {
                 self.supervised.contains(&node) && !self.supervised.contains(peer);
             *peer == node
                 || will_be_suspected
-                || self.ready.contains_key(peer) && !self.cluster.are_disconnected(node, *peer)
+                || (self.ready.contains_key(peer) && !self.cluster.are_disconnected(node, *peer))
         };
         self.ready.contains_key(&node) && (self.is_healthy || owners.iter().all(is_no_obstacle))
     }

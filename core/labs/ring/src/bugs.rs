@@ -1,5 +1,6 @@
 //! Planted bugs that a scenario can enable to show that the checkers catch them.
 
+/// A deliberate protocol error, which a scenario enables by its keyword in [`BUGS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// A write is acknowledged before it is durable.

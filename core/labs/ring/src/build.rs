@@ -1,10 +1,9 @@
 //! Builds a controller and storage nodes from a scenario and applies topology changes.
 //!
-//! The controller publishes the *cluster map*, which says which nodes own which keys, and works
-//! through a queue of topology *tasks*. A node's `short_name`, such as `n1`, omits its cluster.
-//!
-//! `Spec` holds the cluster's options from the scenario. `builder.install` adds a node without
-//! starting it, and `builder.preload` edits a node's disk directly, at any point in a run.
+//! `Spec` implements the traits through which the runtime parses, builds and inspects a cluster.
+//! `builder.install` adds a node without starting it, and `builder.preload` edits a node's disk
+//! directly, at any point in a run. A node's *short name*, such as `n1`, omits its cluster. The
+//! [crate documentation](crate) defines the other terms.
 
 use super::bugs::Bug;
 use super::controller::{ControllerConfig, ControllerState};
@@ -31,6 +30,8 @@ use shardlab_storage::Key;
 
 const CONTROLLER_NAME: &str = "controller";
 
+/// The state that the runtime keeps about a cluster once it is built. Clients and joining nodes are
+/// configured from it.
 #[derive(Clone, Debug)]
 pub struct RingCluster {
     pub controller: NodeId,
@@ -123,7 +124,6 @@ impl Setup for Spec {
             next_ownership: None,
             task: None,
             phase: MigrationPhase::Idle,
-            // The lowest timestamp that a write under this map may have.
             version_floor: 0,
         });
         let client_deadline = common.timeouts.deadline;
@@ -272,6 +272,7 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
     builder.start(node);
 }
 
+/// Queues the `task` for a node on its behalf, if that node is down.
 fn submit_if_down(
     state: &RingCluster,
     short_name: &str,

@@ -1,17 +1,26 @@
-//! The controller: owns the cluster map, detects failures by heartbeat and runs one topology change
-//! at a time.
+//! The controller, which owns the cluster map, detects failures by heartbeat and runs one topology
+//! change at a time.
 //!
-//! A change, or *task*, has three phases. In `Streaming`, the current owners copy keys to the next
-//! ones. In `Draining`, the new map is active and nodes confirm that they have adopted it. In
-//! `Settled`, former owners may clean up. Besides joins, leaves and weights, `RemoveFailed` removes a
-//! failed node and re-replicates its data, `CatchUp` brings returning members up to date, and `Edit`
-//! splits, merges or moves a partition. `Idle` means that no task is running.
+//! Ownership cannot switch in a single step, because the new owners do not have the keys yet, and
+//! nodes learn of a map at different times. The controller therefore publishes three maps for each
+//! task, and waits for the nodes' reports before it publishes the next:
 //!
-//! A member is `Serving`, `Suspected` after missed heartbeats, or `CatchingUp` from its return
-//! until a `CatchUp` completes. A task is *blocked* while some key would lack a serving owner before
-//! or after it; its *blockers* are the nodes that it waits for.
+//! 1. In `Streaming`, the old ownership still applies, and the owners copy keys to the next ones.
+//!    Each node reports `Streamed`.
+//! 2. In `Draining`, the new ownership applies. Each node reports `MapAdopted`.
+//! 3. In `Settled`, former owners may drop their copies, and the next task may start.
+//!
+//! A member that is suspected, returns or restarts causes a new map too. If a task is streaming at
+//! that moment, it is aborted and queued again, since the member may have lost what it was to send
+//! or receive. A returning member serves again after a `CatchUp` task, which precedes the queue.
+//!
+//! For example, n4 joins at epoch 1. Epoch 2 starts the streams, epoch 3 makes n4 an owner, and
+//! epoch 4 lets the others clean up. Had n2 crashed during epoch 2, epoch 3 would instead have
+//! marked it as suspected, and the join would start over as soon as it is not blocked.
 //!
 //! Invariant: a map is durable before any node learns of it.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::incarnation;
 use super::machine::{Durable, Process, ProcessContext};
@@ -30,11 +39,13 @@ use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
 
+/// The settings with which the controller boots.
 #[derive(Clone, Debug)]
 pub struct ControllerConfig {
     /// The initial cluster map.
     pub cluster_map: SharedClusterMap,
     pub heartbeat_interval: Duration,
+    /// The silence after which a member is suspected.
     pub suspect_after: Duration,
     /// Downtime after which a node's data is re-replicated; `None` means never.
     pub rebuild_after: Option<Duration>,
@@ -46,6 +57,7 @@ pub struct ControllerConfig {
 #[derive(Clone, Debug)]
 pub struct ControllerState {
     pub cluster_map: SharedClusterMap,
+    /// The tasks that have yet to start, in order.
     tasks: VecDeque<TopologyTask>,
     /// Nodes that were decommissioned and must not rejoin automatically.
     retired: BTreeSet<NodeId>,
@@ -106,12 +118,14 @@ impl ControllerState {
     }
 }
 
+/// What the controller has heard from one node since it last booted.
 #[derive(Clone, Debug)]
 struct NodeLiveness {
     last_seen: Time,
     /// When the node sent its latest acknowledgement, by its own clock. Heartbeats echo this time
     /// as a promise not to suspect the node until `suspect_after` later.
     lease_start: Time,
+    /// The node's suspicion aborted a task, and the node has not been heard from since.
     was_suspected_while_streaming: bool,
     /// The number of times that the node proved alive after a suspicion had aborted a task. Each
     /// doubles its timeout until the queue is empty, so that the task ends even if sending a single
@@ -126,6 +140,27 @@ struct NodeLiveness {
     failure_domain: FailureDomain,
 }
 
+/// A task that cannot start until the `blockers` respond.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct BlockedTask {
+    task: TopologyTask,
+    blockers: Vec<NodeId>,
+}
+
+/// A task that can start now, with the ownership that it leads to.
+struct ReadyTask {
+    task: TopologyTask,
+    next_ownership: OwnershipMap,
+}
+
+/// The ownership after a task.
+struct TargetMap {
+    ownership: OwnershipMap,
+    /// The failed members that the task removes without waiting for their keys.
+    lost: Vec<NodeId>,
+}
+
+/// The memory of a running controller. Only `persistent` survives a crash.
 #[derive(Clone, Debug)]
 pub struct Controller {
     config: Rc<ControllerConfig>,
@@ -133,8 +168,8 @@ pub struct Controller {
     liveness: BTreeMap<NodeId, NodeLiveness>,
     /// Nodes that have not completed the current phase.
     pending_nodes: BTreeSet<NodeId>,
-    /// Blocked tasks and their blockers as last traced, to avoid duplicate events.
-    blocked_tasks: Vec<(TopologyTask, Vec<NodeId>)>,
+    /// The blocked tasks as last traced, to avoid duplicate events.
+    blocked_tasks: Vec<BlockedTask>,
     /// Caches that no member needs catch-up, to avoid a scan on every heartbeat reply.
     all_caught_up: bool,
     version_clock: VersionClock,
@@ -143,6 +178,7 @@ pub struct Controller {
 /// Further tasks are dropped while the queue is full.
 const MAX_TASKS: usize = 256;
 
+/// Bounds a node's timeout to 256 times `suspect_after`.
 const MAX_TIMEOUT_DOUBLINGS: u32 = 8;
 
 impl Controller {
@@ -178,18 +214,19 @@ impl Controller {
             controller.liveness_mut(member.node, ctx.now);
         }
         ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
-        let interrupted = controller.persistent.cluster_map.task.clone();
-        if interrupted.is_some()
-            && controller.persistent.cluster_map.phase == MigrationPhase::Streaming
-        {
-            // Restart the interrupted task under a new epoch (version of the cluster map).
-            controller.requeue(interrupted);
-            controller.abort_task(ctx);
-        } else if controller.persistent.cluster_map.phase == MigrationPhase::Draining {
-            controller.pending_nodes =
-                controller.persistent.cluster_map.all_nodes().into_iter().collect();
-        }
+        controller.resume_interrupted_task(ctx);
         controller
+    }
+
+    /// The nodes' reports were only in memory, so a restart repeats the phase that it interrupted.
+    fn resume_interrupted_task(&mut self, ctx: &mut ProcessContext<'_>) {
+        let cluster_map = self.persistent.cluster_map.clone();
+        if cluster_map.task.is_some() && cluster_map.phase == MigrationPhase::Streaming {
+            self.requeue(cluster_map.task.clone());
+            self.abort_task(ctx);
+        } else if cluster_map.phase == MigrationPhase::Draining {
+            self.pending_nodes = cluster_map.all_nodes().into_iter().collect();
+        }
     }
 
     fn liveness_mut(&mut self, node: NodeId, now: Time) -> &mut NodeLiveness {
@@ -218,8 +255,8 @@ impl Controller {
     /// The nodes last reported as blocking `task`.
     #[must_use]
     pub fn blockers_of(&self, task: &TopologyTask) -> Option<&[NodeId]> {
-        let (_, blockers) = self.blocked_tasks.iter().find(|(other, _)| other == task)?;
-        Some(blockers)
+        let blocked = self.blocked_tasks.iter().find(|blocked| blocked.task == *task)?;
+        Some(&blocked.blockers)
     }
 
     /// Nodes that have not completed the current phase.
@@ -238,8 +275,8 @@ impl Controller {
             // a map that a controller crash could roll back.
             ctx.fence();
         }
-        let (epoch_before, queue_len_before) =
-            (self.persistent.cluster_map.epoch, self.persistent.tasks.len());
+        let epoch_before = self.persistent.cluster_map.epoch;
+        let queue_len_before = self.persistent.tasks.len();
         match input {
             Input::WriteFailed(_) => ctx.halt(),
             Input::Timer(_) => self.detect_failures(ctx),
@@ -305,7 +342,8 @@ impl Controller {
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::RequestTask { task, epoch } => {
-                // The node repeats its request under the newer map if the change is still missing.
+                // A request from before the node's last change may be a delayed duplicate. The node
+                // repeats its request under the newer map if the change is still missing.
                 let last_change = self.persistent.last_change_epochs.get(&task.node());
                 if last_change.is_none_or(|last_change| epoch >= *last_change) {
                     self.persistent.readmit(&task);
@@ -332,16 +370,17 @@ impl Controller {
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::Streamed { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx);
+                self.on_phase_done(from, epoch, MigrationPhase::Streaming)
             }
             Message::MapAdopted { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Draining, ctx);
+                self.on_phase_done(from, epoch, MigrationPhase::Draining)
             }
             _ => {}
         }
         self.advance(ctx);
     }
 
+    /// Queues a task, unless it is already queued or would change nothing.
     fn enqueue(&mut self, task: TopologyTask) {
         let cluster_map = &self.persistent.cluster_map;
         let redundant = match &task {
@@ -349,6 +388,7 @@ impl Controller {
                 cluster_map.ownership.member(*node).is_some()
                     && !self.persistent.is_leaving_or_retired(*node)
             }
+            // The node is not a member yet, but will be by the time that this task runs.
             TopologyTask::Leave(node) | TopologyTask::Weight { node, .. }
                 if self.persistent.is_joining(*node) =>
             {
@@ -370,7 +410,7 @@ impl Controller {
         }
     }
 
-    /// Puts an aborted task at the front of the queue. A repair is not requeued, because
+    /// Puts an aborted task at the front of the queue. A `CatchUp` is not requeued, because
     /// `start_next_task` starts one ahead of the queue whenever a member is ready to catch up.
     fn requeue(&mut self, task: Option<TopologyTask>) {
         if let Some(task) = task.filter(|task| *task != TopologyTask::CatchUp) {
@@ -402,8 +442,33 @@ impl Controller {
         }
     }
 
+    /// Runs on every heartbeat timer. The checks all use the map as it was before any of them.
     fn detect_failures(&mut self, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
+        self.suspect_silent_members(&cluster_map, ctx);
+        if cluster_map.phase == MigrationPhase::Draining {
+            // Suspecting a member stops the wait for it, but a node that this task removed is no
+            // longer a member and is never suspected. Stop waiting for such nodes here.
+            let mut pending_nodes = core::mem::take(&mut self.pending_nodes);
+            pending_nodes.retain(|node| !self.is_unresponsive(*node, ctx.now));
+            self.pending_nodes = pending_nodes;
+        }
+        // A joining node is not a member either. Its task waits until it sends `Hello` again.
+        if cluster_map.phase == MigrationPhase::Streaming
+            && let Some(task @ TopologyTask::Join { node, .. }) = &cluster_map.task
+            && self.is_unresponsive(*node, ctx.now)
+        {
+            self.requeue(Some(task.clone()));
+            self.abort_task(ctx);
+            self.report_blocked(task.clone(), alloc::vec![*node], ctx);
+            self.liveness.remove(node);
+        }
+        self.advance(ctx);
+    }
+
+    /// Suspects the members whose heartbeats have timed out, and queues the removal of those that
+    /// have been silent for `rebuild_after`.
+    fn suspect_silent_members(&mut self, cluster_map: &ClusterMap, ctx: &mut ProcessContext<'_>) {
         for member in cluster_map.ownership.members() {
             let last_seen = self.liveness_mut(member.node, ctx.now).last_seen;
             let since_heartbeat = ctx.now.since(last_seen);
@@ -416,39 +481,13 @@ impl Controller {
                 let status = RingMemberStatus::Suspected;
                 self.update_member(Member { status, ..member.clone() }, ctx);
             } else if member.status == RingMemberStatus::Suspected
+                // With one replica, there would be no copy from which to rebuild.
                 && cluster_map.ownership.replication_factor() > 1
                 && self.config.rebuild_after.is_some_and(|limit| since_heartbeat > limit)
             {
                 self.enqueue(TopologyTask::RemoveFailed(member.node));
             }
         }
-        if cluster_map.phase == MigrationPhase::Draining {
-            // Suspecting a member stops the wait for it, but a node that this task removed is no
-            // longer a member and is never suspected. Stop waiting for such nodes here.
-            let is_unresponsive = |node: &NodeId| self.is_unresponsive(*node, ctx.now);
-            let unresponsive: Vec<NodeId> =
-                self.pending_nodes.iter().copied().filter(is_unresponsive).collect();
-            for node in unresponsive {
-                self.pending_nodes.remove(&node);
-            }
-        }
-        let joining = match &cluster_map.task {
-            Some(TopologyTask::Join { node, .. })
-                if cluster_map.phase == MigrationPhase::Streaming =>
-            {
-                Some(*node)
-            }
-            _ => None,
-        };
-        if let Some(node) = joining.filter(|node| self.is_unresponsive(*node, ctx.now)) {
-            if let Some(task) = cluster_map.task.clone() {
-                self.requeue(Some(task.clone()));
-                self.abort_task(ctx);
-                self.report_blocked(task, alloc::vec![node], ctx);
-            }
-            self.liveness.remove(&node);
-        }
-        self.advance(ctx);
     }
 
     fn is_unresponsive(&self, node: NodeId, now: Time) -> bool {
@@ -478,8 +517,9 @@ impl Controller {
             liveness.timeout_doublings =
                 (liveness.timeout_doublings + 1).min(MAX_TIMEOUT_DOUBLINGS);
         }
-        (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
-            (ctx.now, incarnation, disk_id);
+        liveness.last_seen = ctx.now;
+        liveness.incarnation = incarnation;
+        liveness.disk_id = disk_id;
         let cluster_map = self.persistent.cluster_map.clone();
         let Some(member) = cluster_map.ownership.member(node).cloned() else {
             let next = cluster_map.next_ownership.as_ref().and_then(|next| next.member(node));
@@ -510,10 +550,10 @@ impl Controller {
     /// Publishes a member's new status. A task that is still streaming is aborted and requeued.
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
-        let (node, before) = (member.node, cluster_map.ownership.member(member.node));
-        // Each write's version is a `VersionClock` reading, raised to at least the current map's
-        // `version_floor`. A member that is not serving holds every write with a version below its
-        // `synced_until`, so its repair needs only the later ones.
+        let node = member.node;
+        let before = cluster_map.ownership.member(node);
+        // A member that is not serving holds every write dated before its `synced_until`, so its
+        // catch-up needs only the later ones.
         let mut version_floor = cluster_map.version_floor;
         if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
@@ -549,6 +589,8 @@ impl Controller {
         self.publish(next, ctx);
     }
 
+    /// Publishes a map without the running task. The caller requeues it first, if it is to be
+    /// retried.
     fn abort_task(&mut self, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         self.pending_nodes.clear();
@@ -563,28 +605,23 @@ impl Controller {
         self.publish(next, ctx);
     }
 
+    /// Saves a new map, and then sends it to every node that it or its predecessor mentions.
     fn publish(&mut self, cluster_map: ClusterMap, ctx: &mut ProcessContext<'_>) {
         let mut nodes = cluster_map.all_nodes();
         nodes.extend(self.persistent.cluster_map.all_nodes());
         nodes.sort();
         nodes.dedup();
-        (self.persistent.cluster_map, self.all_caught_up) =
-            (SharedClusterMap::new(cluster_map), false);
+        self.persistent.cluster_map = SharedClusterMap::new(cluster_map);
+        self.all_caught_up = false;
         self.save(ctx);
         for node in nodes {
             ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
         }
     }
 
-    fn on_phase_done(
-        &mut self,
-        from: NodeId,
-        epoch: u32,
-        phase: MigrationPhase,
-        _ctx: &mut ProcessContext<'_>,
-    ) {
-        if epoch == self.persistent.cluster_map.epoch && phase == self.persistent.cluster_map.phase
-        {
+    fn on_phase_done(&mut self, from: NodeId, epoch: u32, phase: MigrationPhase) {
+        let cluster_map = &self.persistent.cluster_map;
+        if epoch == cluster_map.epoch && phase == cluster_map.phase {
             self.pending_nodes.remove(&from);
         }
     }
@@ -594,49 +631,10 @@ impl Controller {
         let cluster_map = self.persistent.cluster_map.clone();
         match cluster_map.phase {
             MigrationPhase::Streaming if self.pending_nodes.is_empty() => {
-                let ownership = cluster_map
-                    .next_ownership
-                    .clone()
-                    .unwrap_or_else(|| cluster_map.ownership.clone());
-                self.pending_nodes = self.responsive_nodes(&cluster_map, ctx.now);
-                if let Some(task) = &cluster_map.task
-                    && *task != TopologyTask::CatchUp
-                {
-                    self.persistent.last_change_epochs.insert(task.node(), cluster_map.epoch + 1);
-                }
-                self.publish(
-                    ClusterMap {
-                        epoch: cluster_map.epoch + 1,
-                        ownership,
-                        next_ownership: None,
-                        phase: MigrationPhase::Draining,
-                        ..(*cluster_map).clone()
-                    },
-                    ctx,
-                );
+                self.activate_next_ownership(&cluster_map, ctx);
             }
             MigrationPhase::Draining if self.pending_nodes.is_empty() => {
-                if let Some(task) = &cluster_map.task {
-                    if let TopologyTask::Leave(node) = task {
-                        self.persistent.retired.insert(*node);
-                    }
-                    // This join may have been queued behind the leave that retired its node.
-                    self.persistent.readmit(task);
-                    ctx.trace(RingEvent::TaskCompleted(task.clone()));
-                }
-                if self.persistent.tasks.is_empty() {
-                    for liveness in self.liveness.values_mut() {
-                        liveness.timeout_doublings = 0;
-                    }
-                }
-                self.publish(
-                    ClusterMap {
-                        epoch: cluster_map.epoch + 1,
-                        phase: MigrationPhase::Settled,
-                        ..(*cluster_map).clone()
-                    },
-                    ctx,
-                );
+                self.complete_task(&cluster_map, ctx);
             }
             MigrationPhase::Idle | MigrationPhase::Settled => {
                 self.start_next_task(&cluster_map, ctx);
@@ -645,15 +643,50 @@ impl Controller {
         }
     }
 
-    fn responsive_nodes(&self, cluster_map: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
-        cluster_map
-            .all_nodes()
-            .into_iter()
-            .filter(|node| !self.is_unresponsive(*node, now))
-            .collect()
+    /// Moves from `Streaming` to `Draining`.
+    fn activate_next_ownership(&mut self, cluster_map: &ClusterMap, ctx: &mut ProcessContext<'_>) {
+        let epoch = cluster_map.epoch + 1;
+        let nodes = cluster_map.all_nodes().into_iter();
+        self.pending_nodes = nodes.filter(|node| !self.is_unresponsive(*node, ctx.now)).collect();
+        if let Some(task) = &cluster_map.task
+            && *task != TopologyTask::CatchUp
+        {
+            self.persistent.last_change_epochs.insert(task.node(), epoch);
+        }
+        let draining_map = ClusterMap {
+            epoch,
+            ownership: cluster_map.next_or_current_ownership().clone(),
+            next_ownership: None,
+            phase: MigrationPhase::Draining,
+            ..cluster_map.clone()
+        };
+        self.publish(draining_map, ctx);
     }
 
-    /// Members queued for replacement.
+    /// Moves from `Draining` to `Settled`.
+    fn complete_task(&mut self, cluster_map: &ClusterMap, ctx: &mut ProcessContext<'_>) {
+        if let Some(task) = &cluster_map.task {
+            if let TopologyTask::Leave(node) = task {
+                self.persistent.retired.insert(*node);
+            }
+            // This join may have been queued behind the leave that retired its node.
+            self.persistent.readmit(task);
+            ctx.trace(RingEvent::TaskCompleted(task.clone()));
+        }
+        if self.persistent.tasks.is_empty() {
+            for liveness in self.liveness.values_mut() {
+                liveness.timeout_doublings = 0;
+            }
+        }
+        let settled_map = ClusterMap {
+            epoch: cluster_map.epoch + 1,
+            phase: MigrationPhase::Settled,
+            ..cluster_map.clone()
+        };
+        self.publish(settled_map, ctx);
+    }
+
+    /// The failed members whose removal is queued.
     fn lost_nodes(&self) -> Vec<NodeId> {
         let lost = |task: &TopologyTask| match task {
             TopologyTask::RemoveFailed(node) => Some(*node),
@@ -668,38 +701,39 @@ impl Controller {
         blockers: Vec<NodeId>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let entry = (task, blockers);
-        if !self.blocked_tasks.contains(&entry) {
-            let (task, blockers) = (Box::new(entry.0.clone()), Rc::from(entry.1.as_slice()));
-            ctx.trace(RingEvent::TaskBlocked { task, blockers });
-            self.blocked_tasks.retain(|(task, _)| *task != entry.0);
-            self.blocked_tasks.push(entry);
+        let blocked = BlockedTask { task, blockers };
+        if self.blocked_tasks.contains(&blocked) {
+            return;
         }
+        ctx.trace(RingEvent::TaskBlocked {
+            task: Box::new(blocked.task.clone()),
+            blockers: Rc::from(blocked.blockers.as_slice()),
+        });
+        self.blocked_tasks.retain(|earlier| earlier.task != blocked.task);
+        self.blocked_tasks.push(blocked);
     }
 
+    /// Starts a `CatchUp` if some returning member is ready for one, and otherwise the first queued
+    /// task that is not blocked.
     fn start_next_task(&mut self, cluster_map: &SharedClusterMap, ctx: &mut ProcessContext<'_>) {
         if self.all_caught_up && self.persistent.tasks.is_empty() {
             return;
         }
-        // Returning members are either `ready` for repair or `waiting` for the `blockers`.
-        // Blockers are the nodes without which a repair cannot proceed.
         let recovery = readiness::plan_recovery(&cluster_map.ownership);
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
             self.report_blocked(TopologyTask::CatchUp, recovery.blockers, ctx);
         }
-        let (task, next) = if recovery.ready.is_empty() {
-            let Some(found) = self.next_task(cluster_map, ctx) else { return };
-            found
+        let ready_task = if recovery.ready.is_empty() {
+            self.next_task(cluster_map, ctx)
         } else {
-            let mark_serving = |map: OwnershipMap, node: &NodeId| {
-                map.with_status(*node, RingMemberStatus::Serving)
-            };
-            (
-                TopologyTask::CatchUp,
-                recovery.ready.iter().fold(cluster_map.ownership.clone(), mark_serving),
-            )
+            let mut next_ownership = cluster_map.ownership.clone();
+            for node in recovery.ready {
+                next_ownership = next_ownership.with_status(node, RingMemberStatus::Serving);
+            }
+            Some(ReadyTask { task: TopologyTask::CatchUp, next_ownership })
         };
+        let Some(ReadyTask { task, next_ownership: next }) = ready_task else { return };
         // Every serving node must send `Streamed`, even with nothing to stream. If one becomes
         // suspected instead, `update_member` aborts the task.
         self.pending_nodes =
@@ -712,17 +746,17 @@ impl Controller {
             phase: MigrationPhase::Streaming,
             version_floor: cluster_map.version_floor,
         };
-        self.blocked_tasks.retain(|(other, _)| *other != task);
+        self.blocked_tasks.retain(|blocked| blocked.task != task);
         ctx.trace(RingEvent::TaskStarted(task));
         self.publish(streaming_map, ctx);
     }
 
-    /// Dequeues the first unblocked task and returns it with its target map.
+    /// Dequeues the first task that is not blocked, and reports the blocked ones before it.
     fn next_task(
         &mut self,
         cluster_map: &ClusterMap,
         ctx: &mut ProcessContext<'_>,
-    ) -> Option<(TopologyTask, OwnershipMap)> {
+    ) -> Option<ReadyTask> {
         let mut index = 0;
         while let Some(task) = self.persistent.tasks.get(index).cloned() {
             let mut earlier_tasks = self.persistent.tasks.iter().take(index);
@@ -736,7 +770,9 @@ impl Controller {
             let blockers = if joiner_unreachable {
                 task.node().into_iter().collect()
             } else {
-                let Some((next, lost)) = self.target_map(&task, &cluster_map.ownership) else {
+                let Some(TargetMap { ownership: next, lost }) =
+                    self.target_map(&task, &cluster_map.ownership)
+                else {
                     // The task is already done or no longer applies.
                     self.persistent.tasks.remove(index);
                     continue;
@@ -745,8 +781,8 @@ impl Controller {
                 if blockers.is_empty() && !next.members().is_empty() {
                     self.persistent.tasks.remove(index);
                     // A non-serving member may gain keys whose old writes it never had, so its
-                    // `synced_until` is reset to make its repair copy everything.
-                    return Some((task, next.with_sync_points_reset()));
+                    // `synced_until` is reset to make its catch-up copy everything.
+                    return Some(ReadyTask { task, next_ownership: next.with_sync_points_reset() });
                 }
                 blockers
             };
@@ -762,12 +798,8 @@ impl Controller {
         has_registered && !self.is_unresponsive(node, now)
     }
 
-    /// The map after `task` and the nodes that it declares lost; `None` if it does not apply.
-    fn target_map(
-        &self,
-        task: &TopologyTask,
-        map: &OwnershipMap,
-    ) -> Option<(OwnershipMap, Vec<NodeId>)> {
+    /// The result of applying `task` to `map`; `None` if it does not apply.
+    fn target_map(&self, task: &TopologyTask, map: &OwnershipMap) -> Option<TargetMap> {
         let next = match task {
             TopologyTask::Join { node, weight } => {
                 let NodeLiveness { incarnation, disk_id, name, failure_domain, .. } =
@@ -785,7 +817,7 @@ impl Controller {
                 let target = alloc::vec![map.member(*node)?.node];
                 let next = map.without_failed_members(&target);
                 if readiness::blocking_nodes(map, &next, &target).is_empty() {
-                    return Some((next, target));
+                    return Some(TargetMap { ownership: next, lost: target });
                 }
                 // Lost nodes that are the only owners of a key would block each other's
                 // replacement, so one task removes all of them. It also removes the members that
@@ -793,11 +825,11 @@ impl Controller {
                 let mut lost = self.lost_nodes();
                 lost.retain(|node| map.member(*node).is_some());
                 lost.extend(readiness::plan_recovery(map).waiting);
-                return Some((map.without_failed_members(&lost), lost));
+                return Some(TargetMap { ownership: map.without_failed_members(&lost), lost });
             }
             TopologyTask::Edit(edit) => map.edited(edit)?,
             TopologyTask::CatchUp => return None,
         };
-        Some((next, Vec::new()))
+        Some(TargetMap { ownership: next, lost: Vec::new() })
     }
 }

@@ -1,15 +1,8 @@
-//! Formats the hash ring's messages, timers, requests and trace events for display.
+//! Formats the ring's messages, timers, requests and trace events for the timeline and the CLI.
 //!
-//! A *task* is a topology change, such as a join or an edit of the partition table. Keys are first
-//! *streamed* to their next owners. The new map then becomes active and is *draining* until all
-//! nodes have adopted it. Once it has *settled*, former owners *offer* their keys to the new owners
-//! to confirm that they can drop them. Node weights are in hundredths.
-//!
-//! `RemoveFailed` removes a failed node and rebuilds its replicas on the others; it adds no new node.
-//! `CatchUp` brings recovered nodes up to date.
-//!
-//! The map assigns keys to nodes and is versioned by *epoch*. `Hello` registers a node with the
-//! controller. A `TimelineLane` is the row of the playback timeline to which an event belongs.
+//! The runtime calls these functions through `Lab::FORMAT`. Milestones go to the timeline's
+//! `Protocol` lane, and routine events to its `Network` lane. The [crate documentation](crate)
+//! defines the terms.
 
 use super::map::{MigrationPhase, TableEdit, TopologyTask};
 use super::message::{Message, Request, RingEvent, Timer};
@@ -20,6 +13,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_runtime::client::display::format_rows;
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
@@ -85,13 +79,18 @@ fn phase_text(phase: MigrationPhase) -> &'static str {
     }
 }
 
+/// Formats a weight, which is in hundredths, as a decimal such as `1.50`.
+fn weight_text(weight: u32) -> String {
+    format!("{}.{:02}", weight / 100, weight % 100)
+}
+
 #[must_use]
 pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
     match task {
         TopologyTask::Join { node, .. } => format!("{} joins", nodes.name(*node)),
         TopologyTask::Leave(node) => format!("{} leaves", nodes.name(*node)),
         TopologyTask::Weight { node, weight } => {
-            format!("{} is reweighted to {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
+            format!("{} is reweighted to {}", nodes.name(*node), weight_text(*weight))
         }
         TopologyTask::RemoveFailed(node) => format!("{} is replaced", nodes.name(*node)),
         TopologyTask::CatchUp => String::from("nodes catch up"),
@@ -129,7 +128,7 @@ pub fn request(request: &Request) -> String {
         Request::ChangeTopology(TopologyTask::Leave(_)) => String::from("queue node removal"),
         Request::ChangeTopology(_) => String::from("queue topology change"),
         Request::Leave => String::from("leave"),
-        Request::Weight(weight) => format!("set weight to {}.{:02}", weight / 100, weight % 100),
+        Request::Weight(weight) => format!("set weight to {}", weight_text(*weight)),
         Request::Edit(TableEdit::Split(key)) => format!("split at {key}"),
         Request::Edit(TableEdit::Merge(key)) => format!("merge at {key}"),
         Request::Edit(TableEdit::Assign { key, .. }) => format!("move {key}"),
@@ -202,7 +201,7 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword and node by which a scenario line such as `when n5 joined …` matches the event.
 #[must_use]
-pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<Trigger> {
     Some(match event {
         RingEvent::TaskCompleted(task) => match task {
             TopologyTask::Join { node, .. } => ("joined", *node),
@@ -217,13 +216,7 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, Node
         RingEvent::StreamStarted { .. } => ("streaming", emitter),
         RingEvent::Suspected(node) => ("suspected", *node),
         RingEvent::Recovered(node) => ("reachable", *node),
-        RingEvent::TaskBlocked { task, .. } => match &**task {
-            TopologyTask::Join { node, .. }
-            | TopologyTask::Leave(node)
-            | TopologyTask::Weight { node, .. } => ("deferred", *node),
-            TopologyTask::RemoveFailed(node) => ("deferred", *node),
-            TopologyTask::CatchUp | TopologyTask::Edit(_) => ("deferred", emitter),
-        },
+        RingEvent::TaskBlocked { task, .. } => ("deferred", task.node().unwrap_or(emitter)),
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }
             | TopologyTask::RemoveFailed(_)

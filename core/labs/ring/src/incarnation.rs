@@ -3,6 +3,10 @@
 //! The controller must tell a restart from a delayed message of an earlier boot, so the numbers are
 //! ordered. As with Cassandra's gossip generations, the high bits are the time of the boot, here on
 //! the monotonic clock. The low bits are random, to distinguish boots within one microsecond.
+//!
+//! For example, a heartbeat acknowledgement from a boot at 0 s may arrive after the `Hello` of a
+//! boot at 2 s. Its number is lower, so the controller ignores it instead of taking the node out of
+//! service a second time.
 
 use shardlab_base::{Rng, Time};
 

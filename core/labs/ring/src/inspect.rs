@@ -1,27 +1,25 @@
-//! Builds view models from the state of a ring cluster.
+//! Builds the view models that the page and the CLI show for a ring cluster.
 //!
-//! The controller publishes a `ClusterMap`, versioned by *epoch*, and runs one topology change (a
-//! *task*) at a time. The map's `ownership` holds the members and assigns keys to them. In the
-//! `Streaming` phase, keys are copied to their owners under `next_ownership`. That ownership then
-//! takes effect, and the phase is `Draining` until all nodes have adopted it.
-//!
-//! A `TableEdit` splits, merges or reassigns an entry of the partition table. A `CommandGoal` is a
-//! scenario command's intended result. A member is *suspected* if it appears to have failed.
+//! These are the rows of the node inspector, the picture of the placement with its running streams,
+//! and the reason why a command has not taken effect. A `CommandGoal` is the intended result of
+//! such a command. The [crate documentation](crate) defines the other terms.
 
 use super::build::RingCluster;
+use super::controller::Controller;
 use super::display::task_text;
 use super::machine::{Config, Durable};
-use super::map::TableEdit;
+use super::map::{OwnershipMap, TableEdit};
+use super::storage::Storage;
 use super::{ClusterMap, MigrationPhase, Process, RingMemberStatus, TopologyTask};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_base::{NodeId, NodeTable};
+use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_placement::PlacementMap;
 use shardlab_runtime::lab::{
-    ClusterView, CommandGoal, MemberStatus, MemberView, PlacementView, StreamView,
+    ClusterView, CommandGoal, Field, MemberStatus, MemberView, PlacementView, StreamView,
 };
 
 /// Describes the topology change in progress according to `cluster_map`.
@@ -37,60 +35,64 @@ pub fn describe_topology_change(cluster_map: &ClusterMap, nodes: &NodeTable) -> 
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
-    let line = |label: &str, value: String| (String::from(label), value);
-    let mut lines = Vec::new();
+pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
     match process {
-        Process::Storage(storage) => {
-            let cluster_map = storage.cluster_map();
-            lines.push(line("Cluster map", format!("epoch {}", cluster_map.epoch)));
-            lines.push(line("Topology", describe_topology_change(cluster_map, nodes)));
-            lines.push(line("Stored", pluralize(storage.key_count(), "key")));
-            lines.push(line("Pending writes", storage.pending_writes().to_string()));
-            for stream_progress in storage.stream_progress() {
-                let to = nodes.name(stream_progress.to);
-                let text = format!(
-                    "{} acknowledged, {} unsent",
-                    pluralize(stream_progress.acked_keys, "key"),
-                    stream_progress.unsent_keys
-                );
-                lines.push((format!("Stream to {to}"), text));
-            }
-        }
-        Process::Controller(controller) => {
-            let cluster_map = controller.cluster_map();
-            lines.push(line("Map epoch", cluster_map.epoch.to_string()));
-            lines.push(line("Topology", describe_topology_change(cluster_map, nodes)));
-            let names = |ids: &mut dyn Iterator<Item = NodeId>| {
-                let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
-                if names.is_empty() { String::from("none") } else { names.join(", ") }
-            };
-            // Pending nodes have not yet completed the current phase.
-            lines.push(line("Waiting for", names(&mut controller.pending_nodes().iter().copied())));
-            let suspects = cluster_map.ownership.members().iter();
-            let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
-            lines.push(line("Suspected", names(&mut suspects.map(|member| member.node))));
-            let queued = controller.queued_tasks().map(|task| match controller.blockers_of(task) {
-                Some(blockers) => {
-                    let blockers = names(&mut blockers.iter().copied());
-                    format!("{} (blocked by {blockers})", task_text(task, nodes))
-                }
-                None => task_text(task, nodes),
-            });
-            let queued: Vec<String> = queued.collect();
-            if !queued.is_empty() {
-                lines.push(line("Queued tasks", queued.join(", ")));
-            }
-        }
-        Process::Client(client) => {
-            lines.push(line(
-                "Cluster map",
-                format!("epoch {}", client.router().cluster_map().epoch),
-            ));
-            lines.push(line("In flight", pluralize(client.pending_batch_count(), "request")));
-        }
+        Process::Storage(storage) => storage_rows(storage, nodes),
+        Process::Controller(controller) => controller_rows(controller, nodes),
+        Process::Client(client) => Vec::from([
+            row("Cluster map", format!("epoch {}", client.router().cluster_map().epoch)),
+            row("In flight", pluralize(client.pending_batch_count(), "request")),
+        ]),
     }
-    lines
+}
+
+fn row(label: &str, value: String) -> Field {
+    (String::from(label), value)
+}
+
+fn storage_rows(storage: &Storage, nodes: &NodeTable) -> Vec<Field> {
+    let cluster_map = storage.cluster_map();
+    let mut rows = Vec::from([
+        row("Cluster map", format!("epoch {}", cluster_map.epoch)),
+        row("Topology", describe_topology_change(cluster_map, nodes)),
+        row("Stored", pluralize(storage.key_count(), "key")),
+        row("Pending writes", storage.pending_writes().to_string()),
+    ]);
+    for progress in storage.stream_progress() {
+        let acked = pluralize(progress.acked_keys, "key");
+        let text = format!("{acked} acknowledged, {} unsent", progress.unsent_keys);
+        rows.push((format!("Stream to {}", nodes.name(progress.to)), text));
+    }
+    rows
+}
+
+fn controller_rows(controller: &Controller, nodes: &NodeTable) -> Vec<Field> {
+    let cluster_map = controller.cluster_map();
+    let members = cluster_map.ownership.members().iter();
+    let suspects = members.filter(|member| member.status == RingMemberStatus::Suspected);
+    let mut rows = Vec::from([
+        row("Map epoch", cluster_map.epoch.to_string()),
+        row("Topology", describe_topology_change(cluster_map, nodes)),
+        row("Waiting for", names_or_none(controller.pending_nodes().iter().copied(), nodes)),
+        row("Suspected", names_or_none(suspects.map(|member| member.node), nodes)),
+    ]);
+    let describe = |task: &TopologyTask| match controller.blockers_of(task) {
+        Some(blockers) => {
+            let blockers = names_or_none(blockers.iter().copied(), nodes);
+            format!("{} (blocked by {blockers})", task_text(task, nodes))
+        }
+        None => task_text(task, nodes),
+    };
+    let queued: Vec<String> = controller.queued_tasks().map(describe).collect();
+    if !queued.is_empty() {
+        rows.push(row("Queued tasks", queued.join(", ")));
+    }
+    rows
+}
+
+fn names_or_none(ids: impl Iterator<Item = NodeId>, nodes: &NodeTable) -> String {
+    let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
+    if names.is_empty() { String::from("none") } else { names.join(", ") }
 }
 
 /// Summarizes the disk of a node that is down.
@@ -113,6 +115,7 @@ pub fn current_cluster_map<'w>(
     Some(persistent.map_or(&*state.cluster_map, |persistent| &*persistent.cluster_map))
 }
 
+/// The placement as the page draws it, according to the controller's map.
 #[must_use]
 pub fn placement_view(
     cluster: ClusterView<'_, Process>,
@@ -126,12 +129,7 @@ pub fn placement_view(
         change_description: busy
             .then(|| describe_topology_change(cluster_map, cluster.node_table())),
         // Use the next ownership, so that a joining node's ring points show while it receives keys.
-        points: cluster_map
-            .next_ownership
-            .as_ref()
-            .unwrap_or(&cluster_map.ownership)
-            .points()
-            .to_vec(),
+        points: cluster_map.next_or_current_ownership().points().to_vec(),
         slot_runs: segments(cluster_map.ownership.placement()),
         members: members(cluster_map),
         streams: streams(cluster),
@@ -146,33 +144,10 @@ pub fn pending_reason(
     goal: &CommandGoal,
 ) -> Option<String> {
     let cluster_map = current_cluster_map(cluster, state)?;
-    let is_pending = match goal {
-        CommandGoal::Join(node) => cluster_map.ownership.member(*node).is_none(),
-        CommandGoal::Leave(node) => cluster_map.ownership.member(*node).is_some(),
-        CommandGoal::Weight { node, weight } => {
-            cluster_map.ownership.member(*node).is_some_and(|member| member.weight != *weight)
-        }
-        CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move { .. } => {
-            // An edit is pending as long as applying it would still change the table.
-            table_edit_for_goal(goal)
-                .is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
-        }
-        // `Lab` wraps the commands that are specific to other kinds of cluster.
-        CommandGoal::Lab(_) => false,
-    };
-    if !is_pending {
+    if !is_pending(goal, &cluster_map.ownership) {
         return None;
     }
-    let matches_goal = |task: &TopologyTask| match (task, goal) {
-        (TopologyTask::Join { node, .. }, CommandGoal::Join(other))
-        | (TopologyTask::Leave(node), CommandGoal::Leave(other)) => node == other,
-        (
-            TopologyTask::Weight { node, weight },
-            CommandGoal::Weight { node: other, weight: goal_weight },
-        ) => (node, weight) == (other, goal_weight),
-        (TopologyTask::Edit(edit), _) => table_edit_for_goal(goal).as_ref() == Some(edit),
-        _ => false,
-    };
+    let matches_goal = |task: &TopologyTask| achieves(task, goal);
     let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
         return Some(String::from("the controller is down"));
     };
@@ -192,10 +167,40 @@ pub fn pending_reason(
     let blockers = controller.blockers_of(task).unwrap_or_default();
     let blockers: Vec<String> =
         blockers.iter().map(|node| cluster.node_table().name(*node)).collect();
-    Some(match blockers.is_empty() {
-        true => String::from("the change is queued"),
-        false => format!("the change is blocked by {}", blockers.join(", ")),
-    })
+    if blockers.is_empty() {
+        return Some(String::from("the change is queued"));
+    }
+    Some(format!("the change is blocked by {}", blockers.join(", ")))
+}
+
+/// Whether `ownership` does not yet reflect `goal`.
+fn is_pending(goal: &CommandGoal, ownership: &OwnershipMap) -> bool {
+    match goal {
+        CommandGoal::Join(node) => ownership.member(*node).is_none(),
+        CommandGoal::Leave(node) => ownership.member(*node).is_some(),
+        CommandGoal::Weight { node, weight } => {
+            ownership.member(*node).is_some_and(|member| member.weight != *weight)
+        }
+        CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move { .. } => {
+            // An edit is pending as long as applying it would still change the table.
+            table_edit_for_goal(goal).is_some_and(|edit| ownership.edited(&edit).is_some())
+        }
+        // `Lab` wraps the commands that are specific to other kinds of cluster.
+        CommandGoal::Lab(_) => false,
+    }
+}
+
+fn achieves(task: &TopologyTask, goal: &CommandGoal) -> bool {
+    match (task, goal) {
+        (TopologyTask::Join { node, .. }, CommandGoal::Join(other))
+        | (TopologyTask::Leave(node), CommandGoal::Leave(other)) => node == other,
+        (
+            TopologyTask::Weight { node, weight },
+            CommandGoal::Weight { node: other, weight: goal_weight },
+        ) => node == other && weight == goal_weight,
+        (TopologyTask::Edit(edit), _) => table_edit_for_goal(goal).as_ref() == Some(edit),
+        _ => false,
+    }
 }
 
 fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
@@ -210,6 +215,9 @@ fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
     })
 }
 
+/// The weight with which a node is drawn until it is a member. Weights are in hundredths.
+const DEFAULT_WEIGHT: u32 = 100;
+
 /// Current members, plus the joining node if any.
 fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let nodes: Vec<NodeId> =
@@ -219,15 +227,15 @@ fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let mut members = BTreeMap::new();
     for (member, key_space_ppm) in cluster_map.ownership.members().iter().zip(shares) {
         let status = member_status(cluster_map, member.node);
-        let (may_leave, weight) = (true, member.weight);
-        members.insert(member.node, MemberView { status, may_leave, weight, key_space_ppm });
+        let view = MemberView { status, may_leave: true, weight: member.weight, key_space_ppm };
+        members.insert(member.node, view);
     }
     if let Some(TopologyTask::Join { node: joining, .. }) = &cluster_map.task
         && !members.contains_key(joining)
     {
         let status = member_status(cluster_map, *joining);
-        // Weights are in hundredths, so 100 is the default.
-        let member = MemberView { status, may_leave: false, weight: 100, key_space_ppm: 0 };
+        let member =
+            MemberView { status, may_leave: false, weight: DEFAULT_WEIGHT, key_space_ppm: 0 };
         members.insert(*joining, member);
     }
     members
@@ -282,14 +290,16 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
         let now = cluster.clock(from);
         for progress in storage.stream_progress() {
             let elapsed_micros = now.since(progress.started_at).0.max(1);
+            let bytes_per_second = u128::from(progress.acked_bytes)
+                * u128::from(Duration::seconds(1).0)
+                / u128::from(elapsed_micros);
             streams.push(StreamView {
                 from,
                 to: progress.to,
                 keys: progress.acked_keys,
                 bytes: progress.acked_bytes,
                 unsent_keys: progress.unsent_keys,
-                bytes_per_second: (u128::from(progress.acked_bytes) * 1_000_000
-                    / u128::from(elapsed_micros)) as u64,
+                bytes_per_second: bytes_per_second as u64,
             });
         }
     }

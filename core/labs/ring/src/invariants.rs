@@ -4,6 +4,9 @@
 //! ledger follows the nodes' trace events, and a node traces a write only once it is durable. The
 //! monitor supplies what these events miss: data that a disk fault destroys, and writes that are
 //! acknowledged before the disks have them, which their owners serve from memory.
+//!
+//! For example, a crash may tear a write that the trace has reported as stored. The monitor then
+//! reloads that node's entries in the ledger from its disk, so the lost copy no longer counts.
 
 use super::{Process, RingEvent};
 use alloc::vec::Vec;

@@ -1,4 +1,8 @@
-//! Scenario keywords of the ring lab.
+//! The scenario keywords of the ring lab, with their help texts.
+//!
+//! The runtime uses these tables for the language reference, for completion and error messages, and
+//! for the sentences of verdicts. In a metric's sentence, `{count}`, `{value}` and `{subject}` are
+//! placeholders, and `[s]` or `[one|many]` follows the number.
 
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 

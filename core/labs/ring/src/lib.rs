@@ -14,8 +14,35 @@
 //! A read asks one owner, which answers under a lease from the controller or after checking its
 //! epoch with the other owners. The controller is a single machine rather than a consensus group.
 //!
-//! Invariant: each node is a state machine (`Process`) that sees only its own inputs, never another
-//! node's state, the simulator or the trace.
+//! The protocol is in [`controller`], [`storage`] and, for clients, [`router`]. Each of these state
+//! machines sees only its own inputs, never another node's state, the simulator or the trace.
+//!
+//! # Terms
+//!
+//! - The *cluster map* lists the *members* and assigns keys to them. Its version is its *epoch*. A
+//!   key's *owners* are the members that should hold its replicas, and the first is its *primary*.
+//!   The *table* is the explicit assignment of partitions that some strategies keep.
+//! - A member is *serving* if it takes part in reads and writes. It is *suspected* after missed
+//!   heartbeats, and *catching up* from its return until it has the writes that it missed.
+//! - A *task* is one topology change, such as a join. It is *blocked* while it could leave a key
+//!   without an up-to-date owner, and the nodes that it waits for are its *blockers*.
+//! - To *stream* is to copy keys in batches to new or returning owners. An *offer* is the list of
+//!   keys and versions with which a node checks that the owners have what it holds.
+//! - An *incarnation* of a node lasts from one boot to the next crash. A *weight* is a node's
+//!   relative share of the keys, in hundredths of the default.
+//! - The owner that receives a client's write *coordinates* it, and gives it a *version*: a
+//!   timestamp from the shared *version clock*, followed by its own ID. The highest version wins.
+//! - When a member stops serving, the controller raises the map's `version_floor`, which is the
+//!   lowest timestamp of any new write, and records it as that member's `synced_until`. Every write
+//!   that the member misses is thus dated at or after `synced_until`.
+//! - A key's *position* is its hash. A client numbers its operations with an `op`, and a node
+//!   numbers its requests to other nodes with a `request_id`. `me` is the local node.
+//! - A *step* is a node's handling of one message or timer. Whatever follows a disk write in the
+//!   same step waits until that write is durable. A *fence* makes it wait in the same way for the
+//!   writes of earlier steps.
+//!
+//! [`shardlab_runtime`] defines the terms that all labs share, such as *scenario*, *trace*,
+//! *ledger* and *planted bug*.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,8 @@
-//! The `Machine` implementation, which dispatches to a storage node, the controller or a client.
+//! The interface between this lab and the simulator.
+//!
+//! A simulated machine is a storage node, the controller or a client, and this module passes each
+//! input to the right one. It also defines the contents of a disk, and what writes and disk faults
+//! do to them. The [crate documentation](crate) defines the terms.
 //!
 //! The storage node and the controller halt if a disk write fails: the disk's state is unknown
 //! until the next start reads it.
@@ -15,6 +19,7 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_runtime::client::{Client, NodeEvent};
 use shardlab_storage::{CowMap, Item};
 
+/// The clocks, RNG and effects of one step of a machine.
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
 /// A node of the ring lab, in one of its three roles.
@@ -25,6 +30,7 @@ pub enum Process {
     Client(Client<RingRouter>),
 }
 
+/// The settings with which a machine boots, which also decide its role.
 #[derive(Clone, Debug)]
 pub enum Config {
     Storage(Rc<StorageConfig>),
@@ -44,6 +50,7 @@ pub struct Disk {
     pub corrupted: bool,
 }
 
+/// The disk ID of every member of the initial map, which is made before any node has booted.
 pub const INITIAL_DISK_ID: u64 = 1;
 
 /// State that survives a crash.

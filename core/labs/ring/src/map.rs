@@ -1,8 +1,16 @@
-//! The cluster map: membership, key ownership and the topology change in progress.
+//! The cluster map, which holds the membership, the ownership of keys and the topology change in
+//! progress.
 //!
-//! A *controller* node publishes the map and carries out one change, or *task*, at a time. A key's
-//! *owners* are the members that should hold its replicas. To *stream* is to copy keys to new or
-//! returning owners. The *table* is the explicit partition assignment that some strategies keep.
+//! The controller publishes a [`ClusterMap`], and nodes and clients compute a key's owners from
+//! their copy of it, so the map lists no keys. Its [`OwnershipMap`] combines the members with a
+//! placement strategy. Maps are immutable values: each `with_` method returns a changed copy.
+//!
+//! Placement ignores a member's status, so a short outage moves no data. For example, if n1 and n2
+//! own a key and n1 is suspected, both remain its owners, but n2 is its only *serving* owner. While
+//! a task is streaming, the map holds two ownerships, and their difference tells each node which
+//! keys to send where.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 mod stranded;
 
@@ -17,6 +25,7 @@ use shardlab_placement::{HashedKey, NodeSpec, Owners, Placement, PlacementMap, S
 use shardlab_storage::Key;
 use stranded::ForcedRemoval;
 
+/// Whether a member takes part in reads and writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RingMemberStatus {
@@ -27,6 +36,7 @@ pub enum RingMemberStatus {
     Suspected = 2,
 }
 
+/// A storage node's entry in the cluster map.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
     pub node: NodeId,
@@ -68,7 +78,7 @@ impl Member {
     /// cannot know them: it holds 0, which matches any first boot.
     #[must_use]
     pub fn is_incarnation(&self, incarnation: u64, first_boot: bool) -> bool {
-        self.incarnation == incarnation || first_boot && self.incarnation == 0
+        self.incarnation == incarnation || (first_boot && self.incarnation == 0)
     }
 
     pub(super) fn serves(&self) -> bool {
@@ -92,6 +102,7 @@ pub struct OwnershipMap {
     forced_removals: Vec<ForcedRemoval>,
 }
 
+/// `key` in the form that placement strategies take.
 #[must_use]
 pub fn placement_key(key: &Key) -> HashedKey<'_> {
     HashedKey { position: key.position(), key: key.text().as_bytes() }
@@ -104,7 +115,7 @@ fn placement_node(member: &Member) -> NodeSpec<'_> {
 impl OwnershipMap {
     #[must_use]
     pub fn new(strategy: &Rc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
-        members.sort_by_key(|it| it.node);
+        members.sort_by_key(|member| member.node);
         let nodes: Vec<NodeSpec<'_>> = members.iter().map(placement_node).collect();
         let placement = Rc::new(PlacementMap::with_nodes(strategy, &nodes));
         let rack_aware =
@@ -172,6 +183,7 @@ impl OwnershipMap {
         map
     }
 
+    /// Removes a member and updates placement.
     #[must_use]
     pub fn without_member(&self, node: NodeId) -> Self {
         let mut map = self.clone();
@@ -251,8 +263,9 @@ impl OwnershipMap {
     /// Estimated as the fewest owners that any of four arbitrary keys has.
     #[must_use]
     pub fn owners_per_key(&self) -> usize {
-        let owners = |text| self.owners(&Key::new(text)).len();
-        ["a", "b", "c", "d"].map(owners).into_iter().min().unwrap_or(0).max(1)
+        const SAMPLE_KEYS: [&str; 4] = ["a", "b", "c", "d"];
+        let owner_counts = SAMPLE_KEYS.map(|text| self.owners(&Key::new(text)).len());
+        owner_counts.into_iter().min().unwrap_or(0).max(1)
     }
 
     /// All owners in preference order, regardless of status.
@@ -273,6 +286,7 @@ impl OwnershipMap {
         self.placement.owners(placement_key(key), self.replicas)
     }
 
+    /// The owners that take part in reads and writes, in preference order.
     #[must_use]
     pub fn serving_owners(&self, key: &Key) -> Owners {
         let mut serving = Owners::NONE;
@@ -356,6 +370,7 @@ tagged!(TableEdit {
     2 Assign { key, node },
 });
 
+/// A change of the cluster map that may require keys to be streamed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TopologyTask {
     /// Adds a node with a weight in hundredths.
@@ -364,6 +379,7 @@ pub enum TopologyTask {
         weight: u32,
     },
     Leave(NodeId),
+    /// Changes a member's weight, and thereby its share of the keys.
     Weight {
         node: NodeId,
         weight: u32,
@@ -385,6 +401,7 @@ tagged!(TopologyTask {
 });
 
 impl TopologyTask {
+    /// The node whose membership or weight the task changes.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self {
@@ -401,9 +418,11 @@ impl TopologyTask {
     }
 }
 
+/// How far the map's task has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum MigrationPhase {
+    /// The map has no task.
     Idle = 0,
     /// Current owners copy keys to the next owners.
     Streaming = 1,
@@ -445,6 +464,12 @@ impl ClusterMap {
             phase: MigrationPhase::Idle,
             version_floor: 0,
         }
+    }
+
+    /// The ownership that will apply once the task has finished streaming.
+    #[must_use]
+    pub fn next_or_current_ownership(&self) -> &OwnershipMap {
+        self.next_ownership.as_ref().unwrap_or(&self.ownership)
     }
 
     /// Nodes that serve `key` in the next map but not in the current one.

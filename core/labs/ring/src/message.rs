@@ -1,16 +1,10 @@
 //! Messages, timers, requests, trace events and disk writes of the ring lab.
 //!
-//! `op` is a client's operation ID; `request_id` correlates a request between nodes with its reply.
-//! The *controller* node publishes the *cluster map* (members and key ownership), numbered by
-//! `epoch`. A key's *owners* are the storage nodes that should hold its replicas; the one that
-//! receives a client's write *coordinates* it.
+//! The simulator moves these values around, and `controller`, `storage` and `router` react to them.
+//! The [crate documentation](crate) defines the terms, including `op` and `request_id`.
 //!
-//! A *task* is a topology change, such as a join, that the controller carries out in phases. First,
-//! the current owners *stream* keys to the future owners. Then the new map takes effect, and the
-//! controller waits until no node uses the old one, which is called *draining*. Finally, former
-//! owners drop their copies.
-//!
-//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
+//! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
+//! the hash of a run's trace, which tests pin.
 
 use super::map::{SharedClusterMap, TableEdit, TopologyTask};
 use alloc::boxed::Box;
@@ -52,6 +46,7 @@ pub struct WriteId {
     pub op: u32,
 }
 
+/// Everything that clients, storage nodes and the controller send to each other.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Client to owner.
@@ -66,6 +61,7 @@ pub enum Message {
         epoch: u32,
         item: Rc<Item>,
     },
+    /// Owner to client.
     Response {
         op: u32,
         /// For a `Get`, the stored item, or `None` if there is none. For a `Put`, the item written.
@@ -73,6 +69,7 @@ pub enum Message {
     },
     /// The request was misrouted or stale; carries the rejecting node's map.
     Rejected {
+        /// The client's `op`, or the `request_id` if the request came from a node.
         op: u32,
         cluster_map: SharedClusterMap,
     },
@@ -199,19 +196,26 @@ tagged!(Message {
     27 EpochConfirmed { request_id },
 });
 
+// Simulated encoded sizes.
 const HEADER_BYTES: u64 = 40;
+/// All numeric fields of a small message together.
+const FIXED_FIELDS_BYTES: u64 = 8;
+const VERSION_BYTES: u64 = 8;
+const INDEX_BYTES: u64 = 4;
+const DISK_ID_BYTES: u64 = 8;
+const KEY_DELETION_BYTES: u64 = 8;
 
 /// The `kind` of `Message::Batch`, for code that sees only a message's kind.
 pub(crate) const BATCH_KIND: &str = "batch";
 
 impl Message {
-    /// Simulated wire size. A version or a message's fixed fields count as 8 bytes, an index as 4.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEADER_BYTES
             + match self {
                 Self::Get { key, .. } => key.text().len() as u64,
-                Self::Scan { from, .. } => 8 + from.text().len() as u64,
+                Self::Scan { from, .. } => FIXED_FIELDS_BYTES + from.text().len() as u64,
                 Self::ScanReply { rows, .. } => rows.bytes(),
                 Self::Put { item, .. } | Self::Replicate { item, .. } => item.bytes(),
                 Self::Response { found, .. } => found.as_ref().map_or(0, |item| item.bytes()),
@@ -220,9 +224,11 @@ impl Message {
                 }
                 Self::Batch { batch, .. } => batch.bytes(),
                 Self::Offer { keys, .. } => {
-                    keys.iter().map(|(key, _)| 8 + key.text().len() as u64).sum()
+                    keys.iter().map(|(key, _)| VERSION_BYTES + key.text().len() as u64).sum()
                 }
-                Self::OfferReply { missing, .. } => 8 + 4 * missing.len() as u64,
+                Self::OfferReply { missing, .. } => {
+                    FIXED_FIELDS_BYTES + INDEX_BYTES * missing.len() as u64
+                }
                 Self::ReplicateAck { .. }
                 | Self::BatchAck { .. }
                 | Self::Hello(_)
@@ -233,7 +239,7 @@ impl Message {
                 | Self::Streamed { .. }
                 | Self::ConfirmEpoch { .. }
                 | Self::EpochConfirmed { .. }
-                | Self::MapAdopted { .. } => 8,
+                | Self::MapAdopted { .. } => FIXED_FIELDS_BYTES,
             }
     }
 
@@ -265,6 +271,7 @@ impl Message {
         }
     }
 
+    /// The name of the message on the timeline.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -320,8 +327,10 @@ impl Message {
     }
 }
 
+/// The timers of all three kinds of machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
+    /// The controller sends heartbeats and looks for failures.
     Heartbeat,
     /// A storage node may need to repeat its registration.
     Hello,
@@ -365,7 +374,7 @@ pub enum Request {
 
 tagged!(Request {
     0 Get(payload),
-    1 Put(a, b),
+    1 Put(key, value),
     2 SetWorkload(payload),
     3 Leave,
     4 Weight(payload),
@@ -418,6 +427,7 @@ tagged!(RingEvent {
     14 ClusterMapLost,
 });
 
+/// A write to the disk of a storage node or the controller.
 #[derive(Clone, Debug)]
 pub enum Write {
     /// Initializes an empty disk with this `disk_id`.
@@ -429,14 +439,14 @@ pub enum Write {
 }
 
 impl Write {
-    /// Simulated size on disk. A disk ID or a key deletion counts as 8 bytes.
+    /// Simulated size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::Format(_) => 8,
+            Self::Format(_) => DISK_ID_BYTES,
             Self::Item(item) => item.bytes(),
             Self::Batch(batch) => batch.bytes(),
-            Self::DeleteKeys(keys) => 8 * keys.len() as u64,
+            Self::DeleteKeys(keys) => KEY_DELETION_BYTES * keys.len() as u64,
             Self::ControllerState(state) => state.cluster_map.bytes(),
         }
     }

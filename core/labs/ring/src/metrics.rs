@@ -13,6 +13,8 @@ use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::Item;
 
+/// The counters behind one cluster's metrics, which `keywords::METRICS` describes. The runtime
+/// computes the rest of that list from the ledger.
 #[derive(Clone, Debug, Default)]
 pub struct RingMetrics {
     pub joins: u64,
@@ -21,6 +23,7 @@ pub struct RingMetrics {
     pub partition_edits: u64,
     /// Keys streamed, by source and destination.
     pub streamed_keys: Rc<BTreeMap<(NodeId, NodeId), u32>>,
+    /// The last task to start, which tells a migration's batches from a catch-up's.
     latest_task: Option<TopologyTask>,
 }
 
@@ -41,14 +44,14 @@ impl MetricsCollector for RingMetrics {
                 common.stored_writes.push(Item::clone(item));
             }
             RingEvent::BatchStored(batch) => {
-                // A repair only brings returning members up to date; its keys are not "moved".
+                // A catch-up only brings returning members up to date; its keys are not "moved".
                 let is_migration = self.latest_task != Some(TopologyTask::CatchUp);
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
                     common.stored_writes.push(Item::clone(item));
                 }
-                *Rc::make_mut(&mut self.streamed_keys).entry((batch.from, node)).or_default() +=
-                    batch.items.len() as u32;
+                let streamed_keys = Rc::make_mut(&mut self.streamed_keys);
+                *streamed_keys.entry((batch.from, node)).or_default() += batch.items.len() as u32;
                 common.series.bucket_mut(at).moved_bytes += batch.bytes();
             }
             RingEvent::KeysDropped(keys) => {
@@ -110,11 +113,11 @@ impl MetricsCollector for RingMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         _: Time,
     ) -> Option<Number> {
-        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        let sum = |metric: fn(&Self) -> u64| -> u64 { clusters.clone().map(metric).sum() };
         Some(match name {
-            "joins" => Number::count(sum(|m| m.joins)),
-            "leaves" => Number::count(sum(|m| m.leaves)),
-            "edits" => Number::count(sum(|m| m.partition_edits)),
+            "joins" => Number::count(sum(|metrics| metrics.joins)),
+            "leaves" => Number::count(sum(|metrics| metrics.leaves)),
+            "edits" => Number::count(sum(|metrics| metrics.partition_edits)),
             _ => return None,
         })
     }

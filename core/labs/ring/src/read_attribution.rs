@@ -1,7 +1,7 @@
-//! Attributes messages to the client reads that caused them.
+//! Tells the runtime which messages are a cost of reads, for the `messages-per-read` metric.
 //!
-//! `op` is the ID of a client operation. With `propagates: false`, further messages that a request
-//! causes are not charged to its operation.
+//! A get or scan is charged with its request and the response, which are matched by the client's
+//! operation ID, `op`. All messages between nodes count as `Other`.
 
 use super::key_value::Hooks;
 use super::{Message, Process};

@@ -1,23 +1,23 @@
 //! Decides when ownership may change: a key never moves while its only up-to-date copies are
 //! unreachable.
 //!
-//! A key's *owners* are the members that hold its replicas. A member is `Serving`, `Suspected` (not
-//! answering heartbeats) or `CatchingUp` (it has returned, but missed writes).
-//!
 //! All serving owners acknowledge each write, so any of them is up to date. If none serves, only
-//! the last one to serve is. The controller, which makes these decisions, does not know the keys,
-//! so it assumes that any set of members as large as the replication factor may own one.
+//! the last one to serve is, which is the one with the highest `synced_until`. The controller,
+//! which makes these decisions, does not know the keys, so it assumes that any set of members as
+//! large as the replication factor may own one.
 //!
-//! A member that is not serving has all writes acknowledged before its `synced_until` time. Zero
-//! means that it may lack any of them, for example after losing its disk.
+//! For example, with two replicas, n1 is suspected and n2 after it. If n1 returns first, it must
+//! wait, because n2 may have acknowledged writes alone. If n2 returns first, it catches up at once.
 //!
-//! `lost` lists the failed members that a change removes. The change does not wait for them, because
-//! the map keeps track of the keys that only they may hold (see `map::stranded`).
+//! `lost` lists the failed members that a change removes. The change does not wait for them,
+//! because the map keeps track of the keys that only they may hold (see `map::stranded`). The
+//! [crate documentation](crate) defines the other terms.
 
 use super::map::{Member, OwnershipMap, RingMemberStatus};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// Which of the members that have returned can catch up.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RecoveryPlan {
     /// Returning members that can catch up now.
@@ -28,6 +28,7 @@ pub(super) struct RecoveryPlan {
     pub(super) blockers: Vec<NodeId>,
 }
 
+/// A returning member waits for every suspected one that may have served a shared key after it.
 #[must_use]
 pub(super) fn plan_recovery(map: &OwnershipMap) -> RecoveryPlan {
     let replicas = map.owners_per_key();
@@ -37,6 +38,7 @@ pub(super) fn plan_recovery(map: &OwnershipMap) -> RecoveryPlan {
     // serving first. That is possible only if at least `replicas` members, itself included, stopped
     // serving no later than it did. With one replica, members share no keys, so none needs
     // another's writes.
+    // A `synced_until` of zero means that the member may lack any write, so nobody waits for it.
     let may_have_served_last = |down: &&Member| {
         let stopped_no_later_count =
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
@@ -55,11 +57,11 @@ pub(super) fn plan_recovery(map: &OwnershipMap) -> RecoveryPlan {
             recovery.ready.push(member.node);
         } else {
             recovery.waiting.push(member.node);
-            let new: Vec<NodeId> = blockers
-                .map(|down| down.node)
-                .filter(|node| !recovery.blockers.contains(node))
-                .collect();
-            recovery.blockers.extend(new);
+            for down in blockers {
+                if !recovery.blockers.contains(&down.node) {
+                    recovery.blockers.push(down.node);
+                }
+            }
         }
     }
     recovery

@@ -1,10 +1,15 @@
-//! Client-side routing by a cached cluster map.
+//! The client's side of the protocol, which routes requests by a cached cluster map.
 //!
-//! A key's serving owners are the nodes that own it and currently accept requests. In messages and
-//! timers, `op` is the ID of a client operation.
+//! Asking the controller before each request would make it a bottleneck, so a client sends a
+//! request straight to a serving owner according to the map that it has. That map may be outdated.
+//! A node that is not responsible rejects the request and attaches its own map, which the client
+//! adopts if it is newer. After a timeout, the client tries the next owner and asks the controller.
 //!
-//! The *controller* node publishes the maps, numbered by *epoch*. A scan proceeds in *rounds*. Each
-//! asks the owner of the next key range or, if keys are not placed by range, all serving nodes.
+//! For example, a key has moved from n1 to n4. The client still asks n1, receives the new map with
+//! the rejection, and repeats the request at n4 without delay.
+//!
+//! A scan proceeds in *rounds*. Each asks the owner of the next key range or, if keys are not
+//! placed by range, all serving nodes. The [crate documentation](crate) defines the other terms.
 
 use super::machine::{Process, ProcessContext};
 use super::map::{ClusterMap, SharedClusterMap};
@@ -21,8 +26,10 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::{Item, Value};
 
+/// The shared client's timeouts, together with this lab's settings.
 pub type ClientConfig = client::Config<RingRouterConfig>;
 
+/// What a client knows about its cluster when it boots.
 #[derive(Clone, Debug)]
 pub struct RingRouterConfig {
     pub controller: NodeId,
@@ -30,6 +37,8 @@ pub struct RingRouterConfig {
     pub cluster_map: SharedClusterMap,
 }
 
+/// The part of a client that is specific to this lab. The runtime's shared client handles timeouts
+/// and workloads, and calls this to build requests and interpret replies.
 #[derive(Clone, Debug)]
 pub struct RingRouter {
     config: Rc<ClientConfig>,
@@ -68,32 +77,30 @@ impl RingRouter {
         }
     }
 
-    /// Returns `Some(None)` to retry immediately (newer map or untried owner), `Some(Some(delay))`
-    /// to back off, or `None` for a duplicate or outdated rejection, where a retry would multiply
-    /// requests.
+    /// Retries at once if there is a newer map or an untried owner, and otherwise after a delay.
+    /// Returns `None` for a duplicate or outdated rejection, where a retry would multiply requests.
     fn on_rejected(
         &self,
         from: NodeId,
         operation: &mut InFlightOp<Self>,
-    ) -> Option<Option<Duration>> {
+    ) -> Option<ResponseAction<[Outcome; 1]>> {
         let owner_count =
             self.cluster_map.ownership.serving_owners(&operation.first_op()?.key).as_slice().len();
         let route = &mut operation.route_state;
-        if route.scan.is_some() {
-            return Some(
-                (self.cluster_map.epoch == route.last_epoch)
-                    .then(|| self.config.timeout.min(REJECTION_BACKOFF)),
-            );
-        }
-        if route.last_target != Some(from) {
-            return None;
-        }
-        route.failed_attempts += 1;
         let is_newer_epoch = self.cluster_map.epoch > route.last_epoch;
-        route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
-        route.last_target = None;
-        let retry_now = is_newer_epoch || route.rejections < owner_count;
-        Some((!retry_now).then(|| self.config.timeout.min(REJECTION_BACKOFF)))
+        let retry_now = if route.scan.is_some() {
+            is_newer_epoch
+        } else if route.last_target == Some(from) {
+            route.failed_attempts += 1;
+            route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
+            route.last_target = None;
+            is_newer_epoch || route.rejections < owner_count
+        } else {
+            return None;
+        };
+        let backoff =
+            if retry_now { None } else { Some(self.config.timeout.min(REJECTION_BACKOFF)) };
+        Some(ResponseAction::Redirect(backoff))
     }
 }
 
@@ -173,16 +180,16 @@ impl Router for RingRouter {
 
     /// Tries the serving owners in rotation, starting with the primary.
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        let ([Op { key, .. }], route) = (&operation.ops, &mut operation.route_state);
+        let [Op { key, .. }] = &operation.ops;
+        let route = &mut operation.route_state;
         if let Some(scan) = &mut route.scan {
             let epoch = self.cluster_map.epoch;
+            // Responses under different maps could overlap or leave gaps.
             if core::mem::replace(&mut route.last_epoch, epoch) != epoch {
                 scan.reset_round();
             }
-            for to in scan_targets(&self.cluster_map.ownership, &scan.from)
-                .into_iter()
-                .filter(|to| !scan.has_responded(to.0))
-            {
+            let targets = scan_targets(&self.cluster_map.ownership, &scan.from);
+            for to in targets.into_iter().filter(|to| !scan.has_responded(to.0)) {
                 let (from, count) = (Box::new(scan.from.clone()), scan.remaining_rows);
                 ctx.send(to, Message::Scan { op, epoch, from, count });
             }
@@ -240,8 +247,7 @@ impl Router for RingRouter {
             }
             Message::Rejected { op, cluster_map } => {
                 self.adopt_if_newer(cluster_map);
-                let backoff = self.on_rejected(from, in_flight.get_mut(&op)?)?;
-                Some((op, ResponseAction::Redirect(backoff)))
+                Some((op, self.on_rejected(from, in_flight.get_mut(&op)?)?))
             }
             Message::ClusterMap(cluster_map) => {
                 self.adopt_if_newer(cluster_map);

@@ -1,7 +1,14 @@
-//! Scan routing and execution. Client and node must use the same epoch of the ownership map.
+//! Divides a scan among the storage nodes, so that every key is read exactly once.
 //!
-//! Under range placement a scan visits one range at a time. Otherwise it goes to all members whose
-//! status is `Serving`, and each returns its part of the keys.
+//! Under range placement a scan visits one range at a time. Otherwise neighboring keys are
+//! scattered, so it goes to all serving members. Replicas would then return each key several times,
+//! so a node returns only the keys of which it is the first serving owner. Client and nodes must
+//! therefore use the same epoch of the map.
+//!
+//! For example, if n1 and n2 own a key, n1 returns it. Once n1 is suspected, n2 does.
+//!
+//! The client's `router` calls `scan_targets`, and each node calls `scan_local`. The [crate
+//! documentation](crate) defines the terms.
 
 use super::map::OwnershipMap;
 use alloc::rc::Rc;
@@ -33,7 +40,8 @@ pub(super) fn scan_local(
     map: &OwnershipMap,
     me: NodeId,
     store: &mut CowMap<Item>,
-    (from, count): (&Key, u16),
+    from: &Key,
+    count: u16,
 ) -> Rc<ScanRows> {
     let mut next_range_start = None;
     if let Some(range) = range_table(map, from) {
@@ -42,8 +50,10 @@ pub(super) fn scan_local(
             following.map(|partition| Key::new(&String::from_utf8_lossy(&partition.start)));
     }
     let is_responsible = |key: &Key| {
-        map.owners(key).as_slice().iter().find(|owner| **owner == me || map.serves(**owner))
-            == Some(&me)
+        let owners = map.owners(key);
+        let first_serving =
+            owners.as_slice().iter().find(|owner| **owner == me || map.serves(**owner));
+        first_serving == Some(&me)
     };
     let items = scan::scan_local(store, from, count, next_range_start.as_ref(), &is_responsible);
     // The node's ID identifies its part of a scatter-gather scan.

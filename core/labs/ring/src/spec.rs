@@ -1,13 +1,18 @@
-//! Parses failure detector options: `suspect after 400ms, rebuild never`.
+//! Parses the failure detector's options, such as `suspect after 400ms, rebuild never`.
+//!
+//! `build` tries these first for each option of a cluster statement, and passes the result to the
+//! controller. The runtime parses the options of the placement strategy.
 
 use super::controller::ControllerConfig;
 use super::map::SharedClusterMap;
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
 
+/// The options of a cluster that are specific to this lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     pub heartbeat_interval: Duration,
+    /// The silence after which the controller suspects a member.
     pub suspect_after: Duration,
     /// Downtime after which a node's data is re-replicated; `None` means never.
     pub rebuild_after: Option<Duration>,

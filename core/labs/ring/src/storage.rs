@@ -1,13 +1,19 @@
-//! A storage node: serves keys, replicates writes to the other owners and migrates data.
+//! A storage node, which serves keys and replicates writes to their other owners.
 //!
-//! `ctx.fence()` holds back later messages until all pending disk writes are durable; `persist`
-//! does the same for its own write. Before it drops keys that moved away, a node sends their owners
-//! an `Offer` listing its versions, and the owners request those that they lack; see `cleanup`.
+//! A read asks only one owner, so every serving owner must have every acknowledged write. The owner
+//! that receives a write therefore gives it a version, sends it to the others, and answers the
+//! client once all of them have it on disk. It retransmits until they do, or until a new map takes
+//! the silent owner out of service. Each message carries the sender's epoch, and a node rejects an
+//! older one by returning its own map, so no write completes under a map that an owner has
+//! replaced.
 //!
-//! The *controller* publishes the cluster map, whose version is its *epoch*. A node announces
-//! itself to the controller with `Hello`. A topology change has three phases: in `Streaming`, the
-//! current owners copy keys to the next ones; in `Draining`, the new ownership is active and nodes
-//! confirm that they adopted it; in `Settled`, former owners may drop their copies.
+//! For example, n1 coordinates a write to a key that it shares with n2, but n2 has crashed. The
+//! write stays pending until the controller suspects n2. n1 then restarts it under the new map, in
+//! which it is the only serving owner, and answers.
+//!
+//! This file also registers the node with the controller and adopts new maps. `reads` decides
+//! whether the node may answer a request, `migration` streams keys to their next owners, and
+//! `cleanup` drops those that moved. The [crate documentation](crate) defines the terms.
 
 mod cleanup;
 mod migration;
@@ -42,6 +48,7 @@ use shardlab_storage::{CowMap, Item, Key, Version};
 use stream::Stream;
 use unsynced::UnsyncedWrites;
 
+/// The settings with which a storage node boots.
 #[derive(Clone, Debug)]
 pub struct StorageConfig {
     pub controller: NodeId,
@@ -76,11 +83,14 @@ impl StorageConfig {
 struct PendingWrite {
     id: WriteId,
     item: Rc<Item>,
+    /// The nodes, possibly including this one, on which the write is not yet known to be durable.
     awaiting_acks: Vec<NodeId>,
+    /// Only the planted bug `early-ack` answers the client while the write is pending.
     replied: bool,
     sent_at: Time,
 }
 
+/// The state of one outgoing stream, for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamProgress {
     pub to: NodeId,
@@ -92,10 +102,12 @@ pub struct StreamProgress {
     pub started_at: Time,
 }
 
+/// The memory of a running storage node. `items` mirrors its disk.
 #[derive(Clone, Debug)]
 pub struct Storage {
     config: Rc<StorageConfig>,
     items: CowMap<Item>,
+    /// The total size of `items`.
     bytes: u64,
     cluster_map: SharedClusterMap,
     /// Identifies this boot of the node.
@@ -120,6 +132,7 @@ pub struct Storage {
     min_put_epoch: u32,
     /// Topology changes that this node resends to the controller until the map reflects them.
     requested_tasks: RequestedTasks,
+    /// The writes that this node coordinates, by request ID.
     pending_writes: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
@@ -140,11 +153,14 @@ pub struct Storage {
     reconcile_from: Option<u64>,
 }
 
+/// How often the node looks for unacknowledged writes, batches and offers.
 const RETRANSMIT_INTERVAL: Duration = Duration::millis(200);
 /// Initial batch timeout; longer because batches queue, and doubled on each retry.
 const BATCH_TIMEOUT: Duration = Duration::seconds(1);
 /// How often `Hello` is resent in the absence of heartbeats.
 const HELLO_INTERVAL: Duration = Duration::millis(500);
+/// After this long without a heartbeat, the node assumes that the controller has forgotten it.
+const MAX_HEARTBEAT_SILENCE: Duration = Duration::seconds(1);
 
 impl Storage {
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
@@ -270,17 +286,13 @@ impl Storage {
         match message {
             Message::Get { op, key } => {
                 let query = Query::Get(key);
-                self.on_request(
-                    ClientRequest { client: from, op, query, received_at: ctx.now },
-                    ctx,
-                );
+                let request = ClientRequest { client: from, op, query, received_at: ctx.now };
+                self.on_request(request, ctx);
             }
             Message::Scan { op, epoch, from: start, count } => {
                 let query = Query::Scan { epoch, from: start, count };
-                self.on_request(
-                    ClientRequest { client: from, op, query, received_at: ctx.now },
-                    ctx,
-                );
+                let request = ClientRequest { client: from, op, query, received_at: ctx.now };
+                self.on_request(request, ctx);
             }
             Message::ConfirmEpoch { request_id, epoch, version_time } => {
                 self.version_clock.observe(version_time, ctx.now);
@@ -298,35 +310,7 @@ impl Storage {
                 self.on_request(request, ctx);
             }
             Message::Replicate { request_id, epoch, id, item } => {
-                if epoch < self.cluster_map.epoch {
-                    ctx.send(
-                        from,
-                        Message::Rejected { op: request_id, cluster_map: self.cluster_map.clone() },
-                    );
-                    return;
-                }
-                self.observe_epoch(epoch);
-                // A map from before this node's restart may be older than one that it had adopted.
-                let is_listed = self.cluster_map.ownership.member(me).is_some();
-                if !self.has_map || is_listed && !self.is_incarnation_in_map(me) {
-                    return;
-                }
-                // The client must not learn of success while only this node has the write's highest
-                // version, which could overwrite its next write. The sender will retransmit.
-                let has_higher_version =
-                    |write: &PendingWrite| write.id == id && write.item.version > item.version;
-                if self.pending_writes.values().any(has_higher_version) {
-                    return;
-                }
-                self.recent_writes.record(id, item.version);
-                if self.put_if_newer(&item) {
-                    self.persist(Write::Item(item.clone()), ctx);
-                    ctx.trace(RingEvent::Stored(item.clone()));
-                } else {
-                    // The stored version, which the acknowledgement relies on, may not be durable.
-                    ctx.fence();
-                }
-                ctx.send(from, Message::ReplicateAck { request_id });
+                self.on_replicate(from, request_id, epoch, id, item, ctx);
             }
             Message::ReplicateAck { request_id } => {
                 if let Some(write) = self.pending_writes.get_mut(&request_id) {
@@ -339,19 +323,7 @@ impl Storage {
             }
             Message::Batch { request_id, epoch, batch } => {
                 self.observe_epoch(epoch);
-                let newer_items: Vec<Item> =
-                    batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
-                if !newer_items.is_empty() {
-                    let newer_items = if newer_items.len() == batch.items.len() {
-                        batch
-                    } else {
-                        Rc::new(Batch::new(batch.from, newer_items))
-                    };
-                    self.persist(Write::Batch(newer_items.clone()), ctx);
-                    ctx.trace(RingEvent::BatchStored(newer_items));
-                } else {
-                    ctx.fence();
-                }
+                self.store_batch(batch, ctx);
                 ctx.send(from, Message::BatchAck { request_id, epoch, received_at: ctx.now });
             }
             Message::BatchAck { request_id, epoch, received_at } => {
@@ -378,25 +350,89 @@ impl Storage {
                 self.version_clock.observe(version_time, ctx.now);
                 self.renew_lease(epoch, lease_start);
                 self.last_heartbeat = ctx.now;
-                let (incarnation, first_boot, disk_id) =
-                    (self.incarnation, self.first_boot, self.disk_id);
-                // The controller resends its map if the acknowledged epoch is behind its own.
-                let acked_epoch = self.cluster_map.epoch.min(epoch);
-                ctx.send(
-                    from,
-                    Message::HeartbeatAck {
-                        epoch: acked_epoch,
-                        incarnation,
-                        first_boot,
-                        disk_id,
-                        sent_at: ctx.now,
-                        version_time: self.version_clock.read(ctx.now),
-                    },
-                );
+                self.acknowledge_heartbeat(from, epoch, ctx);
                 self.resend_phase_report(me, epoch, ctx);
             }
             _ => {}
         }
+    }
+
+    /// Stores a write that the owner `from` coordinates, and acknowledges it once it is durable.
+    fn on_replicate(
+        &mut self,
+        from: NodeId,
+        request_id: u32,
+        epoch: u32,
+        id: WriteId,
+        item: Rc<Item>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if epoch < self.cluster_map.epoch {
+            return self.reject(from, request_id, ctx);
+        }
+        self.observe_epoch(epoch);
+        // A map from before this node's restart may be older than one that it had adopted.
+        let is_listed = self.cluster_map.ownership.member(ctx.id).is_some();
+        if !self.has_map || (is_listed && !self.is_incarnation_in_map(ctx.id)) {
+            return;
+        }
+        // The client must not learn of success while only this node has the write's highest
+        // version, which could overwrite its next write. The sender will retransmit.
+        let has_higher_version =
+            |write: &PendingWrite| write.id == id && write.item.version > item.version;
+        if self.pending_writes.values().any(has_higher_version) {
+            return;
+        }
+        self.recent_writes.record(id, item.version);
+        if self.put_if_newer(&item) {
+            self.persist(Write::Item(item.clone()), ctx);
+            ctx.trace(RingEvent::Stored(item));
+        } else {
+            // The stored version, which the acknowledgement relies on, may not be durable.
+            ctx.fence();
+        }
+        ctx.send(from, Message::ReplicateAck { request_id });
+    }
+
+    /// Stores the items of `batch` that are newer than this node's. Whatever the step sends next
+    /// waits until all of the batch's keys are durable.
+    fn store_batch(&mut self, batch: Rc<Batch>, ctx: &mut ProcessContext<'_>) {
+        let newer_items: Vec<Item> =
+            batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
+        if newer_items.is_empty() {
+            return ctx.fence();
+        }
+        let stored = if newer_items.len() == batch.items.len() {
+            batch
+        } else {
+            Rc::new(Batch::new(batch.from, newer_items))
+        };
+        self.persist(Write::Batch(stored.clone()), ctx);
+        ctx.trace(RingEvent::BatchStored(stored));
+    }
+
+    fn acknowledge_heartbeat(&self, controller: NodeId, epoch: u32, ctx: &mut ProcessContext<'_>) {
+        let ack = Message::HeartbeatAck {
+            // The controller resends its map if the acknowledged epoch is behind its own.
+            epoch: self.cluster_map.epoch.min(epoch),
+            incarnation: self.incarnation,
+            first_boot: self.first_boot,
+            disk_id: self.disk_id,
+            sent_at: ctx.now,
+            version_time: self.version_clock.read(ctx.now),
+        };
+        ctx.send(controller, ack);
+    }
+
+    /// Refuses a misrouted or outdated request, and shows its sender this node's map. `op` is the
+    /// client's operation ID or the node's request ID.
+    fn reject(&self, sender: NodeId, op: u32, ctx: &mut ProcessContext<'_>) {
+        ctx.send(sender, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
+    }
+
+    fn next_request_id(&mut self) -> u32 {
+        self.last_request_id = self.last_request_id.wrapping_add(1);
+        self.last_request_id
     }
 
     fn is_this_incarnation(&self, member: Option<&Member>) -> bool {
@@ -420,7 +456,7 @@ impl Storage {
     /// Whether the node has restarted and either has no map yet, or its map still lists the
     /// previous incarnation as serving. It ignores clients until a newer map arrives.
     pub(crate) fn awaits_map(&self, me: NodeId) -> bool {
-        !self.has_map || self.cluster_map.ownership.serves(me) && !self.is_serving_incarnation(me)
+        !self.has_map || (self.cluster_map.ownership.serves(me) && !self.is_serving_incarnation(me))
     }
 
     /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
@@ -445,7 +481,8 @@ impl Storage {
 
     /// Whether a repeated write keeps its version. A new version is a last resort, because the
     /// write may have completed at another owner, and would be lifted above the writes that
-    /// followed. It is needed only if a catch-up would skip the write and nothing has overwritten it.
+    /// followed. It is needed only if a catch-up would skip the write and nothing has overwritten
+    /// it.
     fn may_keep_version(&self, key: &Key, version: Version) -> bool {
         version >= migration::oldest_resent_version(self.cluster_map.version_floor)
             || self.items.get(key).is_some_and(|stored| stored.version > version)
@@ -464,6 +501,7 @@ impl Storage {
         true
     }
 
+    /// Versions a client's write, stores it and sends it to the other owners.
     fn coordinate_write(&mut self, me: NodeId, write: &ClientWrite, ctx: &mut ProcessContext<'_>) {
         let (id, item) = (write.id, &*write.item);
         let WriteId { client, op, .. } = id;
@@ -471,9 +509,10 @@ impl Storage {
             return;
         }
         if write.epoch < self.min_put_epoch || !self.serves(&item.key, me) {
-            ctx.send(client, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
-            return;
+            return self.reject(client, op, ctx);
         }
+
+        // Choose the version. A duplicate is ignored while the original is pending.
         let is_new_key = self.items.get(&item.key).is_none();
         let item = match self.recent_writes.version_of(id) {
             Some(_) if self.pending_writes.values().any(|write| write.id == id) => return,
@@ -484,8 +523,7 @@ impl Storage {
         };
         self.recent_writes.record(id, item.version);
         self.put_if_newer(&item);
-        self.last_request_id = self.last_request_id.wrapping_add(1);
-        let request_id = self.last_request_id;
+        let request_id = self.next_request_id();
         if is_new_key {
             self.split_range_if_full(me, &item.key, ctx);
         }
@@ -494,6 +532,8 @@ impl Storage {
         if early_ack {
             ctx.send(client, Message::Response { op, found: Some(item.clone()) });
         }
+
+        // Replicate before the local disk write, so that all disks work in parallel.
         let awaiting_acks: Vec<NodeId> = self.write_targets(&item.key).as_slice().to_vec();
         let has_peers = awaiting_acks.len() > 1;
         for &node in awaiting_acks.iter().filter(|node| **node != me) {
@@ -561,10 +601,8 @@ impl Storage {
             && let Some(write) = self.pending_writes.remove(&request_id)
             && !write.replied
         {
-            ctx.send(
-                write.id.client,
-                Message::Response { op: write.id.op, found: Some(write.item) },
-            );
+            let response = Message::Response { op: write.id.op, found: Some(write.item) };
+            ctx.send(write.id.client, response);
         }
     }
 
@@ -589,13 +627,11 @@ impl Storage {
         self.range_sizes.clear();
         self.cleanup.clear();
         // A member that is not serving is only known to have the writes before `synced_until`.
-        if let Some(member) =
-            self.cluster_map.ownership.member(me).filter(|_| !self.is_serving_incarnation(me))
+        if let Some(member) = self.cluster_map.ownership.member(me)
+            && !self.is_serving_incarnation(me)
         {
-            self.reconcile_from = Some(
-                self.reconcile_from
-                    .map_or(member.synced_until, |from| from.min(member.synced_until)),
-            );
+            let earlier = self.reconcile_from.unwrap_or(member.synced_until);
+            self.reconcile_from = Some(earlier.min(member.synced_until));
         }
         self.restart_pending_writes(me, ctx);
         match self.cluster_map.phase {
@@ -617,11 +653,12 @@ impl Storage {
         self.restart_pending_requests(ctx);
     }
 
+    /// Repeats whatever the controller may have missed: the node's registration and its requests.
     fn on_hello_timer(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
         self.expire_pending_requests(ctx.now);
         // A node that was removed as failed still receives heartbeats, but must ask to join again.
-        if ctx.now.since(self.last_heartbeat) > HELLO_INTERVAL + HELLO_INTERVAL
+        if ctx.now.since(self.last_heartbeat) > MAX_HEARTBEAT_SILENCE
             || self.cluster_map.task == Some(TopologyTask::RemoveFailed(me))
             || self.awaits_map(me)
         {
@@ -632,10 +669,14 @@ impl Storage {
     }
 
     fn send_hello(&self, ctx: &mut ProcessContext<'_>) {
-        let (name, weight, failure_domain) =
-            (self.config.name.clone(), self.config.weight, self.config.failure_domain);
-        let (incarnation, first_boot, disk_id) = (self.incarnation, self.first_boot, self.disk_id);
-        let hello = Hello { name, weight, failure_domain, incarnation, first_boot, disk_id };
+        let hello = Hello {
+            name: self.config.name.clone(),
+            weight: self.config.weight,
+            failure_domain: self.config.failure_domain,
+            incarnation: self.incarnation,
+            first_boot: self.first_boot,
+            disk_id: self.disk_id,
+        };
         ctx.send(self.config.controller, Message::Hello(Box::new(hello)));
     }
 
@@ -650,6 +691,7 @@ impl Storage {
         ctx.send(self.config.controller, Message::RequestTask { task, epoch });
     }
 
+    /// Resends the writes, batches and offers that have timed out.
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
         for (request_id, write) in self.pending_writes.iter_mut() {
@@ -678,7 +720,7 @@ impl Storage {
         let has_open_streams = self.streams.values().any(|stream| !stream.is_complete());
         if !self.pending_writes.is_empty()
             || has_open_streams
-            || !self.cleanup.has_no_offers_in_flight()
+            || self.cleanup.has_offers_in_flight()
         {
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }

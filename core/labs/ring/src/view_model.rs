@@ -1,4 +1,6 @@
-//! Owned, serializable data for this lab's UI.
+//! The data that the page shows about the keys that moved between the nodes of a ring cluster.
+//!
+//! It is owned and serializable, so that a view never holds a simulated node.
 
 use crate::Process;
 use alloc::string::String;

@@ -11,6 +11,8 @@
 //!
 //! The controller does not know the keys. It records the map from before the removal instead, from
 //! which any node can compute whether a given key is stranded.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::{Member, OwnershipMap};
 use alloc::collections::BTreeSet;
@@ -28,6 +30,7 @@ pub(super) struct ForcedRemoval {
 }
 
 impl ForcedRemoval {
+    /// Whether no owner of `key` was serving at the removal, and one that served it last is absent.
     fn strands(&self, key: &Key) -> bool {
         let map = &self.map_before;
         let owners = map.owners(key);

@@ -3,13 +3,15 @@
 //! The node sends each owner an `Offer` of keys and versions, transfers those that the `OfferReply`
 //! lists as missing, and offers again until none are.
 //!
+//! For example, a key has moved from n1 to n4, but n4 has an older version. n4 lists the key as
+//! missing, n1 sends it, and n4 confirms the repeated offer. Only then does n1 delete its copy.
+//!
 //! Invariant: a key is dropped only after every owner confirms that at least this version is
 //! durable; if an owner is not serving, the key is kept. That the cluster map assigns the key
 //! elsewhere is not enough: this node may have been down during the migration, and the owners may
 //! have copied a staler replica.
 //!
-//! The cluster map, whose version is its *epoch*, lists each key's *owners* (its replicas) and
-//! which nodes are *serving*, that is, available for client requests.
+//! The [crate documentation](crate) defines the terms.
 
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
@@ -31,9 +33,17 @@ const OFFERED_KEY_BYTES: u64 = 20;
 /// Caps the exponential backoff.
 const MAX_OFFER_TIMEOUT: Duration = Duration::seconds(8);
 
+/// The version of each key that this node holds.
 type KeyVersions = Vec<(Key, Version)>;
 
-/// A batch of keys with the same owners.
+/// An offer that waits for room in the window.
+#[derive(Clone, Debug)]
+struct QueuedOffer {
+    owners: Vec<NodeId>,
+    keys: KeyVersions,
+}
+
+/// A batch of keys with the same owners, which has been sent to them.
 #[derive(Clone, Debug)]
 struct Offer {
     keys: Rc<KeyVersions>,
@@ -48,8 +58,8 @@ struct Offer {
 /// Cleanup progress, valid for the current epoch only.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanupState {
-    /// Unsent offers and their recipients.
-    queue: VecDeque<(Vec<NodeId>, KeyVersions)>,
+    queue: VecDeque<QueuedOffer>,
+    /// By request ID.
     in_flight: BTreeMap<u32, Offer>,
     /// Some keys were skipped because one of their owners is not serving.
     incomplete: bool,
@@ -61,8 +71,8 @@ impl CleanupState {
         *self = Self::default();
     }
 
-    pub(super) fn has_no_offers_in_flight(&self) -> bool {
-        self.in_flight.is_empty()
+    pub(super) fn has_offers_in_flight(&self) -> bool {
+        !self.in_flight.is_empty()
     }
 }
 
@@ -102,17 +112,19 @@ impl Storage {
         }
         for (owners, keys) in by_owners {
             for chunk in keys.chunks(MAX_OFFER_KEYS) {
-                self.cleanup.queue.push_back((owners.clone(), chunk.to_vec()));
+                let offer = QueuedOffer { owners: owners.clone(), keys: chunk.to_vec() };
+                self.cleanup.queue.push_back(offer);
             }
         }
         self.send_offers(ctx);
     }
 
+    /// Sends queued offers while the window has room, and splits those that are too large for it.
     fn send_offers(&mut self, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
         while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_MESSAGES {
-            let Some((owners, mut keys)) = self.cleanup.queue.pop_front() else {
-                let complete = self.cleanup.has_no_offers_in_flight() && !self.cleanup.incomplete;
+            let Some(QueuedOffer { owners, mut keys }) = self.cleanup.queue.pop_front() else {
+                let complete = !self.cleanup.has_offers_in_flight() && !self.cleanup.incomplete;
                 if complete && self.is_serving_incarnation(ctx.id) {
                     self.reconcile_from = None;
                 }
@@ -121,10 +133,11 @@ impl Storage {
             let bytes_per_key = OFFERED_KEY_BYTES * owners.len() as u64;
             let max_keys = (self.cleanup.window.message_bytes() / bytes_per_key).max(1) as usize;
             if keys.len() > max_keys {
-                self.cleanup.queue.push_front((owners.clone(), keys.split_off(max_keys)));
+                let rest = QueuedOffer { owners: owners.clone(), keys: keys.split_off(max_keys) };
+                self.cleanup.queue.push_front(rest);
             }
-            self.last_request_id = self.last_request_id.wrapping_add(1);
-            let (request_id, keys) = (self.last_request_id, Rc::new(keys));
+            let request_id = self.next_request_id();
+            let keys = Rc::new(keys);
             for &owner in &owners {
                 ctx.send(owner, Message::Offer { request_id, epoch, keys: keys.clone() });
             }
@@ -165,11 +178,7 @@ impl Storage {
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
-            ctx.send(
-                from,
-                Message::Rejected { op: request_id, cluster_map: self.cluster_map.clone() },
-            );
-            return;
+            return self.reject(from, request_id, ctx);
         }
         if epoch > self.cluster_map.epoch {
             // This node has not yet received the newer map that the sender has. The sender will

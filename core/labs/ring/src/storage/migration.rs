@@ -1,14 +1,17 @@
 //! Streams keys to their next owners during a topology change.
 //!
-//! In the `Streaming` phase, the current (*serving*) owners copy keys to the next owners. The
-//! controller then activates the new map (*cutover*). In the `Draining` phase that follows, each
-//! node confirms that it has adopted that map.
+//! Copying takes time, and clients keep writing meanwhile. When a node adopts a map in the
+//! `Streaming` phase, it therefore sends a snapshot of the keys for which it is the source, and
+//! from then on replicates every write to the next owners as well. The next owners keep the higher
+//! version of each key, so the order of arrival does not matter. Once all batches are acknowledged,
+//! the node tells the controller, which can then activate the new map (*cutover*).
 //!
-//! Versions derive from the `VersionClock`. When the controller suspects a member of failure, it
-//! raises the cluster map's `version_floor`, the lowest timestamp that a new write may get, and
-//! records it as the member's `synced_until`. Every write that the member misses is thus at or
-//! after `synced_until`, and it *catches up* by receiving only those. `Version::min_at(t)` is the
-//! lowest version with timestamp `t`.
+//! For example, n4 joins and takes x over from n1. n1's snapshot holds `x = 1`, and a client then
+//! writes `x = 2`, which n4 must acknowledge too. If the batch arrives later, n4 ignores its value.
+//!
+//! A catch-up uses the same streams, but sends a returning member only the versions from shortly
+//! before its `synced_until` on. `Version::min_at(t)` is the lowest version with timestamp `t`. The
+//! [crate documentation](crate) defines the other terms.
 //!
 //! Two planted bugs apply here: `NoForward` keeps new writes from the next owners, and `DropEarly`
 //! deletes keys as soon as they are sent.
@@ -57,14 +60,14 @@ impl Storage {
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
+        // The writes that need a new version, and their new request IDs.
         let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
         for request_id in request_ids {
             let Some(mut write) = self.pending_writes.remove(&request_id) else { continue };
             if !self.is_serving_incarnation(me)
                 || !self.cluster_map.ownership.serving_owners(&write.item.key).contains(me)
             {
-                let cluster_map = self.cluster_map.clone();
-                ctx.send(write.id.client, Message::Rejected { op: write.id.op, cluster_map });
+                self.reject(write.id.client, write.id.op, ctx);
                 continue;
             }
             let mut request_id = request_id;
@@ -78,8 +81,8 @@ impl Storage {
                 self.put_if_newer(&write.item);
                 self.recent_writes.record(write.id, write.item.version);
                 reversioned.push((*write.item).clone());
-                self.last_request_id = self.last_request_id.wrapping_add(1);
-                (request_id, awaits_local_write) = (self.last_request_id, true);
+                request_id = self.next_request_id();
+                awaits_local_write = true;
                 local_request_ids.push(request_id);
             }
             write.awaiting_acks = self.write_targets(&write.item.key).as_slice().to_vec();
@@ -113,16 +116,15 @@ impl Storage {
             return;
         }
         let cluster_map = self.cluster_map.clone();
-        let next = cluster_map.next_ownership.as_ref().unwrap_or(&cluster_map.ownership);
+        let next = cluster_map.next_or_current_ownership();
         let is_joining =
             matches!(cluster_map.task, Some(TopologyTask::Join { node, .. }) if node == me);
-        // Lower bound on the versions that a suspected member can have missed.
-        let min_version = |node: NodeId| {
-            let lagging = cluster_map
-                .ownership
-                .member(node)
-                .filter(|member| member.status == RingMemberStatus::CatchingUp);
-            lagging.map_or(Version(0), |member| oldest_resent_version(member.synced_until))
+        // A member that is catching up needs only recent versions, and a new owner needs all.
+        let min_version = |node: NodeId| match cluster_map.ownership.member(node) {
+            Some(member) if member.status == RingMemberStatus::CatchingUp => {
+                oldest_resent_version(member.synced_until)
+            }
+            Some(_) | None => Version(0),
         };
         let mut by_target: BTreeMap<NodeId, Vec<Item>> = BTreeMap::new();
         for item in self.items.iter() {

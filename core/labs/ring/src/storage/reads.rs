@@ -18,6 +18,8 @@
 //! A write needs the same proof before it gets a version. Otherwise n1, waking from a pause, could
 //! store an old request that n2 has long since executed. The copy would carry a newer timestamp
 //! than the writes that followed, and would overwrite them when the owners compare their keys.
+//!
+//! The [crate documentation](crate) defines the other terms.
 
 use super::Storage;
 use crate::bugs::Bug;
@@ -80,15 +82,14 @@ impl Storage {
             return;
         }
         if !self.is_responsible_for(&request.query, ctx.id) {
-            let cluster_map = self.cluster_map.clone();
-            return ctx.send(request.client, Message::Rejected { op: request.op, cluster_map });
+            return self.reject(request.client, request.op, ctx);
         }
         let witnesses = self.required_witnesses(&request.query, ctx.id, ctx.now);
         if witnesses.is_empty() {
             return self.answer(&request, ctx);
         }
-        self.last_request_id = self.last_request_id.wrapping_add(1);
-        let (request_id, epoch) = (self.last_request_id, self.cluster_map.epoch);
+        let request_id = self.next_request_id();
+        let epoch = self.cluster_map.epoch;
         let version_time = self.version_clock.read(ctx.now);
         for &witness in &witnesses {
             ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time });
@@ -165,7 +166,7 @@ impl Storage {
             Query::Put(write) => self.coordinate_write(ctx.id, write, ctx),
             Query::Scan { epoch, from, count } => {
                 let map = &self.cluster_map.ownership;
-                let rows = scan_local(map, ctx.id, &mut self.items, (from, *count));
+                let rows = scan_local(map, ctx.id, &mut self.items, from, *count);
                 ctx.fence();
                 ctx.send(request.client, Message::ScanReply { op, epoch: *epoch, rows });
             }
@@ -190,8 +191,7 @@ impl Storage {
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
-            let cluster_map = self.cluster_map.clone();
-            ctx.send(from, Message::Rejected { op: request_id, cluster_map });
+            self.reject(from, request_id, ctx);
         } else if self.highest_peer_epoch <= epoch && self.is_incarnation_in_map(ctx.id) {
             ctx.send(from, Message::EpochConfirmed { request_id });
         }

@@ -40,6 +40,7 @@ impl RecentWrites {
             .is_some_and(|latest| latest.started_at.since(write.started_at) > self.client_deadline)
     }
 
+    /// Remembers the highest version of `write`, and forgets the client's writes that have expired.
     pub(super) fn record(&mut self, write: WriteId, version: Version) {
         let versions = self.versions_by_client.entry(write.client).or_default();
         let known_version = versions.entry(write).or_insert(version);

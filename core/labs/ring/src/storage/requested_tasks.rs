@@ -9,6 +9,7 @@ use crate::map::{OwnershipMap, TableEdit, TopologyTask};
 use alloc::collections::VecDeque;
 use shardlab_base::NodeId;
 
+/// The changes that a node has asked for and its map does not show yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestedTasks {
     /// Changes to this node's membership and weight, in the order of the operator's commands.
@@ -28,7 +29,8 @@ impl RequestedTasks {
     pub(super) fn push_own_change(&mut self, task: TopologyTask, is_member: bool) {
         let is_join = matches!(task, TopologyTask::Join { .. });
         if is_join && self.awaits_membership {
-            // The node is to become a member, so the join supersedes what has been waiting for that.
+            // The node is to become a member, so the join supersedes the changes that wait for
+            // that.
             self.own_changes.clear();
             self.awaits_membership = false;
             return;

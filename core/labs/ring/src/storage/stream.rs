@@ -1,4 +1,7 @@
-//! Sender state of a batched key transfer.
+//! The sender's state of one stream, which transfers keys to another node in batches.
+//!
+//! `migration` takes items from the stream while its window has room. A batch stays in flight until
+//! the receiver has stored it, and each acknowledgement adjusts the window (see `window`).
 
 use super::BATCH_TIMEOUT;
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
@@ -14,7 +17,7 @@ use shardlab_storage::Item;
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
     pub(super) next_item_index: usize,
-    /// Unacknowledged batches by batch ID.
+    /// Unacknowledged batches by request ID.
     pub(super) in_flight: BTreeMap<u32, InFlightBatch>,
     pub(super) acked_keys: u64,
     pub(super) acked_bytes: u64,
@@ -22,10 +25,12 @@ pub(super) struct Stream {
     pub(super) window: SendWindow,
 }
 
+/// A batch that is kept for retransmission until it is acknowledged.
 #[derive(Clone, Debug)]
 pub(super) struct InFlightBatch {
     pub(super) batch: Rc<Batch>,
     pub(super) sent_at: Time,
+    /// Starts at `BATCH_TIMEOUT`, and doubles with each retransmission.
     pub(super) timeout: Duration,
 }
 

@@ -3,26 +3,37 @@
 //! Memory is updated before the disk, so reads and acknowledgements of these keys must wait behind
 //! a fence, which delays a node's replies until its earlier writes are durable. A key is identified
 //! by its hash, which is its position on the ring.
+//!
+//! Disk writes complete in order, so it is enough to number them and to remember the last number
+//! for each key. For example, if writes 4 and 6 are to x and five have completed, x is unsynced.
 
 use super::Storage;
 use crate::machine::ProcessContext;
 use crate::message::Write;
 use alloc::collections::{BTreeMap, VecDeque};
 
+/// One key of a disk write that has not completed.
+#[derive(Clone, Copy, Debug)]
+struct PendingKey {
+    seq: u32,
+    position: u64,
+}
+
+/// The keys whose latest value is in memory, but not yet on disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnsyncedWrites {
     /// Sequence number of the last issued write. Writes are numbered from 1 after each boot.
     last_seq: u32,
     /// Sequence number of the latest pending write to each ring position.
     latest_by_position: BTreeMap<u64, u32>,
-    /// The (sequence number, ring position) of pending writes, oldest first. They complete in
-    /// order.
-    queue: VecDeque<(u32, u64)>,
+    /// The keys of all pending writes, oldest first.
+    queue: VecDeque<PendingKey>,
 }
 
 impl UnsyncedWrites {
+    /// Forgets the writes up to the sequence number `durable_seq`.
     pub(super) fn mark_durable(&mut self, durable_seq: u32) {
-        while let Some((seq, position)) = self.queue.front().copied() {
+        while let Some(PendingKey { seq, position }) = self.queue.front().copied() {
             if seq > durable_seq {
                 return;
             }
@@ -42,7 +53,7 @@ impl UnsyncedWrites {
         let seq = self.last_seq;
         let mut track = |position| {
             self.latest_by_position.insert(position, seq);
-            self.queue.push_back((seq, position));
+            self.queue.push_back(PendingKey { seq, position });
         };
         match write {
             Write::Item(item) => track(item.key.position()),

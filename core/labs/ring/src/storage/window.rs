@@ -33,6 +33,7 @@ pub(super) struct DelaySample {
 #[derive(Clone, Debug)]
 pub(super) struct SendWindow {
     bytes: u64,
+    /// The smallest delay so far to each peer, which stands for an idle path.
     base_delay_micros: BTreeMap<NodeId, i64>,
 }
 

@@ -69,7 +69,7 @@ impl CrashSchedule {
         while time_ms < 12_000 {
             let node = rng.between(1, nodes);
             if down.contains(&node) {
-                down.retain(|it| *it != node);
+                down.retain(|other| *other != node);
                 let _ = writeln!(scenario, "at {time_ms}ms restart n{node}");
             } else if (down.len() as u64) + wiped + 1 < replicas {
                 // A wiped disk counts as a missing replica for the whole run, even once repaired.
@@ -87,8 +87,9 @@ impl CrashSchedule {
 fn run(scenario: &str) -> Session {
     let mut session = Session::open(LABS, scenario);
     // Schedules may set weights that a strategy ignores; no other diagnostic is allowed.
-    let is_weight_warning =
-        |it: &Diagnostic| it.is_warning && it.message.contains("ignores weights");
+    let is_weight_warning = |diagnostic: &Diagnostic| {
+        diagnostic.is_warning && diagnostic.message.contains("ignores weights")
+    };
     let diagnostics = session.diagnostics();
     assert!(diagnostics.iter().all(is_weight_warning), "{diagnostics:?}\n{scenario}");
     session.run_to_end();
@@ -98,7 +99,7 @@ fn run(scenario: &str) -> Session {
 /// A metric's final value, converted from millionths to whole units.
 fn metric(session: &Session, name: &str) -> i64 {
     let metrics = session.final_metrics();
-    metrics.iter().find(|it| it.name == name).map_or(0, |it| it.value / 1_000_000)
+    metrics.iter().find(|metric| metric.name == name).map_or(0, |metric| metric.value / 1_000_000)
 }
 
 #[test]

@@ -12,6 +12,7 @@ use std::fmt::Write as _;
 
 use shardlab_base::Rng;
 
+/// How many disks a schedule may destroy, which decides what the run must preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DiskLossMode {
     /// Any fault except disk loss; no data may be lost.
@@ -72,6 +73,7 @@ const STRATEGIES: [&str; 16] = [
 /// No fault lasts beyond this time: statements scheduled later are moved up to it.
 const HEAL_AT_MS: u64 = 20_000;
 
+/// A randomly generated scenario, with the choices from which it was made.
 #[derive(Debug, Clone)]
 pub(crate) struct RingFaultSchedule {
     pub(crate) seed: u64,
@@ -302,7 +304,7 @@ impl RingFaultSchedule {
         // Nodes that are down for other reasons would also count as missing replicas.
         self.kinds.retain(|kind| *kind != "tear");
         self.statements.retain(|(_, line)| {
-            !["tear", "crash", "restart"].iter().any(|it| line.starts_with(it))
+            !["tear", "crash", "restart"].iter().any(|fault| line.starts_with(fault))
         });
         let mut time_ms = rng.between(1_000, 5_000);
         while time_ms < HEAL_AT_MS - 2_000 {
