@@ -101,7 +101,7 @@ impl Service for Replicated {
             raft: Rc::new(raft_config),
             initial_voters: voters.collect(),
             // Every replica is an initial member, so none has to join.
-            join_as_voter: None,
+            joins_as: None,
             max_log_bytes: self.snapshot_bytes,
             preloaded: Rc::new([]),
             options: KvOptions::default(),

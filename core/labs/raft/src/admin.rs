@@ -44,10 +44,8 @@ pub(super) fn parse(
         "members" => {
             let voters = reader.names("node names, such as `n1 n2 n3`")?;
             reader.accept(",");
-            let learners = match reader.accept("learners") || reader.accept("learner") {
-                true => reader.names("learner names")?,
-                false => Vec::new(),
-            };
+            let has_learners = reader.accept("learners") || reader.accept("learner");
+            let learners = if has_learners { reader.names("learner names")? } else { Vec::new() };
             (Vec::new(), RaftCommand::ChangeMembers { voters, learners })
         }
         "transfer" => {
@@ -62,17 +60,13 @@ pub(super) fn parse(
             let mutation = MessageMutation::parse(reader)?;
             (Vec::from([from, to]), RaftCommand::EditMessage { arrival_rank, mutation })
         }
-        // `campaign` or `snapshot`.
-        _ => {
-            let names = reader.names("node names, such as `n1 n2`")?;
-            (
-                names,
-                if keyword == "campaign" { RaftCommand::Campaign } else { RaftCommand::Compact },
-            )
-        }
+        "campaign" => (reader.names("node names, such as `n1 n2`")?, RaftCommand::Campaign),
+        // The runtime passes only the keywords of `keywords::COMMANDS`, which leaves `snapshot`.
+        _ => (reader.names("node names, such as `n1 n2`")?, RaftCommand::Compact),
     })
 }
 
+/// Tells the runtime how to carry out the command.
 pub(super) fn kind(command: &RaftCommand) -> CommandKind {
     match command {
         RaftCommand::AddLearners => CommandKind::AddNodes,
@@ -114,7 +108,7 @@ pub(super) fn resolve(
 ) -> Option<LeaderCommand> {
     let resolve_replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
         let is_replica = |node: &NodeId| {
-            cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Replica)
+            cluster.node_table().get(*node).is_some_and(|entry| entry.role == Role::Replica)
         };
         let mut resolved = Vec::new();
         for name in names {
@@ -134,10 +128,10 @@ pub(super) fn resolve(
             let (voters, learners) = (resolve_replicas(voters)?, resolve_replicas(learners)?);
             (!voters.is_empty()).then_some(LeaderCommand::ChangeMembers { voters, learners })
         }
-        RaftCommand::Transfer(name) => resolve_replicas(core::slice::from_ref(name))?
-            .first()
-            .copied()
-            .map(LeaderCommand::Transfer),
+        RaftCommand::Transfer(name) => {
+            let targets = resolve_replicas(core::slice::from_ref(name))?;
+            targets.first().copied().map(LeaderCommand::Transfer)
+        }
         RaftCommand::Campaign
         | RaftCommand::Compact
         | RaftCommand::AddLearners

@@ -2,6 +2,7 @@
 
 use shardlab_raft as raft;
 
+/// A deliberate protocol error, which a scenario enables by its keyword in [`BUGS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// A bug in the Raft implementation.

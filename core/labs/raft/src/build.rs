@@ -1,12 +1,13 @@
 //! Builds a Raft cluster from a scenario: initial replicas, clients and nodes that join later.
 //!
 //! `Spec` holds the parsed options of a `raft` statement. It implements the hooks through which the
-//! runtime builds, drives and inspects the cluster.
+//! runtime builds, drives and inspects the cluster. The [crate documentation](crate) defines the
+//! terms.
 
 use super::bugs::Bug;
 use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
-use super::replica::ReplicaConfig;
+use super::replica::{MemberRole, ReplicaConfig};
 use super::spec::{ReplicaBootstrap, parse_read_mode};
 use super::{
     Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, stale_read,
@@ -32,6 +33,7 @@ use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
+/// Every replica holds all preloaded keys, so their number is bounded.
 const MAX_PRELOADED_KEYS: usize = 100_000;
 /// Time allowed for a replica that lost its disk to be added back as a voter and catch up.
 const READMISSION_TIME: Duration = Duration::seconds(8);
@@ -111,7 +113,7 @@ impl Setup for Spec {
         members.learners = nodes.iter().copied().filter(|node| !members.is_voter(*node)).collect();
         let preloaded = builder.items(MAX_PRELOADED_KEYS).into();
         let state = RaftCluster { initial_voters: initial_voters.into(), preloaded };
-        let config = replica_config(self, &state, members, /* join_as_voter */ None, builder);
+        let config = replica_config(self, &state, members, /* joins_as */ None, builder);
         for node in nodes {
             builder.install(node, Config::Replica(config.clone()));
         }
@@ -132,7 +134,7 @@ impl Setup for Spec {
     ) {
         match change {
             TopologyChange::Join(joining) => {
-                join(self, state, &joining.short_name, /* as_voter */ true, builder);
+                join(self, state, &joining.short_name, MemberRole::Voter, builder);
             }
             // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
             // request, which `admin_request` builds.
@@ -148,8 +150,8 @@ impl Setup for Spec {
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Every replica holds every key, so the placement strategy is only a placeholder.
-        let (mut spec, mut common) =
-            (Self::default(), CommonConfig::new(Strategy::ring(/* vnodes */ 128)));
+        let mut common = CommonConfig::new(Strategy::ring(/* vnodes */ 128));
+        let mut spec = Self::default();
         common
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader)?;
@@ -212,7 +214,7 @@ impl CommandHooks for Spec {
         state: &RaftCluster,
         builder: &mut Builder<'_, Process>,
     ) {
-        join(self, state, short_name, /* as_voter */ false, builder);
+        join(self, state, short_name, MemberRole::Learner, builder);
     }
 
     fn edit_message(command: &admin::RaftCommand, message: &Message) -> Option<Message> {
@@ -267,20 +269,18 @@ impl InspectionHooks for Spec {
 
 impl MetricHooks for Spec {}
 
-/// `join_as_voter` is `None` for an initial member and `Some(false)` for a joining learner.
+/// `joins_as` is `None` for an initial member.
 fn replica_config(
     spec: &Spec,
     state: &RaftCluster,
     members: Membership,
-    join_as_voter: Option<bool>,
+    joins_as: Option<MemberRole>,
     builder: &Builder<'_, Process>,
 ) -> Rc<ReplicaConfig> {
     let bugs: Vec<_> = builder.bugs().collect();
     let (initial_voters, preloaded) = (state.initial_voters.clone(), state.preloaded.clone());
-    Rc::new(spec.replica_config(
-        ReplicaBootstrap { initial_voters, members, preloaded, join_as_voter },
-        &bugs,
-    ))
+    let bootstrap = ReplicaBootstrap { initial_voters, members, preloaded, joins_as };
+    Rc::new(spec.replica_config(bootstrap, &bugs))
 }
 
 /// Starts a new node that requests membership, or restarts the existing node of that name.
@@ -288,7 +288,7 @@ fn join(
     spec: &Spec,
     state: &RaftCluster,
     short_name: &str,
-    as_voter: bool,
+    role: MemberRole,
     builder: &mut Builder<'_, Process>,
 ) {
     if let Some(node) = builder.find(short_name) {
@@ -298,7 +298,7 @@ fn join(
         return;
     }
     let node = builder.register_node(short_name, Role::Replica);
-    let config = replica_config(spec, state, Membership::default(), Some(as_voter), builder);
+    let config = replica_config(spec, state, Membership::default(), Some(role), builder);
     builder.install(node, Config::Replica(config));
     builder.start(node);
 }

@@ -1,7 +1,8 @@
-//! Descriptions of the Raft lab's messages, timers, requests and trace events.
+//! Formats the Raft lab's messages, timers, requests and trace events for the timeline and the CLI.
 //!
-//! A `Request` is a command that the scenario gives directly to a node, whereas a `ClientRequest`
-//! travels from a client to a replica. A *lane* is a category of events on the page's timeline.
+//! The runtime calls these functions through `Lab::FORMAT`, and Raft's own messages and events are
+//! passed on to `shardlab_raft::display`. A *lane* is a category of events on the page's timeline.
+//! The [crate documentation](crate) defines the other terms.
 
 use super::message::{ClientRequest, Message, OpKind, ReplicaEvent, Request, Timer};
 use super::replica::LeaderCommand;
@@ -14,6 +15,7 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::{self as raft, RaftError, Role};
 use shardlab_runtime::client::Op;
 use shardlab_runtime::client::display::format_outcome;
+use shardlab_runtime::lab::Trigger;
 use shardlab_storage::Value;
 
 /// Formats an operation in scenario syntax.
@@ -98,12 +100,13 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
     // Routine events go to the `Network` lane, which the event log hides by default.
     let (lane, kind, text) = match event {
         ReplicaEvent::Raft(event) => return raft::display::describe_event(event, nodes),
-        ReplicaEvent::Applied { index, is_duplicate, .. } => {
-            let text = match is_duplicate {
-                true => format!("skips entry {}: duplicate command", index.0),
-                false => format!("applies entry {}", index.0),
-            };
-            (TimelineLane::Network, "applied", text)
+        ReplicaEvent::Applied { index, is_duplicate: true, .. } => (
+            TimelineLane::Network,
+            "applied",
+            format!("skips entry {}: duplicate command", index.0),
+        ),
+        ReplicaEvent::Applied { index, is_duplicate: false, .. } => {
+            (TimelineLane::Network, "applied", format!("applies entry {}", index.0))
         }
         ReplicaEvent::Restored { index, items, .. } => (
             TimelineLane::Network,
@@ -115,8 +118,8 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
             ),
         ),
         ReplicaEvent::CommandRejected(reason) => {
-            // The leader retries a command after `Transferring` or `NotReadyToReconfigure`, and reports those errors
-            // only once the command has timed out.
+            // The leader retries a command after `Transferring` or `NotReadyToReconfigure`, and
+            // reports those errors only once the command has timed out.
             let reason = match reason {
                 RaftError::InvalidMembership(reason) => reason.message(),
                 RaftError::IneligibleTransferTarget => {
@@ -141,7 +144,7 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<Trigger> {
     match event {
         ReplicaEvent::Raft(event) => {
             raft::display::event_keyword(event).map(|keyword| (keyword, node))
@@ -153,6 +156,7 @@ pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<(&'static str, Node
     }
 }
 
+/// Whether and how the timeline marks an event.
 #[must_use]
 pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
     match event {

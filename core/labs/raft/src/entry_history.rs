@@ -1,9 +1,18 @@
-//! Reconstructs the history of a Raft log entry from the simulation's event trace.
+//! Reconstructs the history of a Raft log entry, for a user who selects it on the page.
 //!
-//! The trace is typed by the runtime's `Process`, which erases the kind of simulated system (lab).
-//! `get::<crate::Process>()` downcasts a payload to the Raft lab's type.
+//! Trace events describe ranges of a log, such as "committed up to index 7", so no event is about
+//! one entry. This module replays the trace and tracks which nodes hold the entry, which lets it
+//! decide what each event meant for it.
+//!
+//! For example, the history of an entry that a deposed leader wrote may be: n1 proposes it, n2
+//! appends it, and later both overwrite it with a conflicting one.
+//!
+//! The trace is typed by the runtime's `Process`, which erases the lab. `get::<crate::Process>()`
+//! downcasts a payload to the Raft lab's type.
 
+use super::kv::Kv;
 use super::{Message, ReplicaEvent};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,6 +21,7 @@ use shardlab_raft::{self as raft, Body, Role};
 use shardlab_runtime::lab::{ExplanationStep, Process, TraceView};
 use shardlab_sim::{Event, SimEventKind, Trace};
 
+/// A longer history is cut off.
 const MAX_STEPS: usize = 120;
 
 /// The payload of a trace event that a node of this lab emitted.
@@ -29,9 +39,9 @@ pub fn explain(
     index: u64,
     term: u32,
 ) -> Vec<ExplanationStep> {
-    let mut tracker = EntryTracker { nodes, index, term, ..EntryTracker::new(nodes) };
+    let mut tracker = EntryTracker::new(nodes, index, term);
     let mut steps = Vec::new();
-    let mut last_term_led_by_node: Vec<(NodeId, u32)> = Vec::new();
+    let mut last_term_led_by_node: BTreeMap<NodeId, u32> = BTreeMap::new();
     for event in trace.since(0) {
         if steps.len() >= MAX_STEPS {
             break;
@@ -41,16 +51,13 @@ pub fn explain(
         }
         if let Some(ReplicaEvent::Raft(raft::RaftEvent::RoleChanged {
             role: Role::Leader,
-            term,
+            term: won_term,
             ..
         })) = lab_event(event)
         {
-            last_term_led_by_node.retain(|(node, _)| *node != event.node);
-            last_term_led_by_node.push((event.node, term.0));
+            last_term_led_by_node.insert(event.node, won_term.0);
         }
-        let led_entry_term = last_term_led_by_node
-            .iter()
-            .any(|(node, leader_term)| *node == event.node && *leader_term == tracker.term);
+        let led_entry_term = last_term_led_by_node.get(&event.node) == Some(&term);
         if let Some(text) = tracker.describe_step(event, trace, led_entry_term) {
             steps.push(ExplanationStep { seq: event.seq, text });
         }
@@ -58,6 +65,7 @@ pub fn explain(
     steps
 }
 
+/// How far the entry at `index` and `term` has spread, as of the events replayed so far.
 struct EntryTracker<'a> {
     nodes: &'a NodeTable,
     index: u64,
@@ -72,11 +80,11 @@ struct EntryTracker<'a> {
 }
 
 impl<'a> EntryTracker<'a> {
-    fn new(nodes: &'a NodeTable) -> Self {
+    fn new(nodes: &'a NodeTable, index: u64, term: u32) -> Self {
         Self {
             nodes,
-            index: 0,
-            term: 0,
+            index,
+            term,
             holders: Vec::new(),
             acked: Vec::new(),
             committed: Vec::new(),
@@ -94,75 +102,91 @@ impl<'a> EntryTracker<'a> {
     ) -> Option<String> {
         let node = event.node;
         let has_entry = self.holders.contains(&node);
-        match (lab_event(event), &event.kind) {
-            (Some(ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries })), _) => {
-                // `after` is the log index that precedes the first of `entries`.
-                let offset = self.index.checked_sub(after.0 + 1)?;
-                let entry = entries.get(usize::try_from(offset).ok()?)?;
-                if entry.term.0 != self.term {
-                    self.holders.retain(|other| *other != node);
-                    return has_entry
-                        .then(|| String::from("overwrites the entry with a conflicting one"));
-                }
-                if has_entry {
-                    return None;
-                }
-                let is_first_holder = self.holders.is_empty();
-                self.holders.push(node);
-                Some(String::from(match is_first_holder {
-                    true => "proposes the entry as leader",
-                    false => "appends the entry to its log",
-                }))
+        if let SimEventKind::Delivered { from } = event.kind {
+            if !led_entry_term {
+                return None;
             }
-            (Some(ReplicaEvent::Raft(raft::RaftEvent::Truncated { after })), _) if has_entry => {
-                (after.0 < self.index).then(|| {
-                    self.holders.retain(|other| *other != node);
-                    String::from("truncates the entry from its log")
-                })
+            // The cause of a delivery is the event that sent the message.
+            return self.describe_delivery(from, trace.get(event.cause)?);
+        }
+        match lab_event(event)? {
+            ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries }) => {
+                self.describe_append(node, *after, entries)
             }
-            (Some(ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })), _) => {
-                if !has_entry || upto.0 < self.index || self.committed.contains(&node) {
-                    return None;
-                }
+            ReplicaEvent::Raft(raft::RaftEvent::Truncated { after })
+                if has_entry && after.0 < self.index =>
+            {
+                self.holders.retain(|other| *other != node);
+                Some(String::from("truncates the entry from its log"))
+            }
+            ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })
+                if has_entry && upto.0 >= self.index && !self.committed.contains(&node) =>
+            {
                 self.committed.push(node);
                 let suffix = match upto.0 - self.index {
                     0 => String::new(),
                     later_entries => format!(" (along with {later_entries} after it)"),
                 };
-                Some(match led_entry_term {
-                    true => format!("commits the entry{suffix}: durable on a quorum"),
-                    false => format!("learns that the entry is committed{suffix}"),
+                Some(if led_entry_term {
+                    format!("commits the entry{suffix}: durable on a quorum")
+                } else {
+                    format!("learns that the entry is committed{suffix}")
                 })
             }
-            (Some(ReplicaEvent::Applied { index, is_duplicate, .. }), _)
-                if index.0 == self.index && has_entry =>
+            ReplicaEvent::Applied { index, is_duplicate, .. }
+                if has_entry && index.0 == self.index =>
             {
-                let was_applied = self.applied.contains(&node);
-                self.applied.push(node);
-                Some(String::from(match (is_duplicate, was_applied) {
-                    (true, _) => "skips the entry as a duplicate command",
-                    (false, true) => "reapplies the entry after a restart",
-                    (false, false) => "applies the entry",
-                }))
-            }
-            (_, SimEventKind::Delivered { from })
-                if led_entry_term && !self.acked.contains(from) =>
-            {
-                // The cause of a delivery is the event that sent the message.
-                let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
-                    return None;
+                let text = if *is_duplicate {
+                    "skips the entry as a duplicate command"
+                } else if self.applied.contains(&node) {
+                    "reapplies the entry after a restart"
+                } else {
+                    "applies the entry"
                 };
-                let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
-                // `Body::Appended` is a successful AppendEntries response; `upto` is its match
-                // index.
-                let Body::Appended { upto } = message.body else { return None };
-                if upto.0 < self.index || !self.holders.contains(from) {
-                    return None;
-                }
-                self.acked.push(*from);
-                Some(format!("receives an acknowledgement from {}", self.nodes.name(*from)))
+                self.applied.push(node);
+                Some(String::from(text))
             }
             _ => None,
         }
+    }
+
+    /// `node` has written `entries` to its log, following the index `after`.
+    fn describe_append(
+        &mut self,
+        node: NodeId,
+        after: raft::Index,
+        entries: &[raft::Entry<Kv>],
+    ) -> Option<String> {
+        let has_entry = self.holders.contains(&node);
+        let offset = self.index.checked_sub(after.0 + 1)?;
+        let entry = entries.get(usize::try_from(offset).ok()?)?;
+        if entry.term.0 != self.term {
+            self.holders.retain(|other| *other != node);
+            return has_entry.then(|| String::from("overwrites the entry with a conflicting one"));
+        }
+        if has_entry {
+            return None;
+        }
+        let text = if self.holders.is_empty() {
+            "proposes the entry as leader"
+        } else {
+            "appends the entry to its log"
+        };
+        self.holders.push(node);
+        Some(String::from(text))
+    }
+
+    /// The entry's leader has received the message of the event `sent`. Only the first
+    /// acknowledgement of the entry by each follower is described.
+    fn describe_delivery(&mut self, from: NodeId, sent: &Event<Process>) -> Option<String> {
+        let SimEventKind::Sent { message, .. } = &sent.kind else { return None };
+        let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
+        // `Body::Appended` is a successful AppendEntries response; `upto` is its match index.
+        let Body::Appended { upto } = message.body else { return None };
+        if upto.0 < self.index || !self.holders.contains(&from) || self.acked.contains(&from) {
+            return None;
+        }
+        self.acked.push(from);
+        Some(format!("receives an acknowledgement from {}", self.nodes.name(from)))
     }
 }

@@ -1,6 +1,8 @@
-//! View models of Raft replicas and clients.
+//! Builds the view models that the page and the CLI show for Raft replicas and clients.
 //!
-//! `cluster.machine(node)` is a node's running process, or `None` while it is down.
+//! A replica that is up is shown with the contents of its memory, and one that is down with those
+//! of its disk. `cluster.machine(node)` is a node's running process, or `None` while it is down.
+//! The [crate documentation](crate) defines the terms.
 
 use super::display::format_op;
 use super::kv::Kv;
@@ -14,9 +16,9 @@ use shardlab_base::number::pluralize;
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
 use shardlab_raft::display::format_membership;
-use shardlab_raft::progress::ProgressState;
+use shardlab_raft::progress::{Progress, ProgressState};
 use shardlab_raft::{self as raft, EntryData};
-use shardlab_runtime::lab::{ClusterView, CommandGoal};
+use shardlab_runtime::lab::{ClusterView, CommandGoal, Field};
 
 pub use shardlab_raft::Role as RaftRole;
 
@@ -34,9 +36,10 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         let most_advanced = running().max_by_key(|member| member.raft().commit_index());
         most_advanced.is_some_and(|member| member.raft().members().contains(node))
     };
-    let waiting_for_leader_reason = || match has_leader {
-        true => String::from("the leader has not executed it yet"),
-        false => String::from("there is no leader"),
+    let waiting_for_leader_reason = || {
+        let reason =
+            if has_leader { "the leader has not executed it yet" } else { "there is no leader" };
+        String::from(reason)
     };
     // A joining or leaving node asks the leader itself, so its own state shows what is pending.
     let command = match goal {
@@ -70,6 +73,8 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
     members.any(|member| member.pending_command() == Some(&command)).then(waiting_for_leader_reason)
 }
 
+/// The Raft state of one replica. For a replica that is down, only the fields that its disk holds
+/// are filled in.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ReplicaView {
     pub id: NodeId,
@@ -89,6 +94,7 @@ pub struct ReplicaView {
     pub lease: Option<(Time, Time)>,
     /// Responses received as a candidate, and whether each granted its vote.
     pub vote_responses: Vec<(NodeId, bool)>,
+    /// The last index that the snapshot covers; 0 without a snapshot.
     pub snapshot_index: u64,
     pub last_index: u64,
     pub commit_index: u64,
@@ -105,6 +111,7 @@ pub struct ReplicaView {
     pub learners: Vec<NodeId>,
     /// Target of the leadership transfer in progress.
     pub transferee: Option<NodeId>,
+    /// Progress of the snapshot that the leader is sending, if any.
     pub snapshot_bytes_received: Option<u64>,
     pub key_count: u64,
     /// The disk lost acknowledged writes. Until the leader readmits the replica as if it were a new
@@ -149,6 +156,7 @@ impl ReplicaView {
     }
 }
 
+/// A replica's part in the group, according to its own log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum MembershipStatus {
     Voter,
@@ -156,8 +164,10 @@ pub enum MembershipStatus {
     NonMember,
 }
 
+/// Bounds the entries in a view, which is rebuilt on every frame.
 pub const MAX_VISIBLE_ENTRIES: usize = 64;
 
+/// What a log entry holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum EntryKind {
     Command,
@@ -167,6 +177,7 @@ pub enum EntryKind {
     NoOp,
 }
 
+/// One entry of a replica's log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LogEntryView {
     pub index: u64,
@@ -192,6 +203,7 @@ pub struct ProgressView {
     pub recently_active: bool,
 }
 
+/// Where a client sends its requests, and how many are outstanding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClientView {
     pub id: NodeId,
@@ -201,6 +213,7 @@ pub struct ClientView {
     pub pending_requests: u32,
 }
 
+/// The clients of a cluster that are up.
 pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = ClientView> {
     cluster.nodes().filter_map(move |id| match cluster.machine(id)? {
         Process::Client(client) => Some(ClientView {
@@ -235,25 +248,31 @@ fn running_view(
     let members = raft.members();
     // The node's deadlines are relative to its local clock.
     let local_now = cluster.clock(id);
-    let to_simulation_time = |local: Time| match local >= local_now {
-        true => cluster.now() + local.since(local_now),
-        false => cluster.now() - Duration(local_now.since(local).0.min(cluster.now().0)),
+    let to_simulation_time = |local: Time| {
+        if local >= local_now {
+            cluster.now() + local.since(local_now)
+        } else {
+            cluster.now() - Duration(local_now.since(local).0.min(cluster.now().0))
+        }
     };
     let election_timer = raft
         .election_deadline()
         .map(|until| (to_simulation_time(raft.election_timer_start()), to_simulation_time(until)));
     let log = raft.log();
-    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
+    let membership = if members.is_voter(id) {
+        MembershipStatus::Voter
+    } else if members.contains(id) {
+        MembershipStatus::Learner
+    } else {
+        MembershipStatus::NonMember
+    };
+    let progress = raft.progress().iter().map(|(node, progress)| progress_view(*node, progress));
     ReplicaView {
         role: Some(raft.role()),
         term: raft.term().0,
         voted_for: raft.vote(),
         leader: raft.leader(),
-        membership: match () {
-            () if members.is_voter(id) => MembershipStatus::Voter,
-            () if members.contains(id) => MembershipStatus::Learner,
-            () => MembershipStatus::NonMember,
-        },
+        membership,
         election_timer,
         lease: raft.lease_until().map(|until| {
             let length = raft.config().lease.unwrap_or_default();
@@ -265,26 +284,8 @@ fn running_view(
         last_index: log.last().index.0,
         commit_index: raft.commit_index().0,
         applied_index: replica.applied().0,
-        entries: log
-            .iter_from(shardlab_raft::Index(last_hidden_index + 1))
-            .map(|(index, entry)| entry_view(index.0, entry.term.0, &entry.data, entry.digest()))
-            .collect(),
-        progress: raft
-            .progress()
-            .iter()
-            .map(|(node, progress)| ProgressView {
-                node: *node,
-                match_index: progress.matched.0,
-                next_index: progress.next.0,
-                state: match progress.state {
-                    ProgressState::Probe { .. } => "probe",
-                    ProgressState::Replicate => "replicate",
-                    ProgressState::Snapshot { .. } => "snapshot",
-                },
-                in_flight: progress.inflight_count() as u32,
-                recently_active: progress.recently_active,
-            })
-            .collect(),
+        entries: visible_entries(log),
+        progress: progress.collect(),
         membership_text: format_membership(members, cluster.node_table()),
         outgoing_voters: members.outgoing.clone(),
         voters: members.voters.clone(),
@@ -301,40 +302,57 @@ fn running_view(
 fn crashed_view(cluster: ClusterView<'_, Process>, id: NodeId, empty: ReplicaView) -> ReplicaView {
     let Some(durable) = cluster.durable(id) else { return empty };
     let log = &durable.log;
-    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
     ReplicaView {
         term: durable.hard_state.term.0,
         voted_for: durable.hard_state.vote,
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
-        entries: log
-            .iter_from(shardlab_raft::Index(last_hidden_index + 1))
-            .map(|(index, entry)| entry_view(index.0, entry.term.0, &entry.data, entry.digest()))
-            .collect(),
+        entries: visible_entries(log),
         ..empty
     }
 }
 
-fn entry_view(index: u64, term: u32, data: &EntryData<Kv>, digest: u64) -> LogEntryView {
-    let (kind, text) = match data {
-        EntryData::Noop => (EntryKind::NoOp, String::from("no-op of a new leader")),
-        EntryData::Members(members) => match members.voters.len() {
-            1 => (EntryKind::Members, String::from("1 voter")),
-            count => (EntryKind::Members, format!("{count} voters")),
+fn progress_view(node: NodeId, progress: &Progress<Kv>) -> ProgressView {
+    ProgressView {
+        node,
+        match_index: progress.matched.0,
+        next_index: progress.next.0,
+        state: match progress.state {
+            ProgressState::Probe { .. } => "probe",
+            ProgressState::Replicate => "replicate",
+            ProgressState::Snapshot { .. } => "snapshot",
         },
+        in_flight: progress.inflight_count() as u32,
+        recently_active: progress.recently_active,
+    }
+}
+
+/// The last `MAX_VISIBLE_ENTRIES` entries of the log.
+fn visible_entries(log: &raft::Log<Kv>) -> Vec<LogEntryView> {
+    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
+    let entries = log.iter_from(raft::Index(last_hidden_index + 1));
+    entries.map(|(index, entry)| entry_view(index, entry)).collect()
+}
+
+fn entry_view(index: raft::Index, entry: &raft::Entry<Kv>) -> LogEntryView {
+    let (kind, text) = match &entry.data {
+        EntryData::Noop => (EntryKind::NoOp, String::from("no-op of a new leader")),
+        EntryData::Members(members) => {
+            (EntryKind::Members, pluralize(members.voters.len(), "voter"))
+        }
         EntryData::Command(command) => {
             let ops: Vec<String> = command.ops.iter().map(format_op).collect();
             (EntryKind::Command, ops.join(" and "))
         }
     };
     // Right-to-left text in keys or values must not reorder the words around it.
-    LogEntryView { index, term, text: isolate_rtl(text), kind, digest }
+    let text = isolate_rtl(text);
+    LogEntryView { index: index.0, term: entry.term.0, text, kind, digest: entry.digest() }
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
-    let field = |label: &str, value: String| (String::from(label), value);
+pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<Field> {
     match process {
         Process::Replica(replica) => replica_fields(replica, nodes),
         Process::Client(client) => {
@@ -349,9 +367,12 @@ pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<(String, String
     }
 }
 
-fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)> {
+fn field(label: &str, value: String) -> Field {
+    (String::from(label), value)
+}
+
+fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
     let raft = replica.raft();
-    let field = |label: &str, value: String| (String::from(label), value);
     let name =
         |node: Option<NodeId>| node.map_or_else(|| String::from("none"), |node| nodes.name(node));
     let mut fields = alloc::vec![
@@ -378,6 +399,7 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)>
     fields
 }
 
+/// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> {
     let (snapshot_index, last_index) = (durable.log.base().index.0, durable.log.last().index.0);

@@ -7,8 +7,11 @@
 //! The ledger identifies a write by its log index, which is sound only until the log *forks*. For
 //! example, if two of three disks forget entry 5, their nodes can elect a leader that commits
 //! another entry 5. Every log then reaches that index, but the write is gone. After a fork, the
-//! monitor therefore looks up each acknowledged write in the store of the newest leader. It
-//! also compares values, because the other entry 5 may write the same key.
+//! monitor therefore looks up each acknowledged write in the store of the newest leader. It also
+//! compares values, because the other entry 5 may write the same key.
+//!
+//! The invariants themselves are in `shardlab_raft::invariants`. The [crate documentation](crate)
+//! defines the terms.
 
 use super::kv::Kv;
 use super::replication::RecentCommits;
@@ -30,6 +33,7 @@ use shardlab_runtime::metric::{CommonMetrics, ReplicaLedger};
 use shardlab_sim::Fault;
 use shardlab_storage::{Key, Version};
 
+/// A guarantee that a scenario can assert with `expect`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RaftKvInvariant {
     /// All of Raft's invariants together.
@@ -41,6 +45,7 @@ pub enum RaftKvInvariant {
 #[derive(Clone, Debug, Default)]
 pub struct RaftMonitor {
     checker: Box<check::RaftChecker>,
+    /// Tells a member that is slightly behind at the end of the run from one that is stuck.
     pub(crate) recent_commits: RecentCommits,
     pub(crate) has_ended: bool,
 }
@@ -83,10 +88,13 @@ impl RaftMonitor {
                 }
                 // After a fork, a leader commits anew at indexes below the highest one.
                 let has_new_commits = advanced || self.has_forked();
-                let nodes = cluster.nodes().take_while(|_| has_new_commits);
-                nodes.fold(false, |ledger_changed, node| {
-                    self.update_ledger(node, cluster, common) | ledger_changed
-                })
+                let mut ledger_changed = false;
+                if has_new_commits {
+                    for replica in cluster.nodes() {
+                        ledger_changed |= self.update_ledger(replica, cluster, common);
+                    }
+                }
+                ledger_changed
             }
             ReplicaEvent::Applied { index, digest, .. }
             | ReplicaEvent::Restored { index, digest, .. } => {
@@ -168,14 +176,16 @@ impl RaftMonitor {
             common.ledger.record_memory_index(node, memory_index.0, cluster.now());
         }
         // An intact disk has the default `Corruption`. On any other, count what recovery keeps.
-        let durable_index = match disk.corruption == Corruption::default() {
-            true => written_index,
-            false => self.checker.committed_prefix_end(&disk.recover().durable),
+        let durable_index = if disk.corruption == Corruption::default() {
+            written_index
+        } else {
+            self.checker.committed_prefix_end(&disk.recover().durable)
         };
+        // A node that joins later holds no key, not even a preloaded one, until it gets an entry.
         let is_new_joiner = common.ledger.durable_index(node).is_none()
             && matches!(
                 cluster.config(node),
-                Some(Config::Replica(config)) if config.join_as_voter.is_some()
+                Some(Config::Replica(config)) if config.joins_as.is_some()
             );
         if is_new_joiner {
             common.ledger.record_empty_log(node, cluster.now());
@@ -364,10 +374,11 @@ impl Invariant<Process> for RaftKvInvariant {
         let coverage = || inputs.iter().map(|input| input.monitor.checker.coverage());
         let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders_elected)).sum();
         let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
-        let election = if leaders == 1 { "election" } else { "elections" };
-        let entry = if commits == 1 { "entry" } else { "entries" };
-        let summary =
-            format!("{leaders} {election}, {commits} {entry} committed, no invariant violated");
+        let summary = format!(
+            "{}, {} committed, no invariant violated",
+            pluralize(leaders, "election"),
+            pluralize(commits, "entry")
+        );
         let exempt: u64 = inputs.iter().map(|input| input.monitor.checker.exempt_commits()).sum();
         let covers_durability =
             matches!(self, Self::Agreement | Self::Single(check::RaftInvariant::Durability));
@@ -380,16 +391,16 @@ impl Invariant<Process> for RaftKvInvariant {
 
     /// Trace sequence numbers of the first violation and of any event that it conflicts with.
     fn evidence(self, inputs: &[RaftCheckInput<'_>]) -> Vec<u32> {
-        let first = inputs.iter().find_map(|input| self.first_violation(*input)).into_iter();
-        first
-            .flat_map(|violation| violation.conflicting_seq.into_iter().chain([violation.seq]))
-            .collect()
+        let Some(violation) = inputs.iter().find_map(|input| self.first_violation(*input)) else {
+            return Vec::new();
+        };
+        violation.conflicting_seq.into_iter().chain([violation.seq]).collect()
     }
 }
 
 /// Replaces each `#id` in a message with the node's name.
 fn resolve_node_ids(message: &str, nodes: &NodeTable) -> String {
-    let mut text = String::with_capacity(message.len() + 8);
+    let mut text = String::with_capacity(message.len());
     let mut rest = message;
     while let Some((before, after)) = rest.split_once('#') {
         text.push_str(before);

@@ -94,6 +94,8 @@ impl KeyValueHooks<Process> for Hooks {
             && replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
+    /// The store is available if some running replica could win an election, which requires a
+    /// majority of the voters to be within its reach.
     fn outage(
         &self,
         _: &RaftMonitor,
@@ -108,15 +110,16 @@ impl KeyValueHooks<Process> for Hooks {
         // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
         // keep its followers from campaigning.
         let follows_deaf_leader = |node: NodeId| {
-            let leader = running.get(&node).and_then(|follower| follower.leader());
-            leader.filter(|leader| *leader != node).is_some_and(|leader| {
-                let stays_in_office = running.get(&leader).is_some_and(|leader| {
-                    leader.role() == raft::Role::Leader && !leader.config().check_quorum
-                });
-                stays_in_office
-                    && !cluster.is_link_dead(leader, node)
-                    && cluster.is_link_dead(node, leader)
-            })
+            let Some(leader_id) = running.get(&node).and_then(|follower| follower.leader()) else {
+                return false;
+            };
+            let stays_in_office = running.get(&leader_id).is_some_and(|leader| {
+                leader.role() == raft::Role::Leader && !leader.config().check_quorum
+            });
+            leader_id != node
+                && stays_in_office
+                && !cluster.is_link_dead(leader_id, node)
+                && cluster.is_link_dead(node, leader_id)
         };
         let cannot_ask = |candidate: NodeId, voter: NodeId| {
             cluster.are_disconnected(candidate, voter) || follows_deaf_leader(candidate)

@@ -1,6 +1,9 @@
 //! Scenario keywords of the Raft lab, with their help texts.
 //!
-//! In `OPTIONS`, the text after the colon is a usage example.
+//! The runtime uses these tables for the language reference, for completion and error messages, and
+//! for the sentences of verdicts. In `OPTIONS`, the text after the colon is a usage example. In a
+//! metric's sentence, `{count}`, `{value}` and `{subject}` are placeholders, and `[s]` or
+//! `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};

@@ -1,10 +1,16 @@
 //! The key-value state machine replicated by Raft.
 //!
-//! Replicas apply the same commands in the same order and so reach the same state. Client sessions
+//! Replicas apply the same commands in the same order and so reach the same state. But a client
+//! that receives no reply sends its command again, so the log may hold it twice. Client sessions
 //! provide exactly-once semantics (Ongaro, "Consensus: Bridging Theory and Practice", 2014, section
 //! 6.3): each command carries a session ID and a sequence number, and a duplicate returns the
-//! cached result. The session table is part of every snapshot. Unlike in the dissertation, sessions
-//! need no registration and never expire.
+//! cached result.
+//!
+//! For example, a leader commits `append x a` and crashes before it replies. The retry is committed
+//! by the next leader, but has the session's latest sequence number, so x is `a` and not `aa`.
+//!
+//! The session table is part of every snapshot. Unlike in the dissertation, sessions need no
+//! registration and never expire.
 
 use super::message::Outcome;
 use alloc::collections::BTreeMap;
@@ -56,6 +62,7 @@ impl Hash for Command {
 /// One outcome per operation of a command.
 pub type CommandResult = Rc<[Outcome]>;
 
+/// The replicated state, of which a snapshot is a copy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KvStore {
     items: CowMap<Item>,
@@ -69,8 +76,10 @@ pub struct KvStore {
     checksum: u64,
 }
 
+/// The effect of applying one committed command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ApplyResult {
+    /// The command was new, and has this result.
     Executed(CommandResult),
     /// A retry of the session's latest command, with the cached result.
     Duplicate(CommandResult),
@@ -107,11 +116,13 @@ impl KvStore {
         self.sessions.len()
     }
 
+    /// A copy that has forgotten all sessions, for the planted bug `snapshot-loses-dedup`.
     #[must_use]
     pub fn without_sessions(&self) -> Self {
-        let checksum = self.session_results().fold(self.checksum, |checksum, (session, seq, _)| {
-            checksum.wrapping_sub(StableHasher::of(&(session, seq)))
-        });
+        let mut checksum = self.checksum;
+        for (session, (seq, _)) in &self.sessions {
+            checksum = checksum.wrapping_sub(StableHasher::of(&(session, seq)));
+        }
         Self { sessions: BTreeMap::new(), checksum, ..self.clone() }
     }
 
@@ -129,21 +140,18 @@ impl KvStore {
         self.checksum = self.checksum.wrapping_add(StableHasher::of(&(session, seq)));
     }
 
-    /// The latest sequence number and result of each session.
-    pub fn session_results(&self) -> impl Iterator<Item = (ClientId, u32, &CommandResult)> {
-        self.sessions.iter().map(|(session, (seq, result))| (*session, *seq, result))
-    }
-
     /// Inserts an item of the initial data set.
     pub fn preload(&mut self, item: Item) {
         self.put(item);
     }
 
+    /// The outcome of a get.
     #[must_use]
     pub fn lookup(&self, key: &Key) -> Outcome {
         self.get(key).map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone())))
     }
 
+    /// The outcome of a scan for up to `count` keys, starting at `from`.
     pub fn scan(&mut self, from: &Key, count: u16) -> Outcome {
         // The store is not sharded: it owns every key, and no scan continues elsewhere.
         let (end_key, next_key, partitions) = (None, None, Vec::new());
@@ -165,14 +173,14 @@ impl KvStore {
         let current = |op: &Op| self.get(&op.key).map(|item| &item.value);
         let rejections: Vec<Outcome> =
             command.ops.iter().filter_map(|op| op.precondition_failure(current(op))).collect();
-        let result: CommandResult = match rejections.is_empty() {
-            true => command.ops.iter().map(|op| self.apply_op(index, op)).collect(),
+        let result: CommandResult = if rejections.is_empty() {
+            command.ops.iter().map(|op| self.apply_op(index, op)).collect()
+        } else if command.ops.len() > 1 {
             // Batches are atomic: one failed precondition rejects every operation.
-            false if command.ops.len() > 1 => {
-                command.ops.iter().map(|_| Outcome::Refused).collect()
-            }
+            command.ops.iter().map(|_| Outcome::Refused).collect()
+        } else {
             // A single operation reports its specific failure, such as the value that a CAS found.
-            false => rejections.into(),
+            rejections.into()
         };
         self.history_digest = StableHasher::of(&(self.history_digest, index, command));
         if deduplicate {
@@ -257,10 +265,7 @@ impl App for Kv {
     }
 
     fn snapshot_state(state: &Rc<KvStore>, options: &KvOptions) -> Rc<KvStore> {
-        match options.snapshot_sessions {
-            true => state.clone(),
-            false => Rc::new(state.without_sessions()),
-        }
+        if options.snapshot_sessions { state.clone() } else { Rc::new(state.without_sessions()) }
     }
 }
 

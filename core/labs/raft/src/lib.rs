@@ -1,7 +1,29 @@
 //! The Raft lab: a replicated key-value store, with clients that retry and follow leader redirects.
 //!
-//! **Invariant:** a node's state machine sees only its own inputs, never another node's state, the
+//! The consensus algorithm is in [`shardlab_raft`]. This crate adds what makes it a database:
+//! [`kv`] is the state machine, [`replica`] turns client requests into log entries and reads, and
+//! [`router`] finds the leader for a client. The other modules connect these to scenarios, metrics
+//! and the page. A node's state machine sees only its own inputs, never another node's state, the
 //! simulator or the trace.
+//!
+//! # Terms
+//!
+//! - Each cluster is one Raft *group*. A *replica* is one of its servers, and is a *voter* or a
+//!   non-voting *learner*.
+//! - An `Op` is one operation on one key. A *command* is an atomic batch of them, and takes one log
+//!   entry. An item's *version* is the log index of its write.
+//! - A *session* lasts from one boot of a client to its next crash. An `op` of type `u32` is the
+//!   sequence number of a request within its session.
+//! - A `ClientRequest` is a message from a client to a replica, whereas a `Request` is what the
+//!   scenario gives directly to a node.
+//! - A *read mode* says who may serve a read, and after which check (see [`read_mode`]).
+//! - An *admin command* is a membership change or a leadership transfer, which only the leader can
+//!   execute.
+//! - A replica whose disk lost acknowledged data awaits *readmission*. Until the leader has added
+//!   it again like a new member, it neither votes nor counts toward a quorum.
+//!
+//! [`shardlab_runtime`] defines the terms that all labs share, such as *scenario*, *trace*,
+//! *ledger* and *planted bug*.
 #![no_std]
 
 extern crate alloc;

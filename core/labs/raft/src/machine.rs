@@ -12,14 +12,17 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{Client, NodeEvent};
 
+/// The clocks, RNG and effects of one step of a replica or client.
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
+/// The memory of one simulated machine, which a crash discards.
 #[derive(Clone, Debug)]
 pub enum Process {
     Replica(Box<Replica>),
     Client(Box<Client<LeaderRouter>>),
 }
 
+/// The settings with which a machine boots, which also decide its kind.
 #[derive(Clone, Debug)]
 pub enum Config {
     Replica(Rc<ReplicaConfig>),

@@ -1,4 +1,10 @@
 //! Messages, timers, external requests and trace events of the Raft lab.
+//!
+//! `Message`, `Timer` and `ReplicaEvent` each wrap their counterpart in `shardlab_raft`, and add
+//! this lab's own variants. The [crate documentation](crate) defines the terms.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
+//! the hash of a run's trace, which tests pin.
 
 use super::kv::{ClientId, CommandResult, Kv};
 use super::read_mode::ReadMode;
@@ -14,6 +20,7 @@ use shardlab_runtime::client::workload::Workload;
 pub use shardlab_runtime::client::{OpKind, Outcome, Reply};
 use shardlab_storage::{Item, Key, Value};
 
+/// Everything that clients and replicas send to each other.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Message {
     Raft(Rc<raft::Message<Kv>>),
@@ -60,6 +67,7 @@ impl Hash for Message {
     }
 }
 
+/// A client's read or write. Every retry is identical.
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub struct ClientRequest {
     /// Sequence number within the session. Retries reuse it.
@@ -110,6 +118,7 @@ impl Message {
         }
     }
 
+    /// The name of the message on the timeline.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -135,6 +144,7 @@ impl Message {
     }
 }
 
+/// The timers of replicas and clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A replica repeats its join or leave request.
@@ -189,9 +199,11 @@ tagged!(Request {
     10 Compact,
 });
 
+/// Trace events that feed the monitor, the metrics and the page.
 #[derive(Clone, Debug)]
 pub enum ReplicaEvent {
     Raft(raft::RaftEvent<Kv>),
+    /// The replica applied the command at `index` to its store.
     Applied {
         index: Index,
         /// The command was a retry, so the store is unchanged.

@@ -1,4 +1,8 @@
 //! Per-cluster Raft metrics, aggregated from trace events.
+//!
+//! Metrics cannot look inside a node, so the length of each log is reconstructed from the events
+//! that change it. Applied writes also update the ledger, which is the runtime's record of the
+//! nodes that hold each key.
 
 use super::kv::Kv;
 use super::message::ReplicaEvent;
@@ -10,6 +14,7 @@ use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::Item;
 
+/// The counters behind one cluster's metrics, which `keywords::METRICS` describes.
 #[derive(Clone, Debug, Default)]
 pub struct RaftMetrics {
     /// Number of elections won.
@@ -27,6 +32,7 @@ pub struct RaftMetrics {
     log_bounds: BTreeMap<NodeId, LogBounds>,
 }
 
+/// A node's log holds the entries after `snapshot_index`, up to and including `last_index`.
 #[derive(Clone, Copy, Debug, Default)]
 struct LogBounds {
     snapshot_index: u64,
@@ -57,8 +63,8 @@ impl MetricsCollector for RaftMetrics {
                 // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
                 bucket.elections += (self.elections_won - elections_before) as u32;
-                (bucket.committed_entries, bucket.max_log_len) =
-                    (self.commit_index, self.longest_log_len());
+                bucket.committed_entries = self.commit_index;
+                bucket.max_log_len = self.longest_log_len();
             }
             ReplicaEvent::Applied { items, is_duplicate, .. } => {
                 self.duplicate_commands += u64::from(*is_duplicate);

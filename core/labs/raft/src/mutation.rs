@@ -1,4 +1,9 @@
-//! Mutates in-flight messages. These faults are outside Raft's failure model.
+//! Alters in-flight messages for a scenario's `edit` statement.
+//!
+//! Raft assumes that a message may be lost, delayed or duplicated, but never changed, so these
+//! faults are outside its failure model. They let a user see what that assumption protects. For
+//! example, `edit n1 -> n2 value z` makes n2 store an entry that differs from the leader's at the
+//! same index and term.
 
 use super::kv::Command;
 use super::message::{ClientRequest, Message, Outcome};
@@ -34,13 +39,8 @@ impl MessageMutation {
 pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> {
     match (mutation, message) {
         (MessageMutation::Term(term), Message::Raft(message)) => {
-            let body = message.body.clone();
-            Some(Message::Raft(Rc::new(raft::Message {
-                term: Term(*term),
-                replica: message.replica,
-                to: message.to,
-                body,
-            })))
+            let edited = raft::Message { term: Term(*term), ..raft::Message::clone(message) };
+            Some(Message::Raft(Rc::new(edited)))
         }
         (MessageMutation::Value(value), Message::Raft(message)) => {
             let Body::Append { prev, entries, commit, prev_acked } = &message.body else {
@@ -56,12 +56,7 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
             });
             let (prev, commit, prev_acked) = (*prev, *commit, *prev_acked);
             let body = Body::Append { prev, entries: entries.collect(), commit, prev_acked };
-            Some(Message::Raft(Rc::new(raft::Message {
-                term: message.term,
-                replica: message.replica,
-                to: message.to,
-                body,
-            })))
+            Some(Message::Raft(Rc::new(raft::Message { body, ..**message })))
         }
         (MessageMutation::Value(value), Message::ClientRequest(request)) => {
             let ops = request.ops.iter().map(|op| with_value(op, value)).collect();
@@ -89,6 +84,7 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
     }
 }
 
+/// `op` with its value replaced, if it has one.
 fn with_value(op: &Op, value: &Rc<str>) -> Op {
     let value = op.value.as_ref().map(|_| Value::Text(value.clone()));
     Op { value, ..op.clone() }

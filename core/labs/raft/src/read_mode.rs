@@ -1,9 +1,15 @@
-//! Read consistency modes. See Ongaro's dissertation (2014), section 6.4.
+//! The ways in which a read can be served (Ongaro's dissertation, 2014, section 6.4).
+//!
+//! A replica's store may be out of date, even on a leader that has been replaced without knowing
+//! it. Each mode trades some latency or availability for a guarantee against that. A scenario sets
+//! a default with `reads index`, and overrides it for one read with `get x by lease`.
+//! [`crate::replica`] implements the modes and lists their guarantees.
 
 use serde::{Deserialize, Serialize};
 use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 
+/// Who may serve a read, and what that replica must check first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadMode {
     /// The read is committed through the log like a write.
@@ -67,6 +73,7 @@ impl ReadMode {
         modes.into_iter().find(|mode| mode.keyword() == keyword)
     }
 
+    /// Whether a follower must redirect a read in this mode.
     #[must_use]
     pub fn needs_leader(self) -> bool {
         matches!(self, Self::Log | Self::Index | Self::Lease)

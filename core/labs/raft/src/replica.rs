@@ -1,6 +1,11 @@
 //! A replica: a Raft node, its key-value store and the handling of client requests.
 //!
-//! Writes go through the log. Reads follow the request's `ReadMode`:
+//! A write is proposed to the log, and answered when this replica applies its entry. If another
+//! leader has overwritten that entry, the client is redirected and sends the write again.
+//!
+//! Most reads avoid the log. The read mode determines an index, and the read waits until the
+//! replica has applied that much of the log. For example, a follower asks the leader for its commit
+//! index, learns that it is 7, and answers once it has applied entry 7. The modes guarantee this:
 //!
 //! - `Log` (through the log), `Index` (ReadIndex on the leader) and `Follower` (ReadIndex on any
 //!   replica) are linearizable without clock assumptions.
@@ -10,6 +15,7 @@
 //! - `Local` can be arbitrarily stale.
 //!
 //! `ctx.run_embedded` calls into the Raft node and forwards its messages, timers and disk writes.
+//! The [crate documentation](crate) defines the terms.
 
 mod membership;
 
@@ -19,6 +25,7 @@ use super::message::{ClientRequest, Message, Outcome, ReplicaEvent, Reply, Reque
 pub use super::read_mode::ReadMode;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use membership::{PendingCommand, PendingJoin};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::Input;
@@ -28,13 +35,21 @@ use shardlab_runtime::client::NodeEvent;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_storage::Item;
 
+/// The part that a node asks to play in the group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberRole {
+    Voter,
+    Learner,
+}
+
+/// The settings with which a replica boots.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
     pub raft: Rc<raft::Config>,
     /// Contacts for join and leave requests while the leader is unknown.
     pub initial_voters: Rc<[NodeId]>,
-    /// `None` for an initial member. Otherwise it joins as a voter (true) or learner (false).
-    pub join_as_voter: Option<bool>,
+    /// `None` for an initial member, which never asks to join.
+    pub joins_as: Option<MemberRole>,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
     /// The store's contents before the first log entry.
@@ -54,6 +69,7 @@ struct PendingProposal {
     op: u32,
 }
 
+/// A read that waits for its index to be confirmed or applied.
 #[derive(Clone, Debug)]
 struct PendingRead {
     /// Identifies the ReadIndex request; zero if the read mode needs none.
@@ -80,6 +96,7 @@ tagged!(LeaderCommand {
     1 Transfer(payload),
 });
 
+/// The memory of a running replica.
 #[derive(Clone, Debug)]
 pub struct Replica {
     config: Rc<ReplicaConfig>,
@@ -88,11 +105,9 @@ pub struct Replica {
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
-    /// The command and its arrival time, from which its timeout is measured. A command derived from
-    /// a member's leave request has `Time::NEVER` instead, and does not expire.
-    pending_command: Option<(LeaderCommand, Time)>,
-    /// Nodes waiting to join, and whether as voters.
-    join_requests: Vec<(NodeId, bool)>,
+    pending_command: Option<PendingCommand>,
+    /// The nodes that wait for this leader to add them, oldest first.
+    join_requests: Vec<PendingJoin>,
     is_leaving: bool,
     /// Suppresses repeated rejection events while a leaving node retries.
     last_rejection: Option<RaftError>,
@@ -150,7 +165,7 @@ impl Replica {
             is_leaving: false,
             last_rejection: None,
         };
-        if config.join_as_voter.is_some() {
+        if config.joins_as.is_some() {
             ctx.set_timer(Timer::MembershipRetry, Duration::ZERO);
         }
         replica.process_ready(ctx);
@@ -200,7 +215,7 @@ impl Replica {
     fn handle_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
         match request {
             Request::Admin(command) => {
-                self.pending_command = Some((command, ctx.now));
+                self.pending_command = Some(PendingCommand { command, received_at: Some(ctx.now) });
                 self.last_rejection = None;
             }
             Request::Leave => {
@@ -212,6 +227,7 @@ impl Replica {
             }
             Request::Campaign => ctx.run_embedded(|raft_ctx| self.raft_mut().campaign(raft_ctx)),
             Request::Compact => ctx.run_embedded(|raft_ctx| self.state_machine.compact(raft_ctx)),
+            // The other requests are for clients.
             _ => {}
         }
     }
@@ -230,11 +246,11 @@ impl Replica {
                 // Membership requests have no sequence number, so `op` is a placeholder.
                 ctx.send(from, Message::NotLeader { op: 0, leader });
             }
-            Message::JoinRequest { voter } => self.handle_membership_request(from, Some(voter)),
-            Message::LeaveRequest => {
-                let join_as_voter = None;
-                self.handle_membership_request(from, join_as_voter);
+            Message::JoinRequest { voter } => {
+                let role = if voter { MemberRole::Voter } else { MemberRole::Learner };
+                self.handle_join_request(PendingJoin { node: from, role });
             }
+            Message::LeaveRequest => self.handle_leave_request(from),
             // This node's own join or leave request was redirected.
             Message::NotLeader { leader: Some(leader), .. } => {
                 if let Some(request) = self.membership_request(ctx.id) {
@@ -292,6 +308,7 @@ impl Replica {
         }
     }
 
+    /// Queues a read with the index that its mode requires. `serve_reads` answers it.
     fn start_read(
         &mut self,
         client: NodeId,
@@ -389,6 +406,7 @@ impl Replica {
         ctx.run_embedded(|raft_ctx| self.raft_mut().end_batch(raft_ctx));
     }
 
+    /// Reports an applied command, and answers its client if this replica proposed it.
     fn on_applied(
         &mut self,
         entry_id: EntryId,
@@ -429,6 +447,7 @@ impl Replica {
         }
     }
 
+    /// Gives a read the index that the leader confirmed, or redirects it if that failed.
     fn on_read_index(
         &mut self,
         read_id: u64,
@@ -447,6 +466,7 @@ impl Replica {
         }
     }
 
+    /// Answers the reads whose index has been applied, and redirects those that have timed out.
     fn serve_reads(&mut self, ctx: &mut ProcessContext<'_>) {
         let (applied, now) = (self.applied(), ctx.now);
         let is_ready =
@@ -479,5 +499,5 @@ impl Replica {
 /// Packs a client's node ID and the low 32 bits of its incarnation number into a session ID.
 #[must_use]
 pub fn session_id(node: NodeId, incarnation: u64) -> ClientId {
-    u64::from(node.0) << 32 | incarnation & 0xffff_ffff
+    (u64::from(node.0) << u32::BITS) | (incarnation & u64::from(u32::MAX))
 }

@@ -1,10 +1,14 @@
 //! Counts the keys that some member lacks, for the `replicated` invariant.
 //!
-//! A write is acknowledged once a majority has it, so the slowest member of a healthy group is always
-//! a little behind. For example, a follower that is 80 ms away lacks the writes of the last 80 ms
-//! whenever the run ends during traffic. That says nothing about replication, so the invariant is
-//! then untested. A member that is down, cut off, or more than an election timeout behind violates it.
-//! So does one whose log is corrupt, because a node notices and repairs that only when it restarts.
+//! A write is acknowledged once a majority has it, so the slowest member of a healthy group is
+//! always a little behind. For example, a follower that is 80 ms away lacks the writes of the last
+//! 80 ms whenever the run ends during traffic. That says nothing about replication, so the
+//! invariant is then untested. A member that is down, cut off, or more than an election timeout
+//! behind violates it. So does one whose log is corrupt, because a node notices and repairs that
+//! only when it restarts.
+//!
+//! The *ledger* is the runtime's record of the acknowledged writes, and of how far each disk's log
+//! reaches.
 
 use super::Process;
 use super::replica::Replica;
@@ -30,6 +34,7 @@ pub(crate) struct RecentCommits {
 }
 
 impl RecentCommits {
+    /// Notes that the commit index reached `upto` at the time `at`, and forgets overdue commits.
     pub(crate) fn record(&mut self, at: Time, upto: Index, leader: &Replica) {
         self.expired_upto = self.overdue_upto(at, leader);
         while self.commits.front().is_some_and(|commit| commit.upto <= self.expired_upto) {
@@ -67,7 +72,8 @@ fn members(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<
     Some(most_advanced.members().all_nodes().chain(ledger.members().iter().copied()).collect())
 }
 
-/// A log of full length is no replica of a write that it holds with another value.
+/// The number of keys of which `node` holds another value than was acknowledged, as after an
+/// `edit`. Its log may have the full length, but it is no replica of those writes.
 fn altered_keys(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger, node: NodeId) -> u64 {
     if !ledger.may_have_altered_copies() {
         return 0;
@@ -87,7 +93,8 @@ pub(crate) fn under_replicated(
     members(cluster, ledger)?.into_iter().map(missing_keys).max()
 }
 
-/// Like the ledger, this counts the writes that a lying disk has yet to sync.
+/// Whether a restart would keep all of the node's log. Like the ledger, this counts the writes that
+/// a lying disk has yet to sync.
 fn has_intact_log(cluster: ClusterView<'_, Process>, node: NodeId) -> bool {
     let unsynced = cluster.acked_unsynced_state(node);
     let disk = unsynced.as_ref().or(cluster.durable(node));

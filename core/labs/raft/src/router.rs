@@ -1,9 +1,14 @@
-//! Client-side routing: one request at a time, sent to the last known leader.
+//! The client's side of the protocol, which finds the leader (Ongaro's dissertation, section 6.2).
 //!
-//! Retries reuse the sequence number, so the store can deduplicate them. Reads that need no leader
-//! go to a random replica.
+//! A client sends one request at a time to the replica that it presumes to lead. A follower answers
+//! with the leader that it knows, and the client tries that one next. Without such a hint, or after
+//! a timeout, it tries the replicas in rotation. Retries reuse the sequence number, so the store
+//! can deduplicate them. Reads that need no leader go to a random replica.
 //!
-//! An `op` of type `u32` is that sequence number, whereas an `Op` is one key-value operation.
+//! For example, the leader n1 crashes. The client times out and asks n2, which knows no leader
+//! during the election, so the client pauses and asks n3. Soon a hint names the winner.
+//!
+//! The [crate documentation](crate) defines the terms, including `op` and `Op`.
 
 use super::kv::{ClientId, CommandResult};
 use super::machine::{Process, ProcessContext};
@@ -20,8 +25,10 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::{Key, Value};
 
+/// The shared client's timeouts, together with this lab's settings.
 pub type ClientConfig = client::Config<RouterConfig>;
 
+/// What a client knows about its cluster when it boots.
 #[derive(Clone, Debug)]
 pub struct RouterConfig {
     pub replicas: Rc<[NodeId]>,
@@ -29,6 +36,8 @@ pub struct RouterConfig {
     pub read_mode: ReadMode,
 }
 
+/// The part of a client that is specific to this lab. The runtime's shared client handles timeouts
+/// and workloads, and calls this to build requests and interpret replies.
 #[derive(Clone, Debug)]
 pub struct LeaderRouter {
     config: Rc<ClientConfig>,
@@ -43,15 +52,18 @@ pub struct LeaderRouter {
     value_cache: ValueCache,
 }
 
+/// The request in flight, which every retry sends unchanged.
 #[derive(Clone, Debug)]
 pub struct PendingRequest {
     request: Rc<ClientRequest>,
     redirects: u32,
 }
 
-/// A client follows leader hints immediately, but backs off once per this many redirects.
+/// A client follows leader hints immediately, but backs off once per this many redirects, because
+/// outdated hints can form a cycle.
 const REDIRECTS_PER_BACKOFF: u32 = 3;
 const REDIRECT_BACKOFF: Duration = Duration::millis(20);
+
 impl LeaderRouter {
     /// The replica that receives the next request. After a read that needs no leader, it is merely
     /// the random replica that was asked.
@@ -60,6 +72,7 @@ impl LeaderRouter {
         self.target
     }
 
+    /// The replica that follows `target` in the rotation.
     fn next_replica(&self) -> Option<NodeId> {
         let replicas = &self.config.router.replicas;
         let position = replicas.iter().position(|replica| Some(*replica) == self.target);
@@ -93,16 +106,13 @@ impl Router for LeaderRouter {
     const TRACE_BEFORE_REPLY: bool = true;
 
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> Booted<Self> {
-        let session = session_id(ctx.id, ctx.rng.next_u64());
-        let (target, value_cache) = (None, ValueCache::default());
-        let (last_write_index, last_seen_index) = (Index(0), Index(0));
         let router = Self {
             config: config.clone(),
-            session,
-            target,
-            last_write_index,
-            last_seen_index,
-            value_cache,
+            session: session_id(ctx.id, ctx.rng.next_u64()),
+            target: None,
+            last_write_index: Index(0),
+            last_seen_index: Index(0),
+            value_cache: ValueCache::default(),
         };
         Booted { router, last_op_id: 0 }
     }
@@ -172,9 +182,8 @@ impl Router for LeaderRouter {
         if replicas.is_empty() {
             return;
         }
-        let to = *self
-            .target
-            .get_or_insert_with(|| replicas[ctx.rng.below(replicas.len() as u64) as usize]);
+        let random_replica = || replicas[ctx.rng.below(replicas.len() as u64) as usize];
+        let to = *self.target.get_or_insert_with(random_replica);
         ctx.send(to, Message::ClientRequest(operation.route_state.request.clone()));
     }
 

@@ -1,12 +1,13 @@
-//! Options of a `raft` statement: `5 nodes, election 150ms..300ms, reads lease 100ms`.
+//! Parses the options of a `raft` statement, such as `5 nodes, election 150ms..300ms`, and turns
+//! them into the configuration of a replica.
 //!
 //! The text passed to a `reader` method describes the expected value for error messages, and the
-//! numbers are its limits. A `Bug` is a deliberate fault that a scenario can enable.
+//! numbers are its limits. The [crate documentation](crate) defines the terms.
 
 use super::keywords::READ_MODES;
 use super::kv::KvOptions;
 use super::read_mode::ReadMode;
-use super::replica::ReplicaConfig;
+use super::replica::{MemberRole, ReplicaConfig};
 use crate::bugs::Bug;
 use alloc::format;
 use alloc::rc::Rc;
@@ -20,9 +21,14 @@ use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::DriftRange;
 use shardlab_storage::Item;
 
+/// The limit on a cluster's voters, and separately on its learners.
 pub const MAX_REPLICAS: u64 = 25;
 const MAX_INFLIGHT_APPENDS: u64 = 10_000;
+const DEFAULT_MAX_LOG_BYTES: u64 = 64 * 1024;
+/// The rate of a clock without drift, in parts per million.
+const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
 
+/// The options of a `raft` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Range of the randomized election timeout.
@@ -55,7 +61,7 @@ impl Default for Spec {
             check_quorum: config.check_quorum,
             read_mode: ReadMode::Index,
             lease: None,
-            max_log_bytes: Some(64 << 10),
+            max_log_bytes: Some(DEFAULT_MAX_LOG_BYTES),
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             max_append_bytes: config.max_append_bytes,
             max_inflight_appends: config.max_inflight_appends,
@@ -73,8 +79,8 @@ pub struct ReplicaBootstrap {
     pub members: Membership,
     /// Keys stored before the run starts.
     pub preloaded: Rc<[Item]>,
-    /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
-    pub join_as_voter: Option<bool>,
+    /// `None` for an initial member.
+    pub joins_as: Option<MemberRole>,
 }
 
 impl Spec {
@@ -146,29 +152,32 @@ impl Spec {
                     }
                 }
             }
-            _ => {
-                let count = reader.count("an option or a node count", 0, 1_000_000)?;
-                let keyword = reader.peek_text();
-                reader.next_token();
-                match (keyword, count) {
-                    ("nodes" | "node", 1..=MAX_REPLICAS) => *nodes = count as u32,
-                    ("learners" | "learner", 0..=MAX_REPLICAS) => self.learners = count as u32,
-                    ("nodes" | "node" | "learners" | "learner", _) => {
-                        return reader.fail(format!(
-                            "a Raft cluster must have 1 to {MAX_REPLICAS} nodes and 0 to \
-                             {MAX_REPLICAS} learners"
-                        ));
-                    }
-                    (other, _) => {
-                        let message = format!(
-                            "unknown Raft option `{other}`; expected one of: nodes, learners, \
-                             election 150ms..300ms, heartbeat 30ms, reads index, lease 100ms, \
-                             snapshot every 10kB, window 64, batch 4kB, no pre-vote, no \
-                             check-quorum, timeout, deadline"
-                        );
-                        return reader.fail(message);
-                    }
-                }
+            _ => self.parse_count(reader, nodes)?,
+        }
+        Ok(())
+    }
+
+    /// Parses `5 nodes` or `2 learners`.
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> ParseResult<()> {
+        // The bounds are wide, so that the error below can name the real limits.
+        let count = reader.count("an option or a node count", 0, 1_000_000)?;
+        let keyword = reader.peek_text();
+        reader.next_token();
+        match (keyword, count) {
+            ("nodes" | "node", 1..=MAX_REPLICAS) => *nodes = count as u32,
+            ("learners" | "learner", 0..=MAX_REPLICAS) => self.learners = count as u32,
+            ("nodes" | "node" | "learners" | "learner", _) => {
+                return reader.fail(format!(
+                    "a Raft cluster must have 1 to {MAX_REPLICAS} nodes and 0 to {MAX_REPLICAS} \
+                     learners"
+                ));
+            }
+            (other, _) => {
+                return reader.fail(format!(
+                    "unknown Raft option `{other}`; expected one of: nodes, learners, election \
+                     150ms..300ms, heartbeat 30ms, reads index, lease 100ms, snapshot every 10kB, \
+                     window 64, batch 4kB, no pre-vote, no check-quorum, timeout, deadline"
+                ));
             }
         }
         Ok(())
@@ -184,14 +193,15 @@ impl Spec {
         }
     }
 
-    /// The stated lease or, for `reads lease`, a default that leaves a third of the minimum election
-    /// timeout as a margin for clock drift.
+    /// The stated lease or, for `reads lease`, a default that leaves a third of the minimum
+    /// election timeout as a margin for clock drift.
     fn effective_lease(&self) -> Option<Duration> {
         let (min_timeout, _) = self.election_timeout;
         let default = Duration(min_timeout.0.saturating_mul(2) / 3);
         self.lease.or((self.read_mode == ReadMode::Lease).then_some(default))
     }
 
+    /// Whether the lease is not shorter than the minimum election timeout.
     #[must_use]
     pub fn is_lease_too_long(&self) -> bool {
         self.raft_config().validate() == Err(RaftConfigError::LeaseTooLong)
@@ -203,17 +213,10 @@ impl Spec {
     pub fn lease_drift_warning(&self, drift: DriftRange) -> Option<String> {
         let lease = self.effective_lease()?;
         let (min_timeout, _) = self.election_timeout;
-        let real_duration = |duration: Duration, drift_ppm: i32| {
-            Duration(
-                duration.0.saturating_mul(1_000_000)
-                    / (1_000_000 + i64::from(drift_ppm)).max(1) as u64,
-            )
-        };
-        let (longest_lease, earliest_election) = (
-            real_duration(lease, drift.slowest_ppm),
-            real_duration(min_timeout, drift.fastest_ppm),
-        );
+        let longest_lease = real_duration(lease, drift.slowest_ppm);
+        let earliest_election = real_duration(min_timeout, drift.fastest_ppm);
         (longest_lease >= earliest_election).then(|| {
+            // A `Duration` counts microseconds, and the message shows whole milliseconds.
             let (longest_lease, earliest_election) =
                 (longest_lease.0 / 1_000, earliest_election.0 / 1_000);
             format!(
@@ -241,7 +244,7 @@ impl Spec {
 
     #[must_use]
     pub fn replica_config(&self, bootstrap: ReplicaBootstrap, bugs: &[Bug]) -> ReplicaConfig {
-        let ReplicaBootstrap { initial_voters, members, preloaded, join_as_voter } = bootstrap;
+        let ReplicaBootstrap { initial_voters, members, preloaded, joins_as } = bootstrap;
         let raft_bugs = bugs.iter().fold(Bugs::default(), |enabled, bug| match bug {
             Bug::Raft(bug) => enabled.with(*bug),
             Bug::NoDedup | Bug::SnapshotOmitsSessions | Bug::LocalRead | Bug::LongLease => enabled,
@@ -251,7 +254,7 @@ impl Spec {
         ReplicaConfig {
             raft: Rc::new(raft_config),
             initial_voters,
-            join_as_voter,
+            joins_as,
             max_log_bytes: self.max_log_bytes.unwrap_or(u64::MAX),
             preloaded,
             options: KvOptions {
@@ -263,6 +266,12 @@ impl Spec {
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
     }
+}
+
+/// The true time that passes while a clock with this drift measures `duration`.
+fn real_duration(duration: Duration, drift_ppm: i32) -> Duration {
+    let clock_rate_ppm = NOMINAL_CLOCK_RATE_PPM.saturating_add_signed(drift_ppm.into()).max(1);
+    Duration(duration.0.saturating_mul(NOMINAL_CLOCK_RATE_PPM) / clock_rate_ppm)
 }
 
 /// Parses `index`, `lease`, `within 500ms` and so on.
@@ -319,7 +328,7 @@ mod tests {
             initial_voters: Rc::from([NodeId(0)]),
             members: Membership::from_voters(vec![NodeId(0)]),
             preloaded: Rc::from([]),
-            join_as_voter: Some(true),
+            joins_as: Some(MemberRole::Voter),
         };
         let config = spec.replica_config(bootstrap.clone(), &[Bug::NoDedup]);
         assert_eq!(
@@ -327,8 +336,8 @@ mod tests {
             (false, 7, u64::MAX)
         );
         assert_eq!(
-            (config.options.deduplicate, config.options.snapshot_sessions, config.join_as_voter),
-            (false, true, Some(true))
+            (config.options.deduplicate, config.options.snapshot_sessions, config.joins_as),
+            (false, true, Some(MemberRole::Voter))
         );
         assert!(spec.replica_config(bootstrap, &[]).options.deduplicate);
     }

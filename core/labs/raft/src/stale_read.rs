@@ -1,4 +1,12 @@
-//! Explains a stale read: the write it missed and the replica that served it.
+//! Explains a stale read, by finding the write that it missed and the replica that served it.
+//!
+//! A read is stale if it returns an older version than a write that was acknowledged before the
+//! read began. Given the trace event that completed a read, this module searches the trace for such
+//! a write. It then follows the event's causes back to the replica that sent the reply, and looks
+//! up when that replica applied the write.
+//!
+//! For example, the steps may be: n1 applies `x = 2`, c1 receives the acknowledgement, c2 starts
+//! reading x, n3 serves the read before applying the write, and c2 receives the stale value 1.
 
 use super::ReplicaEvent;
 use alloc::format;
@@ -9,6 +17,18 @@ use shardlab_runtime::client::{self, OpKind, Outcome};
 use shardlab_runtime::lab::{ExplanationStep, Process, TraceEvent as AnyTraceEvent, TraceView};
 use shardlab_sim::{Event, NO_CAUSE, SimEventKind, Trace};
 use shardlab_storage::{Item, Key, Version};
+
+/// The event with which a client began to read `key`.
+struct ReadInvocation<'t> {
+    event: &'t Event<Process>,
+    key: Key,
+}
+
+/// The event with which a client learned that its write of `item` had succeeded.
+struct AckedWrite<'t> {
+    ack: &'t Event<Process>,
+    item: &'t Item,
+}
 
 /// The steps that led to a stale read. Empty unless event `seq` completes one. Each step's text is
 /// displayed after the name of its event's node.
@@ -21,13 +41,15 @@ fn try_explain(
     TraceView { trace, nodes }: TraceView<'_>,
     seq: u32,
 ) -> Option<Vec<ExplanationStep>> {
+    // Find the read, and a newer write that was acknowledged before it began.
     let read_completion = trace.get(seq)?;
     let SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed { op, outcome })) =
         &read_completion.kind
     else {
         return None;
     };
-    let (invocation, key) = find_invocation(trace, read_completion.node, *op, seq)?;
+    let ReadInvocation { event: invocation, key } =
+        find_invocation(trace, read_completion.node, *op, seq)?;
     let read_version = match outcome {
         Outcome::Found(item) => item.version,
         Outcome::Absent => Version(0),
@@ -35,10 +57,12 @@ fn try_explain(
     };
     let cluster = nodes.get(read_completion.node)?.cluster;
     let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|info| info.cluster == cluster);
-    let (ack, item) = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
+    let AckedWrite { ack, item } = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
     if item.version <= read_version {
         return None;
     }
+
+    // Find the replica that served the read, and when the write was applied there and elsewhere.
     let reply_send = find_reply_send(trace, read_completion)?;
     let applies_write = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
         Some(ReplicaEvent::Applied { items, .. }) => {
@@ -50,6 +74,7 @@ fn try_explain(
     let first_apply = trace.since(0).find(applies_write);
     let serving_replica_apply =
         trace.since(0).filter(applies_write).find(|event| event.node == reply_send.node);
+
     let mut steps = Vec::new();
     let mut add_step = |event: &Event<Process>, text: String| {
         steps.push(ExplanationStep { seq: event.seq, text });
@@ -85,41 +110,45 @@ fn try_explain(
     Some(steps)
 }
 
-/// The event that started a client's read, and the key.
+/// The invocation of `client`'s operation `op`, if it is a get. A restarted client reuses its
+/// numbers, so the last match counts.
 fn find_invocation(
     trace: &Trace<Process>,
     client: NodeId,
     op: u32,
     before_seq: u32,
-) -> Option<(&Event<Process>, Key)> {
+) -> Option<ReadInvocation<'_>> {
     let events = trace.since(0).take_while(|event| event.seq < before_seq);
-    let invocation =
+    let invocations =
         events.filter(|event| event.node == client).filter_map(|event| match &event.kind {
             SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Invoked(
                 invocation,
             ))) if invocation.op == op && invocation.kind == OpKind::Get => {
-                Some((event, invocation.key.clone()))
+                Some(ReadInvocation { event, key: invocation.key.clone() })
             }
             _ => None,
         });
-    invocation.last()
+    invocations.last()
 }
 
+/// The write of `key` with the highest version among those acknowledged before `before_seq`.
 fn latest_acked_write<'t>(
     trace: &'t Trace<Process>,
     key: &Key,
     before_seq: u32,
     in_cluster: &impl Fn(NodeId) -> bool,
-) -> Option<(&'t Event<Process>, &'t Item)> {
+) -> Option<AckedWrite<'t>> {
     let events = trace.since(0).take_while(|event| event.seq < before_seq);
     let written = events.filter_map(|event| match &event.kind {
         SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed {
             outcome: Outcome::Written(item),
             ..
-        })) if item.key == *key && in_cluster(event.node) => Some((event, &**item)),
+        })) if item.key == *key && in_cluster(event.node) => {
+            Some(AckedWrite { ack: event, item: &**item })
+        }
         _ => None,
     });
-    written.max_by_key(|(_, item)| item.version)
+    written.max_by_key(|write| write.item.version)
 }
 
 /// Follows the causal chain from a client's completion event back to the replica's send.

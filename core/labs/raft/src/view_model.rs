@@ -1,4 +1,7 @@
-//! Owned, serializable data for the Raft lab's UI. Each cluster of the scenario is one Raft group.
+//! The functions through which the page reads the state of the Raft groups in a session.
+//!
+//! They return owned, serializable data, most of which `inspect` builds, so that a view never holds
+//! a simulated node. Each cluster of the scenario is one Raft group.
 
 use crate::read_mode::ReadMode;
 use crate::{Process, entry_history, inspect};

@@ -1,22 +1,52 @@
 //! Join and leave requests, and execution of admin commands on the leader.
 //!
-//! An *admin command* (`LeaderCommand`) changes the membership or transfers leadership. A pending
-//! command is stored with the time at which it was received. `Time::NEVER` instead marks a command
-//! derived from a node's leave request, which does not expire.
+//! Only the leader can change the membership, it makes one change at a time, and it may be replaced
+//! at any moment. Pending requests are kept only in memory, so a node that joins or leaves repeats
+//! its request until its own log shows the change, and the leader tries its pending work again
+//! after every input. A scenario does not know the leader, so it gives an admin command to every
+//! replica, and the followers discard it.
+//!
+//! For example, n4 sends `JoinRequest` to n2, which redirects it to the leader n1. If n1 crashes
+//! before it has proposed the change, n4's next requests reach the new leader, which starts over.
 //!
 //! `ctx.run_embedded` calls into the Raft node and forwards its messages, timers and disk writes.
+//! The [crate documentation](crate) defines the terms.
 
-use super::LeaderCommand;
+use super::{LeaderCommand, MemberRole};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ReplicaEvent, Timer};
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::RaftError;
+use shardlab_raft::{Membership, RaftError};
 
 const MEMBERSHIP_RETRY_INTERVAL: Duration = Duration::millis(100);
 
 /// An admin command that cannot run within this time is dropped.
 const COMMAND_TIMEOUT: Duration = Duration::seconds(10);
+
+/// An admin command that has not been executed yet.
+#[derive(Clone, Debug)]
+pub(super) struct PendingCommand {
+    pub(super) command: LeaderCommand,
+    /// The start of the timeout. `None` for a command derived from a leave request, which does not
+    /// expire.
+    pub(super) received_at: Option<Time>,
+}
+
+/// A node that wants to become a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PendingJoin {
+    pub(super) node: NodeId,
+    pub(super) role: MemberRole,
+}
+
+impl PendingJoin {
+    /// A voter also satisfies a request to be a learner.
+    fn is_satisfied_by(self, members: &Membership) -> bool {
+        members.is_voter(self.node)
+            || (self.role == MemberRole::Learner && members.learners.contains(&self.node))
+    }
+}
 
 impl super::Replica {
     /// Sends the outstanding join or leave request, if any, and schedules a retry.
@@ -32,9 +62,7 @@ impl super::Replica {
         });
         match recipient {
             // A leader is already a member, so its own request can only be to leave.
-            Some(to) if to == local_id => {
-                self.handle_membership_request(local_id, /* join_as_voter */ None);
-            }
+            Some(to) if to == local_id => self.handle_leave_request(local_id),
             Some(to) => ctx.send(to, message),
             None => {}
         }
@@ -46,16 +74,14 @@ impl super::Replica {
         if self.is_leaving {
             return members.contains(local_id).then_some(Message::LeaveRequest);
         }
-        // `join_as_voter` is `None` for an initial member, which never asks to join.
-        let as_voter = self.config.join_as_voter?;
-        let has_joined =
-            members.is_voter(local_id) || (!as_voter && members.learners.contains(&local_id));
-        (!has_joined).then_some(Message::JoinRequest { voter: as_voter })
+        let join = PendingJoin { node: local_id, role: self.config.joins_as? };
+        let voter = join.role == MemberRole::Voter;
+        (!join.is_satisfied_by(members)).then_some(Message::JoinRequest { voter })
     }
 
     #[must_use]
     pub fn pending_command(&self) -> Option<&LeaderCommand> {
-        self.pending_command.as_ref().map(|(command, _)| command)
+        self.pending_command.as_ref().map(|pending| &pending.command)
     }
 
     #[must_use]
@@ -69,25 +95,28 @@ impl super::Replica {
         self.is_leaving
     }
 
-    /// Queues a join request, or a leave request if `join_as_voter` is `None`.
-    pub(super) fn handle_membership_request(&mut self, node: NodeId, join_as_voter: Option<bool>) {
-        self.join_requests.retain(|(joiner, _)| *joiner != node);
-        match join_as_voter {
-            Some(as_voter) => self.join_requests.push((node, as_voter)),
-            None => {
-                let members = self.raft().members();
-                let without_node = |list: &[NodeId]| -> Rc<[NodeId]> {
-                    list.iter().copied().filter(|other| *other != node).collect()
-                };
-                let command = LeaderCommand::ChangeMembers {
-                    voters: without_node(&members.voters),
-                    learners: without_node(&members.learners),
-                };
-                if members.contains(node) && !members.is_joint() {
-                    self.pending_command.get_or_insert((command, Time::NEVER));
-                }
-            }
+    /// Queues a join, in place of any earlier request of the same node.
+    pub(super) fn handle_join_request(&mut self, join: PendingJoin) {
+        self.join_requests.retain(|earlier| earlier.node != join.node);
+        self.join_requests.push(join);
+    }
+
+    /// Makes the removal of `node` the pending command, unless another change is under way. The
+    /// node then asks again.
+    pub(super) fn handle_leave_request(&mut self, node: NodeId) {
+        self.join_requests.retain(|join| join.node != node);
+        let members = self.raft().members();
+        if !members.contains(node) || members.is_joint() {
+            return;
         }
+        let without_node = |list: &[NodeId]| -> Rc<[NodeId]> {
+            list.iter().copied().filter(|other| *other != node).collect()
+        };
+        let command = LeaderCommand::ChangeMembers {
+            voters: without_node(&members.voters),
+            learners: without_node(&members.learners),
+        };
+        self.pending_command.get_or_insert(PendingCommand { command, received_at: None });
     }
 
     /// Drops a follower's pending command once it is complete or a leader has had the chance to run
@@ -97,7 +126,7 @@ impl super::Replica {
     /// if there is none. A follower that kept it would replay it when elected much later.
     pub(super) fn discard_obsolete_command(&mut self) {
         let members = self.raft().members();
-        let Some((command, received_at)) = &self.pending_command else { return };
+        let Some(PendingCommand { command, received_at }) = &self.pending_command else { return };
         let is_complete = match command {
             LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
             LeaderCommand::ChangeMembers { voters, learners } => {
@@ -113,50 +142,58 @@ impl super::Replica {
         // Contact with a leader shows that it was alive to receive the command, but only after a
         // grace period: an earlier message may come from a leader that had already crashed.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
-        // A command derived from a leave request (`Time::NEVER`) can always be dropped: the leaving
-        // node repeats its request, so the next leader recreates the command.
-        if is_complete
-            || *received_at == Time::NEVER
-            || self.raft().has_leader_contact_since(*received_at + min_election_timeout)
-        {
+        // A command derived from a leave request can always be dropped: the leaving node repeats
+        // its request, so the next leader recreates the command.
+        let is_left_to_leader = received_at.is_none_or(|received_at| {
+            self.raft().has_leader_contact_since(received_at + min_election_timeout)
+        });
+        if is_complete || is_left_to_leader {
             self.pending_command = None;
         }
     }
 
     /// Attempts the pending admin command, then the oldest join request.
     pub(super) fn run_leader_commands(&mut self, ctx: &mut ProcessContext<'_>) {
-        let is_expired = |received_at: Time, now: Time| {
-            received_at != Time::NEVER && now.since(received_at) > COMMAND_TIMEOUT
+        self.run_pending_command(ctx);
+        self.admit_oldest_joiner(ctx);
+    }
+
+    fn run_pending_command(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(PendingCommand { command, received_at }) = self.pending_command.clone() else {
+            return;
         };
-        if let Some((command, received_at)) = self.pending_command.clone() {
-            let result = match &command {
-                _ if is_expired(received_at, ctx.now) => Err(RaftError::NotReadyToReconfigure),
-                LeaderCommand::ChangeMembers { voters, learners } => ctx
-                    .run_embedded(|raft_ctx| {
-                        self.raft_mut().reconfigure(voters, learners, raft_ctx)
-                    })
-                    .map(|_| ()),
-                LeaderCommand::Transfer(to) => {
-                    ctx.run_embedded(|raft_ctx| self.raft_mut().transfer_leadership(*to, raft_ctx))
+        let is_expired =
+            received_at.is_some_and(|received_at| ctx.now.since(received_at) > COMMAND_TIMEOUT);
+        let result = if is_expired {
+            Err(RaftError::NotReadyToReconfigure)
+        } else {
+            ctx.run_embedded(|raft_ctx| match &command {
+                LeaderCommand::ChangeMembers { voters, learners } => {
+                    self.raft_mut().reconfigure(voters, learners, raft_ctx).map(|_| ())
                 }
-            };
-            // Only transient errors are retried, until the timeout.
-            let is_retryable =
-                matches!(result, Err(RaftError::NotReadyToReconfigure | RaftError::Transferring));
-            if !is_retryable || is_expired(received_at, ctx.now) {
-                self.pending_command = None;
-                let rejection =
-                    result.err().filter(|error| !matches!(error, RaftError::NotLeader(_)));
-                // A leaving node keeps retrying, so do not trace the same rejection twice in a row.
-                if let Some(error) = rejection.filter(|error| self.last_rejection != Some(*error)) {
-                    ctx.trace(ReplicaEvent::CommandRejected(error));
-                }
-                self.last_rejection = rejection;
-            }
+                LeaderCommand::Transfer(to) => self.raft_mut().transfer_leadership(*to, raft_ctx),
+            })
+        };
+        // Only transient errors are retried, until the timeout.
+        let is_retryable =
+            matches!(result, Err(RaftError::NotReadyToReconfigure | RaftError::Transferring));
+        if is_retryable && !is_expired {
+            return;
         }
-        let Some((joiner, as_voter)) = self.join_requests.first().copied() else { return };
+        self.pending_command = None;
+        let rejection = result.err().filter(|error| !matches!(error, RaftError::NotLeader(_)));
+        // A leaving node keeps retrying, so do not trace the same rejection twice in a row.
+        if let Some(error) = rejection.filter(|error| self.last_rejection != Some(*error)) {
+            ctx.trace(ReplicaEvent::CommandRejected(error));
+        }
+        self.last_rejection = rejection;
+    }
+
+    fn admit_oldest_joiner(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(join) = self.join_requests.first().copied() else { return };
+        let joiner = join.node;
         let members = self.raft().members().clone();
-        if members.is_voter(joiner) || (!as_voter && members.learners.contains(&joiner)) {
+        if join.is_satisfied_by(&members) {
             self.join_requests.remove(0);
             return;
         }
@@ -166,18 +203,18 @@ impl super::Replica {
         // would cancel that promotion, so wait for it, unless that node is unresponsive.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
         let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
-            let is_alive =
-                progress.last_contact.is_some_and(|at| ctx.now.since(at) <= min_election_timeout);
+            let is_alive = progress
+                .last_contact
+                .is_some_and(|last_contact| ctx.now.since(last_contact) <= min_election_timeout);
             members.is_pending_voter(*node) && is_alive
         });
         if members.is_pending_voter(joiner) || other_is_catching_up {
             return;
         }
         learners.retain(|learner| *learner != joiner);
-        if as_voter {
-            voters.push(joiner);
-        } else {
-            learners.push(joiner);
+        match join.role {
+            MemberRole::Voter => voters.push(joiner),
+            MemberRole::Learner => learners.push(joiner),
         }
         // A failed attempt is retried when the replica next handles a message or timer.
         let _ =

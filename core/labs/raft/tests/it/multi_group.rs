@@ -247,7 +247,7 @@ impl<A: TestApp> FaultRun<A> {
 
     fn leaders(&self, group: GroupId) -> Vec<NodeId> {
         let is_leader = |host: &NodeId| {
-            let member = self.world.machine(*host).and_then(|it| it.replica(group));
+            let member = self.world.machine(*host).and_then(|machine| machine.replica(group));
             member.is_some_and(|member| member.node().role() == Role::Leader)
         };
         (0..self.host_count).map(NodeId).filter(is_leader).collect()
@@ -290,7 +290,7 @@ impl<A: TestApp> FaultRun<A> {
             8..11 => {
                 let down = (0..self.host_count)
                     .map(NodeId)
-                    .find(|it| self.world.power(*it) == PowerState::Down);
+                    .find(|host| self.world.power(*host) == PowerState::Down);
                 if let Some(host) = down {
                     self.with_world(|world, out| world.start(host, out));
                 }
@@ -318,7 +318,7 @@ impl<A: TestApp> FaultRun<A> {
                 // removed: if one of two voters has lost its data, the group has no quorum.
                 let mut voters = self.replica_hosts(group);
                 if self.rng.below(3) == 0 && !self.has_lost_data {
-                    voters.retain(|it| *it != host);
+                    voters.retain(|voter| *voter != host);
                 }
                 for leader in self.leaders(group) {
                     self.send_request(
@@ -411,15 +411,17 @@ impl<A: TestApp> FaultRun<A> {
                 (0..self.host_count).filter_map(|host| self.world.machine(NodeId(host)));
             let replicas: Vec<_> = running_hosts.filter_map(|host| host.replica(*group)).collect();
             let digest = |member: &GroupReplica<A>| A::state_digest(member.state());
-            if replicas.len() != 3 || replicas.iter().any(|it| digest(it) != digest(replicas[0])) {
-                let states: Vec<_> = replicas.iter().map(|it| it.state()).collect();
+            if replicas.len() != 3
+                || replicas.iter().any(|replica| digest(replica) != digest(replicas[0]))
+            {
+                let states: Vec<_> = replicas.iter().map(|replica| replica.state()).collect();
                 failures.push(format!("{group:?} has missing or divergent replicas: {states:?}"));
             }
-            let applied_size = replicas.first().map_or(0, |it| A::state_size(it.state()));
+            let applied_size = replicas.first().map_or(0, |replica| A::state_size(replica.state()));
             if applied_size == 0 {
                 failures.push(format!("{group:?} applied no commands"));
             }
-            if !replicas.iter().all(|it| it.is_quiesced()) {
+            if !replicas.iter().all(|replica| replica.is_quiesced()) {
                 let describe = |replica: &&GroupReplica<A>| {
                     let node = replica.node();
                     let membership = node.members();

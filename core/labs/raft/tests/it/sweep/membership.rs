@@ -83,8 +83,8 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
     // `explain` lends the raw trace to a closure. Its result is not needed, so that is left empty.
     drop(session.explain(|view| {
         let events = view.trace.since(0);
-        let events =
-            events.filter(|it| matches!(it.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)));
+        let events = events
+            .filter(|event| matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)));
         seqs.extend(events.map(|event| event.seq));
         Vec::new()
     }));
