@@ -41,7 +41,7 @@ struct RequestClass {
 }
 
 impl RequestClass {
-    /// The responses needed among `eligible_count` replicas, which are all that count at this level.
+    /// The responses needed among the `eligible_count` replicas that count at this level.
     fn quorum(self, spec: &Spec, eligible_count: usize) -> usize {
         match (self.level, self.access) {
             (Some(level), _) => level.required_responses(eligible_count, eligible_count),

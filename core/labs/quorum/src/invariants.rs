@@ -50,7 +50,7 @@ pub enum QuorumInvariant {
     Converged,
     /// A read whose quorum intersects that of a delete never returns the deleted value.
     NoResurrection,
-    /// At the end of the run, every running node has marked down exactly the crashed and paused nodes.
+    /// At the end, every running node has marked down exactly the crashed and paused nodes.
     MembershipConverged,
 }
 

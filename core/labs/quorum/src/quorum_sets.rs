@@ -6,8 +6,8 @@
 //! latest messages of the trace. A client's request starts an operation, the coordinator's messages
 //! to the replicas reveal its token, and the responses with that token fill its set.
 //!
-//! For example, n1 coordinates a write and answers once n2 has acknowledged, so the set is {n1,
-//! n2}, although n3 acknowledges later. A read with the set {n2, n3} overlaps it in n2.
+//! For example, n1 coordinates a write and answers once n2 has acknowledged, so the set is
+//! {n1, n2}, although n3 acknowledges later. A read with the set {n2, n3} overlaps it in n2.
 //!
 //! The [crate documentation](crate) defines the terms.
 

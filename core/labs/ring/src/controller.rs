@@ -370,10 +370,10 @@ impl Controller {
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::Streamed { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Streaming)
+                self.on_phase_done(from, epoch, MigrationPhase::Streaming);
             }
             Message::MapAdopted { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Draining)
+                self.on_phase_done(from, epoch, MigrationPhase::Draining);
             }
             _ => {}
         }

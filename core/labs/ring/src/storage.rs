@@ -3,7 +3,7 @@
 //! A read asks only one owner, so every serving owner must have every acknowledged write. The owner
 //! that receives a write therefore gives it a version, sends it to the others, and answers the
 //! client once all of them have it on disk. It retransmits until they do, or until a new map takes
-//! the silent owner out of service. Each message carries the sender's epoch, and a node rejects an
+//! the silent owner out of service. Each copy carries the sender's epoch, and a node rejects an
 //! older one by returning its own map, so no write completes under a map that an owner has
 //! replaced.
 //!

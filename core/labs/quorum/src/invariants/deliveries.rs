@@ -3,14 +3,14 @@
 //! Replicas always differ for a while, and how long depends on the links and disks. No fixed time
 //! limit is therefore fair. Instead, the checker looks for the missing write in the final state of
 //! the cluster. A write is *on its way* to a running replica if it is in that replica's memory, in
-//! a message to it, or in a hint that a connected node will hand over. That includes the hint that a
-//! coordinator will store once it gives up waiting for the replica. A write is also on its way if a
-//! connected node holds it and either the replica is rebuilding its disk, or the write is so recent
-//! that its coordinator may not have noticed a lost message yet.
+//! a message to it, or in a hint that a connected node will hand over. That includes the hint that
+//! a coordinator will store once it gives up waiting for the replica. A write is also on its way if
+//! a connected node holds it and either the replica is rebuilding its disk, or the write is so
+//! recent that its coordinator may not have noticed a lost message yet.
 //!
-//! For example, if n3's disk takes 300 ms to sync and the run ends 200 ms after a write, `converged`
-//! and `replicated` are untested. If n3 is down or partitioned, or could only learn of the write
-//! from a future read or round of anti-entropy, they fail.
+//! For example, if n3's disk takes 300 ms to sync and the run ends 200 ms after a write,
+//! `converged` and `replicated` are untested. If n3 is down or partitioned, or could only learn of
+//! the write from a future read or round of anti-entropy, they fail.
 
 use super::state::{KeyState, MAX_REPLICATION_LAG, WriteRef};
 use crate::node::Node;

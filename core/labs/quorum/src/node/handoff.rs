@@ -3,8 +3,8 @@
 //!
 //! A write should not be lost to a replica just because that replica was briefly down. The node
 //! that holds a hint therefore resends it periodically, and removes it once the replica
-//! acknowledges. For example, n1 stores a hint while n3 restarts, and n3 has the write within a
-//! quarter of a second of its return, without any read or anti-entropy.
+//! acknowledges. For example, n1 stores a hint while n3 restarts, and n3 has the write soon after
+//! its return, without any read or anti-entropy.
 //!
 //! Hints are durable and age by the monotonic clock, so restarts and wall-clock jumps do not affect
 //! them. A hint that counts toward a quorum never expires, because it may be the only copy.

@@ -29,8 +29,7 @@ impl RequestedTasks {
     pub(super) fn push_own_change(&mut self, task: TopologyTask, is_member: bool) {
         let is_join = matches!(task, TopologyTask::Join { .. });
         if is_join && self.awaits_membership {
-            // The node is to become a member, so the join supersedes the changes that wait for
-            // that.
+            // The node is to become a member, so the join supersedes the waiting changes.
             self.own_changes.clear();
             self.awaits_membership = false;
             return;
