@@ -98,7 +98,7 @@ impl TrafficMetrics {
             }
             TrafficEvent::Stopped => self.close_window(time),
             TrafficEvent::Queued { kind } => {
-                self.queue.push_back(OpenRequest { kind: kind.clone(), arrived_at: time })
+                self.queue.push_back(OpenRequest { kind: kind.clone(), arrived_at: time });
             }
             TrafficEvent::Shed { kind } => self.update(kind, |stats| stats.shed += 1),
             TrafficEvent::Began { client, kind, origin, .. } if *origin != Origin::Retry => {

@@ -110,7 +110,7 @@ impl Values {
             let pattern = Pattern::new(text, sql_type);
             let tests = TEST_NUMBERS.map(|number| pattern.cast.replace(PLACEHOLDER, number));
             if self.select(&tests.join(", ")).is_some() {
-                return if data_type.is_integer() { pattern.bare } else { pattern.cast };
+                return if column.data_type.is_integer() { pattern.bare } else { pattern.cast };
             }
         }
         "null".into()
