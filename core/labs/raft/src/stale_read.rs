@@ -143,9 +143,7 @@ fn latest_acked_write<'t>(
         SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed {
             outcome: Outcome::Written(item),
             ..
-        })) if item.key == *key && in_cluster(event.node) => {
-            Some(AckedWrite { ack: event, item: &**item })
-        }
+        })) if item.key == *key && in_cluster(event.node) => Some(AckedWrite { ack: event, item }),
         _ => None,
     });
     written.max_by_key(|write| write.item.version)

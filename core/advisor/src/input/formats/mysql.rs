@@ -105,7 +105,7 @@ impl SlowLog {
             match name {
                 "Id:" | "Thread_id:" => self.entry.session = value.into(),
                 "Query_time:" => {
-                    self.entry.ms = quantity(value).map(|seconds| seconds * MS_PER_SECOND)
+                    self.entry.ms = quantity(value).map(|seconds| seconds * MS_PER_SECOND);
                 }
                 "Rows_sent:" => self.entry.rows = value.parse().ok(),
                 _ => {}

@@ -28,8 +28,8 @@ use crate::replication::Dot;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
 
 /// The read or write that a client asked for.

@@ -110,10 +110,10 @@ impl RequestSlot {
         match attempt {
             Attempt::Leader => self.sent_to.extend(router.presumed_leader(self.call.shard)),
             Attempt::Nearest => {
-                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 0))
+                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 0));
             }
             Attempt::Hedge => {
-                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 1))
+                self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 1));
             }
             Attempt::Broadcast => self.sent_to.extend(router.candidates(self.call.shard)),
         }

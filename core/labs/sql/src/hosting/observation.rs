@@ -107,7 +107,7 @@ impl Disks for ServerDisks<'_, '_> {
                 let seen = positions.insert((node, *group), last);
                 if seen != Some(last) {
                     visit_disk(&storage.disk, seen, &mut |table, values| {
-                        visit(node, table, values)
+                        visit(node, table, values);
                     });
                 }
             }

@@ -100,12 +100,12 @@ fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
 fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, Holder<'w>> {
     let frozen = stores.values().flat_map(|store| store.outgoing_shards());
     let mut holders: BTreeMap<_, _> = frozen
-        .map(|outgoing| (outgoing.shard, Holder { group: outgoing.from, data: &*outgoing.data }))
+        .map(|outgoing| (outgoing.shard, Holder { group: outgoing.from, data: &outgoing.data }))
         .collect();
     for (group, store) in stores {
         let served = store.shards().filter(|(shard, _)| store.serves(*shard));
         holders.extend(
-            served.map(|(shard, local)| (shard, Holder { group: *group, data: &*local.data })),
+            served.map(|(shard, local)| (shard, Holder { group: *group, data: &local.data })),
         );
     }
     holders
