@@ -1,4 +1,4 @@
-//! The completion popup.
+//! The editor's popup of completions, which are suggested endings for the word being typed.
 
 use leptos::prelude::*;
 
@@ -13,10 +13,17 @@ pub struct CompletionItem {
     pub end: usize,
 }
 
+/// The contents of the popup. The default value has no items, and so closes it.
+#[derive(Clone, Debug, Default)]
+pub struct Completions {
+    pub items: Vec<CompletionItem>,
+    /// The index of the item that Enter accepts.
+    pub selected: usize,
+}
+
 #[component]
 pub fn CompletionList(
-    /// The items and the selected index.
-    completions: RwSignal<(Vec<CompletionItem>, usize)>,
+    completions: RwSignal<Completions>,
     /// The text before the caret, an invisible copy of which positions the popup; `None` hides it.
     anchor: Memo<Option<String>>,
     on_accept: Callback<CompletionItem>,
@@ -32,7 +39,7 @@ pub fn CompletionList(
                     data-role="completions"
                 >
                     {move || {
-                        let (items, selected) = completions.get();
+                        let Completions { items, selected } = completions.get();
                         items
                             .into_iter()
                             .enumerate()

@@ -9,6 +9,7 @@ pub mod highlight;
 
 use leptos::html;
 use leptos::prelude::*;
+use std::ops::Range;
 use std::time::Duration;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, InputEvent, KeyboardEvent};
@@ -16,12 +17,27 @@ use web_sys::{Event, InputEvent, KeyboardEvent};
 pub use completion::CompletionItem;
 pub use highlight::{EditorDiagnostic, HighlightSpan};
 
-use completion::CompletionList;
+use completion::{CompletionList, Completions};
 use highlight::HighlightedText;
 
 const DEBOUNCE: Duration = Duration::from_millis(140);
 /// Keeps the completion list open after a blur, so that a click on an item still registers.
 const BLUR_CLOSE_DELAY: Duration = Duration::from_millis(180);
+
+/// The editor's state, with a method for each thing that the user can do to it.
+#[derive(Clone, Copy)]
+struct EditorState {
+    draft: RwSignal<String>,
+    textarea: NodeRef<html::Textarea>,
+    completions: RwSignal<Completions>,
+    /// Counts changes of the draft, so that only the latest debounce timer submits its text.
+    generation: StoredValue<u64>,
+    /// The reason why the last insertion was refused.
+    size_error: RwSignal<Option<String>>,
+    compute_completions: Callback<(String, usize), Vec<CompletionItem>>,
+    on_edit: Callback<String>,
+    on_undo: Callback<bool>,
+}
 
 #[component]
 pub fn Editor(
@@ -49,150 +65,31 @@ pub fn Editor(
     #[prop(into)]
     on_undo: Callback<bool>,
 ) -> impl IntoView {
-    let draft = RwSignal::new(text.get_untracked());
-    let textarea_ref = NodeRef::<html::Textarea>::new();
-    // The completion items and the index of the selected one.
-    let completions = RwSignal::new((Vec::<CompletionItem>::new(), 0_usize));
-    // Counts changes, so that only the latest debounce timer submits its text.
-    let generation = StoredValue::new(0_u64);
-    Effect::new(move || {
-        let external = text.get();
-        if external != draft.get_untracked() {
-            generation.update_value(|count| *count += 1);
-            draft.set(external);
-            completions.set((Vec::new(), 0));
-        }
-    });
-    let set_draft_and_schedule_commit = move |value: String| {
-        generation.update_value(|count| *count += 1);
-        let scheduled = generation.get_value();
-        draft.set(value.clone());
-        set_timeout(
-            move || {
-                if generation.try_get_value() == Some(scheduled) {
-                    on_edit.run(value);
-                }
-            },
-            DEBOUNCE,
-        );
+    let editor = EditorState {
+        draft: RwSignal::new(text.get_untracked()),
+        textarea: NodeRef::new(),
+        completions: RwSignal::new(Completions::default()),
+        generation: StoredValue::new(0),
+        size_error: RwSignal::new(None),
+        compute_completions,
+        on_edit,
+        on_undo,
     };
-    let caret_utf16_offset = move || {
-        textarea_ref
-            .get_untracked()
-            .and_then(|textarea| textarea.selection_start().ok().flatten())
-            .unwrap_or(0) as usize
-    };
-    let size_error = RwSignal::new(None::<String>);
-    let before_input = move |event: InputEvent| {
-        let bytes = event.data().map_or(0, |content| content.len());
-        let too_large = bytes > max_bytes;
-        if too_large {
-            event.prevent_default();
-        } else if size_error.with_untracked(Option::is_none) {
-            return;
-        }
-        size_error.set(too_large.then(|| {
-            let (size_kb, limit_kb) = (bytes.div_ceil(1024), max_bytes / 1024);
-            format!("Cannot insert {size_kb} kB: a scenario is limited to {limit_kb} kB.")
-        }));
-    };
-    let on_input = move |event: Event| {
-        let value = event_target_value(&event);
-        let offset = utf16_to_byte_offset(&value, caret_utf16_offset());
-        let in_word = value[..offset].chars().next_back().is_some_and(char::is_alphanumeric);
-        completions.set((
-            if in_word { compute_completions.run((value.clone(), offset)) } else { Vec::new() },
-            0,
-        ));
-        set_draft_and_schedule_commit(value);
-    };
-    let apply_completion = move |completion: CompletionItem| {
-        let before = draft.get_untracked();
-        let (start, end) = (completion.start.min(before.len()), completion.end.min(before.len()));
-        if !before.is_char_boundary(start) || !before.is_char_boundary(end) || start > end {
-            return;
-        }
-        let value = format!("{}{}{}", &before[..start], completion.text, &before[end..]);
-        let position = u32::try_from(value[..start + completion.text.len()].encode_utf16().count())
-            .unwrap_or(0);
-        completions.set((Vec::new(), 0));
-        if let Some(textarea) = textarea_ref.get_untracked() {
-            textarea.set_value(&value);
-            let _ = textarea.set_selection_range(position, position);
-            let _ = textarea.focus();
-        }
-        set_draft_and_schedule_commit(value);
-    };
-    let on_keydown = move |event: KeyboardEvent| {
-        // Keep the page's keyboard shortcuts from seeing the key.
-        event.stop_propagation();
-        let (items, selected) = completions.get_untracked();
-        let ctrl_or_meta = event.ctrl_key() || event.meta_key();
-        match event.key().as_str() {
-            "z" | "Z" if ctrl_or_meta => {
-                event.prevent_default();
-                on_undo.run(!event.shift_key());
-            }
-            "y" if ctrl_or_meta => {
-                event.prevent_default();
-                on_undo.run(/* is_undo */ false);
-            }
-            " " if ctrl_or_meta => {
-                event.prevent_default();
-                let value = draft.get_untracked();
-                let position = utf16_to_byte_offset(&value, caret_utf16_offset());
-                completions.set((compute_completions.run((value, position)), 0));
-            }
-            "ArrowDown" if !items.is_empty() => {
-                event.prevent_default();
-                completions.update(|(_, index)| *index = (selected + 1) % items.len());
-            }
-            "ArrowUp" if !items.is_empty() => {
-                event.prevent_default();
-                completions
-                    .update(|(_, index)| *index = (selected + items.len() - 1) % items.len());
-            }
-            "Enter" | "Tab" if !items.is_empty() => {
-                event.prevent_default();
-                apply_completion(items[selected].clone());
-            }
-            "Escape" if !items.is_empty() => completions.set((Vec::new(), 0)),
-            "Escape" => {
-                if let Some(textarea) =
-                    event.target().and_then(|target| target.dyn_into::<web_sys::HtmlElement>().ok())
-                {
-                    let _ = textarea.blur();
-                }
-            }
-            "ArrowLeft" | "ArrowRight" | "Home" | "End" => completions.set((Vec::new(), 0)),
-            _ => {}
-        }
-    };
+    let EditorState { draft, textarea: textarea_ref, completions, .. } = editor;
+    Effect::new(move || editor.adopt_committed_text(text.get()));
     let popup_anchor = Memo::new(move |_| {
-        completions.with(|(items, _)| {
-            items
-                .first()
-                .and_then(|completion| draft.read().get(..completion.end).map(str::to_owned))
-        })
+        let end = completions.with(|popup| popup.items.first().map(|item| item.end))?;
+        draft.with(|draft| draft.get(..end).map(str::to_owned))
     });
-    let select_range = move |(start, end): (usize, usize)| {
-        let Some(textarea) = textarea_ref.get_untracked() else { return };
-        let value = draft.get_untracked();
-        let to_utf16_offset = |byte: usize| {
-            let byte = (0..=byte.min(value.len()))
-                .rev()
-                .find(|offset| value.is_char_boundary(*offset))
-                .unwrap_or(0);
-            u32::try_from(value[..byte].encode_utf16().count()).unwrap_or(0)
-        };
-        let _ = textarea.focus();
-        let _ = textarea.set_selection_range(to_utf16_offset(start), to_utf16_offset(end));
+    let accept = Callback::new(move |item: CompletionItem| editor.accept_completion(&item));
+    let close_completions_later = move || {
+        set_timeout(move || _ = completions.try_set(Completions::default()), BLUR_CLOSE_DELAY);
     };
     view! {
         <div class="editor" data-role="editor">
             <div class="editor-scroll" tabindex="-1">
                 <div class="editor-content">
-                    <HighlightedText draft=draft compute_highlights=compute_highlights diagnostics=diagnostics current_line=current_line />
+                    <HighlightedText draft compute_highlights diagnostics current_line />
                     <textarea
                         class="editor-field"
                         node_ref=textarea_ref
@@ -202,56 +99,210 @@ pub fn Editor(
                         autocomplete="off"
                         autocapitalize="off"
                         prop:value=move || draft.get()
-                        on:beforeinput=before_input
-                        on:input=on_input
-                        on:keydown=on_keydown
-                        on:blur=move |_| {
-                            set_timeout(move || { completions.try_set((Vec::new(), 0)); }, BLUR_CLOSE_DELAY);
-                        }
+                        on:beforeinput=move |event: InputEvent| editor.limit_size(&event, max_bytes)
+                        on:input=move |event: Event| editor.handle_input(&event)
+                        on:keydown=move |event: KeyboardEvent| editor.handle_key(&event)
+                        on:blur=move |_| close_completions_later()
                     ></textarea>
-                    <CompletionList completions=completions anchor=popup_anchor on_accept=Callback::new(apply_completion) />
+                    <CompletionList completions anchor=popup_anchor on_accept=accept />
                 </div>
             </div>
-            <ul class="editor-problems" id="editor-problems" data-role="problems">
-                {move || size_error.get().map(|content| view! { <li class="editor-problem"><span role="alert">{content}</span></li> })}
-                {move || {
-                    diagnostics
-                        .get()
-                        .into_iter()
-                        .map(|diagnostic| {
-                            let (start, end) = (diagnostic.start, diagnostic.end);
-                            let fix = diagnostic.fix.clone();
-                            let apply_fix = move |replacement: String| {
-                                apply_completion(CompletionItem { text: replacement, detail: String::new(), start, end });
-                            };
-                            view! {
-                                <li class="editor-problem" data-line=diagnostic.line>
-                                    <button type="button" class="editor-jump" on:click=move |_| select_range((start, end))>
-                                        {format!("Line {}", diagnostic.line)}
-                                    </button>
-                                    <span>{diagnostic.message}</span>
-                                    {fix
-                                        .map(|replacement| {
-                                            let label = replacement.clone();
-                                            view! {
-                                                <button
-                                                    type="button"
-                                                    class="button small"
-                                                    data-role="did-you-mean"
-                                                    on:click=move |_| apply_fix(replacement.clone())
-                                                >
-                                                    {format!("Replace with “{label}”")}
-                                                </button>
-                                            }
-                                        })}
-                                </li>
-                            }
-                        })
-                        .collect_view()
-                }}
-            </ul>
+            <ProblemList editor diagnostics />
         </div>
     }
+}
+
+impl EditorState {
+    /// Replaces the draft if the text was changed from outside, for example by an undo.
+    fn adopt_committed_text(self, text: String) {
+        if text != self.draft.get_untracked() {
+            self.generation.update_value(|count| *count += 1);
+            self.draft.set(text);
+            self.close_completions();
+        }
+    }
+
+    fn set_draft_and_schedule_commit(self, text: String) {
+        self.generation.update_value(|count| *count += 1);
+        let scheduled = self.generation.get_value();
+        self.draft.set(text.clone());
+        let commit = move || {
+            if self.generation.try_get_value() == Some(scheduled) {
+                self.on_edit.run(text);
+            }
+        };
+        set_timeout(commit, DEBOUNCE);
+    }
+
+    /// Cancels an insertion of more than `max_bytes`, and tells the user why.
+    fn limit_size(self, event: &InputEvent, max_bytes: usize) {
+        let bytes = event.data().map_or(0, |content| content.len());
+        if bytes > max_bytes {
+            event.prevent_default();
+            let (size_kb, limit_kb) = (bytes.div_ceil(1024), max_bytes / 1024);
+            let message =
+                format!("Cannot insert {size_kb} kB: a scenario is limited to {limit_kb} kB.");
+            self.size_error.set(Some(message));
+        } else if self.size_error.with_untracked(Option::is_some) {
+            self.size_error.set(None);
+        }
+    }
+
+    fn handle_input(self, event: &Event) {
+        let text = event_target_value(event);
+        let caret = self.caret_offset(&text);
+        let is_in_word = text[..caret].ends_with(char::is_alphanumeric);
+        if is_in_word {
+            self.open_completions(text.clone(), caret);
+        } else {
+            self.close_completions();
+        }
+        self.set_draft_and_schedule_commit(text);
+    }
+
+    fn handle_key(self, event: &KeyboardEvent) {
+        // Keep the page's keyboard shortcuts from seeing the key.
+        event.stop_propagation();
+        let Completions { items, selected } = self.completions.get_untracked();
+        let ctrl_or_meta = event.ctrl_key() || event.meta_key();
+        match event.key().as_str() {
+            "z" | "Z" if ctrl_or_meta => {
+                event.prevent_default();
+                self.on_undo.run(/* is_undo */ !event.shift_key());
+            }
+            "y" if ctrl_or_meta => {
+                event.prevent_default();
+                self.on_undo.run(/* is_undo */ false);
+            }
+            " " if ctrl_or_meta => {
+                event.prevent_default();
+                let text = self.draft.get_untracked();
+                let caret = self.caret_offset(&text);
+                self.open_completions(text, caret);
+            }
+            "ArrowDown" if !items.is_empty() => {
+                event.prevent_default();
+                let next = (selected + 1) % items.len();
+                self.completions.update(|popup| popup.selected = next);
+            }
+            "ArrowUp" if !items.is_empty() => {
+                event.prevent_default();
+                let previous = (selected + items.len() - 1) % items.len();
+                self.completions.update(|popup| popup.selected = previous);
+            }
+            "Enter" | "Tab" if !items.is_empty() => {
+                event.prevent_default();
+                self.accept_completion(&items[selected]);
+            }
+            "Escape" if !items.is_empty() => self.close_completions(),
+            "Escape" => {
+                if let Some(textarea) =
+                    event.target().and_then(|target| target.dyn_into::<web_sys::HtmlElement>().ok())
+                {
+                    let _ = textarea.blur();
+                }
+            }
+            "ArrowLeft" | "ArrowRight" | "Home" | "End" => self.close_completions(),
+            _ => {}
+        }
+    }
+
+    /// The position of the caret as a byte offset into `text`, the text area's contents.
+    fn caret_offset(self, text: &str) -> usize {
+        let textarea = self.textarea.get_untracked();
+        let units = textarea.and_then(|textarea| textarea.selection_start().ok().flatten());
+        utf16_to_byte_offset(text, units.unwrap_or(0) as usize)
+    }
+
+    fn open_completions(self, text: String, caret: usize) {
+        let items = self.compute_completions.run((text, caret));
+        self.completions.set(Completions { items, selected: 0 });
+    }
+
+    fn close_completions(self) {
+        self.completions.set(Completions::default());
+    }
+
+    fn accept_completion(self, item: &CompletionItem) {
+        self.replace_bytes(item.start..item.end, &item.text);
+    }
+
+    /// Replaces part of the draft and puts the caret after the new text. The range may come from
+    /// an older version of the draft, so one that no longer fits is ignored.
+    fn replace_bytes(self, bytes: Range<usize>, replacement: &str) {
+        let old = self.draft.get_untracked();
+        let (start, end) = (bytes.start.min(old.len()), bytes.end.min(old.len()));
+        if !old.is_char_boundary(start) || !old.is_char_boundary(end) || start > end {
+            return;
+        }
+        let text = format!("{}{replacement}{}", &old[..start], &old[end..]);
+        let caret = byte_to_utf16_offset(&text, start + replacement.len());
+        self.close_completions();
+        if let Some(textarea) = self.textarea.get_untracked() {
+            textarea.set_value(&text);
+            let _ = textarea.set_selection_range(caret, caret);
+            let _ = textarea.focus();
+        }
+        self.set_draft_and_schedule_commit(text);
+    }
+
+    fn select_bytes(self, bytes: Range<usize>) {
+        let Some(textarea) = self.textarea.get_untracked() else { return };
+        let text = self.draft.get_untracked();
+        let start = byte_to_utf16_offset(&text, bytes.start);
+        let end = byte_to_utf16_offset(&text, bytes.end);
+        let _ = textarea.focus();
+        let _ = textarea.set_selection_range(start, end);
+    }
+}
+
+/// The errors and warnings below the text.
+#[component]
+fn ProblemList(editor: EditorState, diagnostics: Signal<Vec<EditorDiagnostic>>) -> impl IntoView {
+    let size_error = move || {
+        let message = editor.size_error.get()?;
+        Some(view! { <li class="editor-problem"><span role="alert">{message}</span></li> })
+    };
+    let rows = move || {
+        diagnostics.get().into_iter().map(|problem| problem_row(editor, problem)).collect_view()
+    };
+    view! {
+        <ul class="editor-problems" id="editor-problems" data-role="problems">
+            {size_error}
+            {rows}
+        </ul>
+    }
+}
+
+/// One diagnostic, with buttons that select its text and apply its suggested fix.
+fn problem_row(editor: EditorState, diagnostic: EditorDiagnostic) -> impl IntoView {
+    let EditorDiagnostic { line, start, end, message, fix, .. } = diagnostic;
+    let fix_button = fix.map(|replacement| {
+        let label = format!("Replace with “{replacement}”");
+        let apply = move |_| editor.replace_bytes(start..end, &replacement);
+        view! {
+            <button type="button" class="button small" data-role="did-you-mean" on:click=apply>
+                {label}
+            </button>
+        }
+    });
+    let select = move |_| editor.select_bytes(start..end);
+    view! {
+        <li class="editor-problem" data-line=line>
+            <button type="button" class="editor-jump" on:click=select>
+                {format!("Line {line}")}
+            </button>
+            <span>{message}</span>
+            {fix_button}
+        </li>
+    }
+}
+
+/// The browser counts positions in a text area in UTF-16 code units, whereas Rust counts bytes. An
+/// offset inside a character or beyond the end is rounded down.
+fn byte_to_utf16_offset(text: &str, byte: usize) -> u32 {
+    let prefix = &text[..text.floor_char_boundary(byte)];
+    u32::try_from(prefix.encode_utf16().count()).unwrap_or(0)
 }
 
 fn utf16_to_byte_offset(text: &str, units: usize) -> usize {
