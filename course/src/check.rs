@@ -14,7 +14,7 @@ use shardlab_runtime::scenario::parse;
 use shardlab_runtime::session::{Outcome, Session};
 
 use crate::grade::{is_met, run};
-use crate::{Answer, Section, SeedResult, Switch, Task, figure};
+use crate::{Answer, GoalResult, Section, SeedResult, Switch, Task, figure};
 
 /// The findings from checking one section.
 #[derive(Debug, Default)]
@@ -142,14 +142,13 @@ impl Report {
     ) -> Result<(), String> {
         let result = deciding_run(labs, task, answer);
         let passed = result.passed() && task.is_within_budget(answer);
+        let describe = |goal: GoalResult| {
+            if goal.is_met { goal.measured } else { format!("missed ({})", goal.reason) }
+        };
         let goals = result
             .goals?
             .into_iter()
-            .map(
-                |goal| {
-                    if goal.is_met { goal.measured } else { format!("missed ({})", goal.reason) }
-                },
-            )
+            .map(describe)
             .chain(result.violations.iter().map(|violation| format!("violated {violation}")));
         let verb = if passed { "passes" } else { "fails" };
         let line =

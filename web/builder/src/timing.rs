@@ -1,8 +1,8 @@
 //! Deletes statements without changing when the remaining ones run.
 //!
-//! `after` is relative to the previous command, so deleting that command would move it. For example,
-//! in `at 1s crash a.n1` followed by `after 2s heal`, the network heals at 3s. If the crash is
-//! deleted, the second statement must therefore become `at 3s heal`.
+//! `after` is relative to the previous command, so deleting that command would move it. For
+//! example, in `at 1s crash a.n1` followed by `after 2s heal`, the network heals at 3s. If the
+//! crash is deleted, the second statement must therefore become `at 3s heal`.
 //!
 //! The times come from the parser, because only it knows which statements are commands.
 
