@@ -1,9 +1,12 @@
 //! Embeds the gallery scenarios, sorted by file name, with the metadata for their cards.
+//!
+//! The output is `scenarios.rs`, which defines `HEADERS` and is included by `pages/scenarios.rs`.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// Parameters of a scenario's estimated viewing time.
+/// A scenario's viewing time is estimated as this much playback, plus the time to read its summary
+/// and captions, plus a pause at each caption.
 const PLAYBACK_SECONDS: usize = 20;
 const WORDS_PER_SECOND: usize = 2;
 const SECONDS_PER_CAPTION: usize = 3;
@@ -16,7 +19,7 @@ fn main() -> std::io::Result<()> {
         files.extend(std::fs::read_dir(lab.path())?.flatten().map(|file| file.path()));
     }
     files.retain(|file| file.extension().is_some_and(|extension| extension == "lab"));
-    files.sort_by(|a, b| a.file_name().cmp(&b.file_name()));
+    files.sort_by(|left, right| left.file_name().cmp(&right.file_name()));
     // Links identify a scenario by its file name alone.
     for pair in files.windows(2) {
         assert_ne!(pair[0].file_name(), pair[1].file_name(), "duplicate scenario name");

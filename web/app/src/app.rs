@@ -3,10 +3,9 @@
 //! Routes live in the URL fragment, so the page works from any folder of a static host and
 //! scenarios never reach a server. `leptos_router` matches only paths, which is why it is not used.
 //!
-//! A *link* is the part of the fragment that encodes a scenario or names one in the gallery. The
-//! `Player` runs a scenario and holds its playback state. `Labs` lists the kinds of simulated
-//! system, such as Raft, whereas `Route::Lab` is the page on which a scenario is open. The start
-//! page is the gallery. `embed` selects a reduced page for inclusion in another site.
+//! A few fragments, such as `#learn`, name a page. Any other is a link to a scenario, and opens the
+//! lab page. From then on the URL follows the player, so that Back undoes an edit and the address
+//! bar can always be shared. The crate's documentation defines the terms.
 
 use std::time::Duration;
 
@@ -47,13 +46,16 @@ const FORMER_ADVISOR_ROUTE: &str = "choose-key";
 /// A page whose code is not part of the first download.
 pub type LazyPage = fn(ReadSignal<UrlState>) -> AnyView;
 
+/// The page that a URL opens.
 #[derive(Clone, Copy, PartialEq)]
 enum Route {
     Learn,
+    /// The start page, with the gallery.
     Start,
     Advisor,
     Planner,
     Playground,
+    /// The page on which a scenario is open.
     Lab,
 }
 
@@ -108,8 +110,8 @@ pub fn App(
             document()
                 .set_title("Shardlab: build, run, break and measure distributed data systems");
             let scroll = gallery_scroll.get_value().filter(|_| !gallery::is_examples_route());
-            if let Some(y) = scroll {
-                request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
+            if let Some(offset) = scroll {
+                request_animation_frame(move || scroll_to(offset, SCROLL_RETRIES));
             }
             EitherOf7::A(view! { <Gallery is_return_visit=scroll.is_some() state=gallery_state /> })
         }
@@ -165,7 +167,7 @@ fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
 fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
     let initial = url_state.get_untracked();
     let is_embedded = initial.embed;
-    let (text, notice) = resolve_link(&initial.encoded_scenario);
+    let ResolvedLink { text, notice } = resolve_link(&initial.encoded_scenario);
     let started = wall_clock_ms();
     let player = lab::open_player(use_labs(), &text, &initial);
     let autosave = Autosave::start(player);
@@ -185,13 +187,14 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         document().set_title(&format!("{} · Shardlab", player.read(Session::title)));
     });
     // The link last read from or written to the URL.
-
     let synced_link = StoredValue::new(initial.encoded_scenario);
+    // Back and Forward between revisions of this scenario keep its player. Any other scenario needs
+    // a new one.
     let navigate = move |url_state: &UrlState| {
         if Route::of(url_state) != Route::Lab {
             return;
         }
-        let (text, notice) = resolve_link(&url_state.encoded_scenario);
+        let ResolvedLink { text, notice } = resolve_link(&url_state.encoded_scenario);
         if url_state.embed == is_embedded
             && notice.is_none()
             && same_scenario(&player.text.read_untracked(), &text)
@@ -252,31 +255,40 @@ fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     synced_link.set_value(state.encoded_scenario.clone());
 }
 
-/// The scenario text of a link, with a notice if the link is damaged or unknown.
-fn resolve_link(link: &str) -> (String, Option<Notice>) {
+/// The scenario that a link stands for.
+struct ResolvedLink {
+    /// If the link is damaged, this is the part that could be recovered.
+    text: String,
+    /// Explains why the link is damaged or unknown.
+    notice: Option<Notice>,
+}
+
+fn resolve_link(link: &str) -> ResolvedLink {
     if let Some(name) = url::gallery_name(link) {
         let text = scenarios::source_of(name);
         let not_found = || format!("Scenario “{name}” was not found in the gallery.");
         let notice = text.is_empty().then(|| Notice::new(NoticeLevel::Error, not_found()));
-        return (text, notice);
+        return ResolvedLink { text, notice };
     }
     match decode_link(link) {
-        Ok(text) => (text, None),
+        Ok(text) => ResolvedLink { text, notice: None },
         Err(LinkError { recovered, message }) => {
             let hint = if recovered.trim().is_empty() {
                 "Ask the sender for the scenario source, or open a gallery scenario."
             } else {
                 "The editor shows the part that could be recovered."
             };
-            (recovered, Some(Notice::new(NoticeLevel::Error, format!("{message} {hint}"))))
+            let notice = Notice::new(NoticeLevel::Error, format!("{message} {hint}"));
+            ResolvedLink { text: recovered, notice: Some(notice) }
         }
     }
 }
 
 /// Two texts count as revisions of one scenario if they share their first non-blank line.
-fn same_scenario(a: &str, b: &str) -> bool {
-    let [a, b] = [a, b].map(|text| text.lines().find(|line| !line.trim().is_empty()));
-    a == b
+fn same_scenario(open: &str, linked: &str) -> bool {
+    let [open, linked] =
+        [open, linked].map(|text| text.lines().find(|line| !line.trim().is_empty()));
+    open == linked
 }
 
 /// Scrolls to `y`, retrying on later frames while the page is too short.

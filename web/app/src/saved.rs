@@ -1,4 +1,5 @@
-//! Edited scenarios in local storage.
+//! Saves the scenarios that the user edits in the browser's local storage, from which the
+//! playground lists them.
 //!
 //! Each scenario has its own key, so a corrupt entry or a failed write cannot affect the others.
 //! Nothing is evicted to make room.
@@ -12,8 +13,10 @@ use web_sys::Storage;
 
 const KEY_PREFIX: &str = "shardlab.work.";
 
+/// One entry of the storage. Its value is the time, the name and the text, separated by newlines.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct SavedScenario {
+    /// The storage key, which contains the time of the first edit and never changes.
     pub(crate) key: String,
     /// Unix time.
     pub(crate) edited_at_ms: u64,
@@ -34,7 +37,7 @@ impl SavedScenario {
         let mut all = Vec::from_iter(
             keys.filter(|key| key.starts_with(KEY_PREFIX)).filter_map(|key| Self::load(&key)),
         );
-        all.sort_by_key(|it| Reverse(it.edited_at_ms));
+        all.sort_by_key(|saved| Reverse(saved.edited_at_ms));
         all
     }
 
@@ -73,6 +76,7 @@ pub(crate) struct Autosave {
     /// The text that was last opened or saved. The next edit updates the entry that has this text.
     /// If none has, for example because another tab changed it, the edit creates an entry.
     base: StoredValue<String>,
+    /// Whether the last save worked, or `None` before the first.
     succeeded: RwSignal<Option<bool>>,
 }
 
@@ -108,10 +112,15 @@ impl Autosave {
             return;
         }
         let edited_at_ms = js_sys::Date::now() as u64;
-        let existing = SavedScenario::all().into_iter().find(|it| it.text.trim() == base.trim());
-        let (key, name) = existing
-            .map_or_else(|| (format!("{KEY_PREFIX}{edited_at_ms}"), title), |it| (it.key, it.name));
-        let entry = SavedScenario { key, edited_at_ms, name, text };
+        let existing =
+            SavedScenario::all().into_iter().find(|saved| saved.text.trim() == base.trim());
+        let entry = match existing {
+            Some(saved) => SavedScenario { edited_at_ms, text, ..saved },
+            None => {
+                let key = format!("{KEY_PREFIX}{edited_at_ms}");
+                SavedScenario { key, edited_at_ms, name: title, text }
+            }
+        };
         let succeeded = entry.store();
         if succeeded {
             self.rebase(&entry.text);

@@ -1,5 +1,7 @@
-//! Client metrics before and after a split time: a fault, the middle of a fault-free run, or the
-//! playhead.
+//! A table of client metrics before and after a *split time*, which shows what a fault has cost.
+//!
+//! The user splits the run at one of its first faults or at the playhead. A run without faults
+//! offers its midpoint instead.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -14,13 +16,19 @@ use shardlab_ui::widgets::measure::use_visibility;
 
 const MAX_FAULT_CHOICES: usize = 4;
 
-/// The times (in microseconds) and labels of the first faults. Simultaneous faults count once.
-fn first_faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
-    let mut choices: Vec<(u64, String)> = Vec::new();
+/// A time at which the user can split the run.
+#[derive(Clone, PartialEq)]
+struct SplitChoice {
+    micros: u64,
+    label: String,
+}
+
+/// The first faults of the run. Simultaneous faults count once.
+fn first_faults(lanes: &TimelineLanes) -> Vec<SplitChoice> {
+    let mut choices: Vec<SplitChoice> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
-        match choices.last_mut() {
-            Some((at, _)) if *at == fault.at.0 => {}
-            _ => choices.push((fault.at.0, fault.text.clone())),
+        if choices.last().is_none_or(|last| last.micros != fault.at.0) {
+            choices.push(SplitChoice { micros: fault.at.0, label: fault.text.clone() });
         }
     }
     choices.truncate(MAX_FAULT_CHOICES);
@@ -46,14 +54,15 @@ pub fn BeforeAfter(
     let split_choices = Memo::new(move |_| {
         let mut choices = player.timeline_lanes.with(first_faults);
         if choices.is_empty() {
-            choices.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
+            let micros = player.read(|session| session.end().0) / 2;
+            choices.push(SplitChoice { micros, label: "midpoint".to_owned() });
         }
         choices
     });
     // `None` defaults to the first fault; `Some(None)` follows the playhead.
     let selected = RwSignal::new(None::<Option<u64>>);
     let fixed_split_time = Memo::new(move |_| {
-        let first = || split_choices.with(|faults| faults.first().map(|(at, _)| *at));
+        let first = || split_choices.with(|choices| choices.first().map(|choice| choice.micros));
         selected.get().unwrap_or_else(first)
     });
     let node = NodeRef::<html::Section>::new();
@@ -80,22 +89,31 @@ pub fn BeforeAfter(
             unit::timestamp(split_time.get() / 2)
         )
     });
-    let button = move |(at, label): (Option<u64>, String)| {
-        view! {
-            <Button label=label class="small" pressed=Memo::new(move |_| fixed_split_time.get() == at) on_press=move |()| selected.set(Some(at)) />
-        }
+    // The button without a time follows the playhead.
+    let button = move |micros: Option<u64>, label: String| {
+        let pressed = Memo::new(move |_| fixed_split_time.get() == micros);
+        let press = move |()| selected.set(Some(micros));
+        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
     };
     let buttons = move || {
-        let faults = split_choices.get().into_iter();
-        let faults =
-            faults.map(|(at, text)| (Some(at), format!("{}: {text}", unit::timestamp(at))));
-        faults.chain([(None, "Current time".to_owned())]).map(button).collect_view()
+        let mut buttons = Vec::new();
+        for SplitChoice { micros, label } in split_choices.get() {
+            buttons.push(button(Some(micros), format!("{}: {label}", unit::timestamp(micros))));
+        }
+        buttons.push(button(None, "Current time".to_owned()));
+        buttons
+    };
+    let tables = move || {
+        comparisons.with(|clusters| {
+            let show_cluster_name = clusters.len() > 1;
+            clusters.iter().map(|cluster| table(cluster, show_cluster_name)).collect_view()
+        })
     };
     view! {
         <section class="before-after" node_ref=node data-role="before-after" aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
-                <div class="bars">{move || comparisons.with(|clusters| clusters.iter().map(|cluster| table(cluster, clusters.len() > 1)).collect_view())}</div>
+                <div class="bars">{tables}</div>
             </Tables>
         </section>
     }
@@ -117,11 +135,12 @@ fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView
             </tr>
         }
     };
+    let changes = compare(&period_summary(&comparison.before), &period_summary(&comparison.after));
     view! {
         <table class="metrics" data-cluster=comparison.name.clone()>
             {show_cluster_name.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
             <thead><tr><td></td><th scope="col">"before"</th><th scope="col">"after"</th><th scope="col">"change"</th></tr></thead>
-            <tbody>{compare(&period_summary(&comparison.before), &period_summary(&comparison.after)).into_iter().map(change_row).collect_view()}</tbody>
+            <tbody>{changes.into_iter().map(change_row).collect_view()}</tbody>
         </table>
     }
 }

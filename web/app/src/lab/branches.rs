@@ -1,8 +1,9 @@
-//! Branches: saved forks of a scenario's text, shown side by side with the current run and diffed
-//! against it.
+//! The Branches panel. A branch is a saved copy of the scenario, with which the user can compare
+//! the run after editing it.
 //!
-//! A `Player` owns one simulation and its playback. It *halts* the simulation before a statement
-//! that would run long enough to freeze the page.
+//! Runs are deterministic, so two traces are identical up to the first event that an edit affects.
+//! The panel finds that event by simulating the branch and comparing the traces event by event, a
+//! batch in each animation frame. The branch can also be drawn beside the run, on the same clock.
 
 use leptos::either::EitherOf4;
 use leptos::prelude::*;
@@ -14,33 +15,35 @@ use shardlab_ui::player::session::{Session, TraceDiff, TraceDiffStatus};
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
+/// One of the session's branches, with its position so that it can be reopened.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SavedBranch {
+    /// The position among the session's branches, oldest first.
     pub index: u32,
     pub name: String,
+    /// The branch's scenario.
     pub text: String,
 }
 
+/// Lists the branches. `compared_branch` is set to the one that the user chooses to compare.
 #[component]
 pub fn Branches(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) -> impl IntoView {
     let list = player.watch_whole_run(Session::branches);
+    let rows = move || {
+        let numbered = list.get().into_iter().zip(0_u32..);
+        let branches = numbered.map(|(saved, index)| SavedBranch {
+            index,
+            name: saved.name,
+            text: saved.source,
+        });
+        branches.map(|branch| view! { <Branch player branch compared_branch /> }).collect_view()
+    };
     view! {
         <div class="branches" data-role="branches">
             <p class="muted">"Fork this run, change something, and see where the two diverge."</p>
             <Button label="Fork this run" icon="branch" class="small" shortcut="B" data_role="fork"
                 on_press=move |()| player.save_branch() />
-            <ul>
-                {move || {
-                    list.get()
-                        .into_iter()
-                        .enumerate()
-                        .map(|(index, saved)| {
-                            let branch = SavedBranch { index: index as u32, name: saved.name, text: saved.source };
-                            view! { <Branch player=player branch=branch compared_branch=compared_branch /> }
-                        })
-                        .collect_view()
-                }}
-            </ul>
+            <ul>{rows}</ul>
         </div>
     }
 }
@@ -64,11 +67,15 @@ fn Branch(
     };
     let label =
         Memo::new(move |_| if is_compared.get() { "Stop comparing" } else { "Compare" }.to_owned());
+    let open = move |()| {
+        compared_branch.set(None);
+        player.switch_branch(index);
+    };
     view! {
         <li class="branch" data-branch=index>
             <header class="panel-section-head">
                 <h3>{name}</h3>
-                <Button label="Open" class="small" data_role="branch-open" on_press=move |()| { compared_branch.set(None); player.switch_branch(index); } />
+                <Button label="Open" class="small" data_role="branch-open" on_press=open />
                 <Button label=label class="small" data_role="branch-compare" on_press=compare />
             </header>
             <Show when=move || is_compared.get()><Divergence player=player text=text.get_value() /></Show>
@@ -78,6 +85,7 @@ fn Branch(
 
 const EVENTS_PER_FRAME: u32 = 2_000;
 
+/// An unfinished comparison, kept between frames.
 type PendingDiff = StoredValue<Option<TraceDiff>, LocalStorage>;
 
 /// Compares one batch of events per frame, until the diff finishes or `pending` is disposed.
@@ -106,19 +114,31 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     });
     view! {
         <div class="branch-difference" data-role="difference">
-            {move || match status.get() {
-                TraceDiffStatus::InProgress(matching_events) => EitherOf4::A(view! { <p>{format!("Comparing: {} events match so far.", unit::with_commas(matching_events.into()))}</p> }),
-                TraceDiffStatus::Halted(matching_events) => EitherOf4::B(view! { <p>{format!("{} events match; one run is halted before a long-running statement.", unit::with_commas(matching_events.into()))}</p> }),
-                TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"The traces are identical."</p> }),
-                TraceDiffStatus::Diverged(divergence) => EitherOf4::D(view! {
-                    <p>{format!("First divergence: event {}.", divergence.seq)}</p>
-                    <h4>"Current run"</h4>
-                    <EventList player=player events=Vec::from_iter(divergence.ours) />
-                    <h4>"Fork"</h4>
-                    <EventList player=player events=Vec::from_iter(divergence.theirs) />
-                }),
-            }}
+            {move || describe_diff(player, status.get())}
         </div>
+    }
+}
+
+fn describe_diff(player: Player, status: TraceDiffStatus) -> impl IntoView {
+    match status {
+        TraceDiffStatus::InProgress(matching_events) => {
+            let count = unit::with_commas(matching_events.into());
+            EitherOf4::A(view! { <p>{format!("Comparing: {count} events match so far.")}</p> })
+        }
+        TraceDiffStatus::Halted(matching_events) => {
+            let count = unit::with_commas(matching_events.into());
+            let text =
+                format!("{count} events match; one run is halted before a long-running statement.");
+            EitherOf4::B(view! { <p>{text}</p> })
+        }
+        TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"The traces are identical."</p> }),
+        TraceDiffStatus::Diverged(divergence) => EitherOf4::D(view! {
+            <p>{format!("First divergence: event {}.", divergence.seq)}</p>
+            <h4>"Current run"</h4>
+            <EventList player=player events=Vec::from_iter(divergence.ours) />
+            <h4>"Fork"</h4>
+            <EventList player=player events=Vec::from_iter(divergence.theirs) />
+        }),
     }
 }
 

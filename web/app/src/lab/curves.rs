@@ -1,13 +1,15 @@
-//! Parameter sweep results: a curve per metric, a Universal Scalability Law (USL) fit, and a table
-//! that links to each run. The sweep runs in a worker.
+//! The results of a parameter sweep: a curve for each metric, and a table that links to each run.
 //!
-//! A variant is the scenario with one value of the swept parameter. Its `value` is that value as
-//! written, and its `numeric_value` is the same as a number, if it is one.
+//! A scenario with a `vary` statement stands for several *variants*, one for each value of the
+//! parameter, which a web worker runs in turn. A variant's `value` is that value as written, and
+//! its `numeric_value` is the same as a number, if it is one.
 //!
-//! `Player` is the UI's handle to the simulation. `player.text` is the scenario source, and
-//! `watch_text` recomputes a value whenever that is edited.
+//! Two kinds of curve get a dashed line of theory for comparison. Throughput against clients or
+//! nodes is fitted to Gunther's Universal Scalability Law (USL), which models contention and
+//! coherency costs. The variation of load against virtual nodes is compared with 1/sqrt(vnodes).
 
 use leptos::prelude::*;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::metrics::{expectation_bands, select_comparison_spec};
@@ -24,10 +26,13 @@ use shardlab_layout::summary::describe_knee;
 use shardlab_ui::player::{Player, encode_link};
 use shardlab_ui::views::chart::{Chart, Tables};
 use shardlab_ui::views::sort::TableSort;
-use shardlab_worker::parameter_sweep::{VariantResult, Variants};
+use shardlab_worker::parameter_sweep::{Metric, VariantResult, Variants};
 
+/// The length of `ComparisonSpec::sweep_curves`.
+const CURVE_COUNT: usize = 3;
 /// The idle time after an edit before the variants are run again.
 const DEBOUNCE: Duration = Duration::from_millis(700);
+/// The number of straight segments with which a fitted curve is drawn.
 const FIT_SAMPLES: u32 = 32;
 /// Adding this to a color index selects the same color with a dashed line.
 const DASHED_COLOR_OFFSET: usize = 8;
@@ -49,90 +54,116 @@ fn plot(
     parameter: &str,
     curve: CurveSpec,
 ) -> Plot {
-    let CurveSpec { metric: metric_name, title, unit, scale } = curve;
-    let mut sorted: Vec<&VariantResult> =
-        variants.iter().filter(|variant| variant.numeric_value.is_some()).collect();
-    sorted.sort_by(|a, b| {
-        a.numeric_value.unwrap_or_default().total_cmp(&b.numeric_value.unwrap_or_default())
-    });
-    let line = |(palette_index, name): (usize, &String)| {
-        let point = |variant: &&VariantResult| {
-            let value = variant.metric(metric_name, name).map(|metric| metric.value * scale);
-            (variant.numeric_value.unwrap_or_default(), value)
-        };
-        // A scenario need not name its cluster.
-        let name = if name.is_empty() { "measured" } else { name };
-        PlotSeries {
-            name: name.to_owned(),
-            palette_index,
-            points: sorted.iter().map(point).collect(),
-        }
-    };
-    let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
-    lines.retain(|line| line.points.iter().any(|(_, y)| y.is_some()));
-    let x_range = sorted
-        .first()
-        .zip(sorted.last())
-        .and_then(|(low, high)| low.numeric_value.zip(high.numeric_value));
+    let samples = numeric_variants(variants);
+    let mut lines = measured_lines(&samples, cluster_names, curve);
+    let x_range = samples.first().zip(samples.last()).map(|(low, high)| low.x..=high.x);
+
     // The USL models throughput as a function of concurrency.
-    let is_usl_applicable = metric_name == "throughput" && matches!(parameter, "clients" | "nodes");
-    if let Some((low, high)) = x_range.filter(|_| is_usl_applicable) {
-        let fitted = |line: &PlotSeries| {
-            let samples: Vec<_> =
-                line.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
-            let fitted = fit(&samples)?;
-            let x_at = |step| low + (high - low) * f64::from(step) / f64::from(FIT_SAMPLES);
-            let points = (0..=FIT_SAMPLES)
-                .map(|step| (x_at(step), Some(fitted.throughput(x_at(step)))))
-                .collect();
-            let name = if cluster_names.len() > 1 {
-                format!("{}, USL fit", line.name)
-            } else {
-                "USL fit".to_owned()
-            };
-            Some(PlotSeries {
-                name,
-                palette_index: line.palette_index + DASHED_COLOR_OFFSET,
-                points,
-            })
-        };
-        let fitted_lines: Vec<PlotSeries> = lines.iter().filter_map(fitted).collect();
-        lines.extend(fitted_lines);
+    let is_throughput = curve.metric == "throughput";
+    let is_usl_applicable = is_throughput && matches!(parameter, "clients" | "nodes");
+    if is_usl_applicable && let Some(x_range) = &x_range {
+        let has_multiple_clusters = cluster_names.len() > 1;
+        let fits = lines.iter().filter_map(|line| usl_line(line, x_range, has_multiple_clusters));
+        let fits: Vec<PlotSeries> = fits.collect();
+        lines.extend(fits);
     }
     let varies_vnodes = curve == VARIATION_CURVE && parameter == VNODES_PARAMETER;
     if varies_vnodes {
-        // In theory the coefficient of variation of the load is 1/sqrt(vnodes), which is a straight
-        // line on log-log axes.
-        let vnode_counts = sorted
-            .iter()
-            .filter_map(|variant| variant.numeric_value)
-            .filter(|vnodes| *vnodes > 0.0);
-        let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
-        lines.push(PlotSeries {
-            name: "theory".to_owned(),
-            palette_index: DASHED_COLOR_OFFSET,
-            points,
-        });
+        lines.push(vnode_theory_line(&samples));
     }
+
     // Throughput keeps a linear x axis, so that sublinear scaling is visible as a bend.
-    let is_x_logarithmic = x_range
-        .is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
-        && metric_name != "throughput";
+    let is_x_logarithmic = !is_throughput
+        && x_range.is_some_and(|range| {
+            let (low, high) = range.into_inner();
+            low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO)
+        });
     let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
     let max = y_values().fold(0.0, f64::max);
     let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
+    let is_y_logarithmic = varies_vnodes || max > min * Y_LOG_SCALE_RATIO;
     Plot {
-        title: format!("{} by {parameter}", capitalize(title)),
+        title: format!("{} by {parameter}", capitalize(curve.title)),
         x_axis: AxisSpec {
             title: x_axis_title(parameter),
             unit: if parameter == "rate" { "/s" } else { "" },
             log: is_x_logarithmic,
         },
-        y_axis: AxisSpec { title, unit, log: varies_vnodes || max > min * Y_LOG_SCALE_RATIO },
+        y_axis: AxisSpec { title: curve.title, unit: curve.unit, log: is_y_logarithmic },
         lines,
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
     }
+}
+
+/// A variant that can be plotted, because its value of the parameter is the number `x`.
+struct Sample<'v> {
+    x: f64,
+    variant: &'v VariantResult,
+}
+
+/// The variants that can be plotted, in ascending order of the parameter.
+fn numeric_variants(variants: &[VariantResult]) -> Vec<Sample<'_>> {
+    let mut samples: Vec<Sample<'_>> = variants
+        .iter()
+        .filter_map(|variant| Some(Sample { x: variant.numeric_value?, variant }))
+        .collect();
+    samples.sort_by(|left, right| left.x.total_cmp(&right.x));
+    samples
+}
+
+/// One line for each cluster that has the curve's metric.
+fn measured_lines(
+    samples: &[Sample<'_>],
+    cluster_names: &[String],
+    curve: CurveSpec,
+) -> Vec<PlotSeries> {
+    let line = |(palette_index, name): (usize, &String)| {
+        let point = |sample: &Sample<'_>| {
+            let metric = sample.variant.metric(curve.metric, name);
+            (sample.x, metric.map(|metric| metric.value * curve.scale))
+        };
+        let points = samples.iter().map(point).collect();
+        // A scenario need not name its cluster.
+        let name = if name.is_empty() { "measured".to_owned() } else { name.clone() };
+        PlotSeries { name, palette_index, points }
+    };
+    let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
+    lines.retain(|line| line.points.iter().any(|(_, y)| y.is_some()));
+    lines
+}
+
+/// The USL curve that best fits a measured line, or `None` if its points allow no fit.
+fn usl_line(
+    measured: &PlotSeries,
+    x_range: &RangeInclusive<f64>,
+    has_multiple_clusters: bool,
+) -> Option<PlotSeries> {
+    let known: Vec<_> = measured.points.iter().filter_map(|(x, y)| y.map(|y| (*x, y))).collect();
+    let model = fit(&known)?;
+    let (low, high) = (*x_range.start(), *x_range.end());
+    let point = |step: u32| {
+        let x = low + (high - low) * f64::from(step) / f64::from(FIT_SAMPLES);
+        (x, Some(model.throughput(x)))
+    };
+    let name = if has_multiple_clusters {
+        format!("{}, USL fit", measured.name)
+    } else {
+        "USL fit".to_owned()
+    };
+    Some(PlotSeries {
+        name,
+        palette_index: measured.palette_index + DASHED_COLOR_OFFSET,
+        points: (0..=FIT_SAMPLES).map(point).collect(),
+    })
+}
+
+/// In theory, the coefficient of variation of the load is 1/sqrt(vnodes), which is a straight line
+/// on log-log axes.
+fn vnode_theory_line(samples: &[Sample<'_>]) -> PlotSeries {
+    let vnode_counts = samples.iter().map(|sample| sample.x).filter(|vnodes| *vnodes > 0.0);
+    let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
+    PlotSeries { name: "theory".to_owned(), palette_index: DASHED_COLOR_OFFSET, points }
 }
 
 fn has_nonzero(plot: &Plot) -> bool {
@@ -142,11 +173,8 @@ fn has_nonzero(plot: &Plot) -> bool {
 
 /// Describes how the number of virtual nodes affects balance.
 fn vnode_summary(variants: &[VariantResult], cluster_name: &str) -> Option<String> {
-    let by_value = |left: &&VariantResult, right: &&VariantResult| {
-        left.numeric_value.partial_cmp(&right.numeric_value).unwrap_or(core::cmp::Ordering::Equal)
-    };
-    let numeric_variants = || variants.iter().filter(|variant| variant.numeric_value.is_some());
-    let (low, high) = (numeric_variants().min_by(by_value)?, numeric_variants().max_by(by_value)?);
+    let samples = numeric_variants(variants);
+    let (low, high) = (samples.first()?.variant, samples.last()?.variant);
     let formatted = |variant: &VariantResult| {
         Some(variant.metric(VARIATION_CURVE.metric, cluster_name)?.formatted.clone())
     };
@@ -160,7 +188,7 @@ fn vnode_summary(variants: &[VariantResult], cluster_name: &str) -> Option<Strin
     ))
 }
 
-/// Describes how the cluster `name` scales with the parameter.
+/// Describes how a cluster scales with the parameter.
 fn scaling_summary(
     variants: &[VariantResult],
     cluster_name: &str,
@@ -176,6 +204,26 @@ fn scaling_summary(
     describe(&variants.iter().filter_map(point).collect::<Vec<_>>(), parameter)
 }
 
+/// Describes each cluster's scaling and its *knee*, the value at which latency begins to climb.
+fn summarize(variants: &[VariantResult], cluster_names: &[String], parameter: &str) -> String {
+    let mut summaries = Vec::new();
+    for name in cluster_names {
+        // Time metrics are in seconds.
+        let p99_micros = |variant: &VariantResult| {
+            Some((variant.value.clone(), variant.metric("p99", name)?.value * 1e6))
+        };
+        let latencies: Vec<_> = variants.iter().filter_map(p99_micros).collect();
+        let knee = describe_knee(&latencies, parameter);
+        let scaling = scaling_summary(variants, name, parameter);
+        let text = Vec::from_iter(knee.into_iter().chain(scaling)).join(" ");
+        if !text.is_empty() {
+            summaries.push(if cluster_names.len() > 1 { format!("{name}: {text}") } else { text });
+        }
+    }
+    summaries.join(" ")
+}
+
+/// Runs the sweep whenever the scenario has been edited, and shows its results as they arrive.
 #[component]
 pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let sweep = VariantRuns::default();
@@ -196,9 +244,12 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     // varies, and otherwise depend on the scenario's lab.
     let curves = Memo::new(move |_| {
         player.text.track();
-        player.read(|session| match session.scenario().is_placement_sweep() {
-            true => PLACEMENT_COMPARISON.sweep_curves,
-            false => select_comparison_spec(player.labs, session).sweep_curves,
+        player.read(|session| {
+            if session.scenario().is_placement_sweep() {
+                PLACEMENT_COMPARISON.sweep_curves
+            } else {
+                select_comparison_spec(player.labs, session).sweep_curves
+            }
         })
     });
     let plot_at = move |index: usize| {
@@ -214,84 +265,89 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             })
         })
     };
-    let has_plottable_variants = Memo::new(move |_| {
-        sweep
-            .results
-            .with(|all| all.iter().filter(|variant| variant.numeric_value.is_some()).count() > 1)
-    });
+    let chart_at = move |index: usize| {
+        let plot = plot_at(index);
+        view! { <Show when=move || plot.with(has_nonzero)><Chart player=player plot=plot /></Show> }
+    };
+    let has_plottable_variants =
+        Memo::new(move |_| sweep.results.with(|variants| numeric_variants(variants).len() > 1));
     let summary = Memo::new(move |_| {
-        sweep.results.with(|variants| {
-            cluster_names.with(|cluster_names| {
-                // Time metrics are in seconds. The knee is where p99 latency first exceeds three
-                // times its minimum.
-                let p99_micros = |variant: &VariantResult, name: &String| {
-                    Some((variant.value.clone(), variant.metric("p99", name)?.value * 1e6))
-                };
-                let summaries = cluster_names.iter().filter_map(|name| {
-                    let latencies: Vec<_> =
-                        variants.iter().filter_map(|variant| p99_micros(variant, name)).collect();
-                    let parameter = parameter.get();
-                    let text: Vec<_> = describe_knee(&latencies, &parameter)
-                        .into_iter()
-                        .chain(scaling_summary(variants, name, &parameter))
-                        .collect();
-                    let text = Some(text.join(" ")).filter(|text| !text.is_empty())?;
-                    Some(if cluster_names.len() > 1 { format!("{name}: {text}") } else { text })
-                });
-                summaries.collect::<Vec<_>>().join(" ")
-            })
-        })
+        sweep.results.with(|variants| summarize(variants, &cluster_names.get(), &parameter.get()))
     });
+    view! {
+        <section class="curves" data-role="curves" aria-label="Parameter sweep">
+            <p class="results-summary" data-role="curves-summary">{move || summary.get()}</p>
+            <WorkerBoundary worker=sweep.worker />
+            <Show when=move || sweep.is_pending()>
+                <div class="button-row" role="status">
+                    <progress aria-label="Parameter sweep progress"
+                        max=move || sweep.total.get().to_string()
+                        prop:value=move || sweep.results.with(Vec::len).to_string()></progress>
+                    <button type="button" class="button small"
+                        on:click=move |_| sweep.worker.stop()>"Cancel"</button>
+                </div>
+            </Show>
+            <Show when=move || has_plottable_variants.get()>
+                <div class="charts">{(0..CURVE_COUNT).map(chart_at).collect_view()}</div>
+            </Show>
+            <VariantTable variants=sweep.results parameter cluster_names curves />
+        </section>
+    }
+}
+
+/// A column of the table: one metric of one cluster.
+#[derive(Clone, PartialEq)]
+struct Column {
+    curve: CurveSpec,
+    cluster: String,
+}
+
+impl Column {
+    fn metric<'v>(&self, variant: &'v VariantResult) -> Option<&'v Metric> {
+        variant.metric(self.curve.metric, &self.cluster)
+    }
+
+    fn value(&self, variant: &VariantResult) -> f64 {
+        self.metric(variant).map_or(0.0, |metric| metric.value)
+    }
+}
+
+/// A sortable table with one row for each variant.
+#[component]
+fn VariantTable(
+    variants: RwSignal<Vec<VariantResult>>,
+    parameter: Memo<String>,
+    cluster_names: Memo<Vec<String>>,
+    curves: Memo<[CurveSpec; CURVE_COUNT]>,
+) -> impl IntoView {
     // Metrics that are zero in every run get no column.
     let columns = Memo::new(move |_| {
         let (curves, cluster_names) = (curves.get(), cluster_names.get());
-        let all_columns = curves
-            .into_iter()
-            .flat_map(|curve| cluster_names.iter().map(move |name| (curve, name.clone())));
-        let has_data = |(curve, name): &(CurveSpec, String)| {
-            let has_nonzero = |variant: &VariantResult| {
-                variant.metric(curve.metric, name).is_some_and(|metric| metric.value != 0.0)
-            };
-            sweep.results.with(|variants| variants.iter().any(has_nonzero))
-        };
-        all_columns.filter(has_data).collect::<Vec<_>>()
+        let mut columns: Vec<Column> = Vec::new();
+        for curve in curves {
+            columns
+                .extend(cluster_names.iter().map(|name| Column { curve, cluster: name.clone() }));
+        }
+        variants.with(|variants| {
+            columns.retain(|column| variants.iter().any(|variant| column.value(variant) != 0.0));
+        });
+        columns
     });
     let sort = TableSort::default();
+    // Each row is keyed by the variant's position in the sweep, which sorting does not change.
     let rows = Memo::new(move |_| {
-        let (variants, columns) = (sweep.results.get(), columns.get());
-        let value = |column: usize, index: usize| {
-            let found = columns
-                .get(column)
-                .and_then(|(curve, name)| variants[index].metric(curve.metric, name));
-            found.map_or(0.0, |metric| metric.value)
+        let (variants, columns) = (variants.get(), columns.get());
+        let value = |column: usize, row: usize| {
+            columns.get(column).map_or(0.0, |column| column.value(&variants[row]))
         };
-        sort.sorted_indices(variants.len(), &value)
-            .into_iter()
-            .map(|index| (index, variants[index].clone()))
-            .collect::<Vec<_>>()
+        let order = sort.sorted_indices(variants.len(), &value);
+        order.into_iter().map(|index| (index, variants[index].clone())).collect::<Vec<_>>()
     });
-    let row = move |variant: VariantResult| {
-        let (link, value) = (format!("#{}", encode_link(&variant.scenario)), variant.value.clone());
-        let cells = move || {
-            let formatted = |(curve, name): (CurveSpec, String)| {
-                variant
-                    .metric(curve.metric, &name)
-                    .map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
-            };
-            columns
-                .get()
-                .into_iter()
-                .map(formatted)
-                .map(|formatted| view! { <td>{formatted}</td> })
-                .collect_view()
-        };
-        view! { <tr data-value=value.clone()><th scope="row"><a href=link title="Open this run">{value.clone()}</a></th>{cells}</tr> }
-    };
     let headers = move || {
         let has_multiple_clusters = cluster_names.with(Vec::len) > 1;
-        let header = |(index, (curve, name)): (usize, (CurveSpec, String))| {
+        let header = |(index, Column { curve, cluster }): (usize, Column)| {
             let title = if has_multiple_clusters {
-                format!("{} {name}", curve.title)
+                format!("{} {cluster}", curve.title)
             } else {
                 curve.title.to_owned()
             };
@@ -300,32 +356,38 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
         columns.get().into_iter().enumerate().map(header).collect_view()
     };
     view! {
-        <section class="curves" data-role="curves" aria-label="Parameter sweep">
-            <p class="results-summary" data-role="curves-summary">{move || summary.get()}</p>
-            <WorkerBoundary worker=sweep.worker />
-            <Show when=move || sweep.is_pending()>
-                <div class="button-row" role="status">
-                    <progress aria-label="Parameter sweep progress" max=move || sweep.total.get().to_string()
-                        prop:value=move || sweep.results.with(Vec::len).to_string()></progress>
-                    <button type="button" class="button small" on:click=move |_| sweep.worker.stop()>"Cancel"</button>
+        <Show when=move || !variants.with(Vec::is_empty)>
+            <Tables title="Results by parameter value">
+                <div class="compare-scroll" tabindex="0" role="region"
+                    aria-label="Results by parameter value">
+                    <table class="metrics side-by-side">
+                        <thead><tr><th scope="col">{move || parameter.get()}</th>{headers}</tr></thead>
+                        <tbody>
+                            <For each=move || rows.get() key=|(index, _)| *index
+                                children=move |(_, variant)| variant_row(variant, columns) />
+                        </tbody>
+                    </table>
                 </div>
-            </Show>
-            <Show when=move || has_plottable_variants.get()>
-                <div class="charts">{[0, 1, 2].map(|index| {
-                    let plot = plot_at(index);
-                    view! { <Show when=move || plot.with(has_nonzero)><Chart player=player plot=plot /></Show> }
-                }).into_iter().collect_view()}</div>
-            </Show>
-            <Show when=move || !sweep.results.with(Vec::is_empty)>
-                <Tables title="Results by parameter value">
-                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Results by parameter value">
-                        <table class="metrics side-by-side">
-                            <thead><tr><th scope="col">{move || parameter.get()}</th>{headers}</tr></thead>
-                            <tbody><For each=move || rows.get() key=|(index, _)| *index children=move |(_, variant)| row(variant) /></tbody>
-                        </table>
-                    </div>
-                </Tables>
-            </Show>
-        </section>
+            </Tables>
+        </Show>
+    }
+}
+
+fn variant_row(variant: VariantResult, columns: Memo<Vec<Column>>) -> impl IntoView {
+    let link = format!("#{}", encode_link(&variant.scenario));
+    let (value, label) = (variant.value.clone(), variant.value.clone());
+    let cells = move || {
+        let cell = |column: Column| {
+            let formatted = column.metric(&variant).map(|metric| metric.formatted.clone());
+            let text = formatted.unwrap_or_else(|| "–".to_owned());
+            view! { <td>{text}</td> }
+        };
+        columns.get().into_iter().map(cell).collect_view()
+    };
+    view! {
+        <tr data-value=value>
+            <th scope="row"><a href=link title="Open this run">{label}</a></th>
+            {cells}
+        </tr>
     }
 }

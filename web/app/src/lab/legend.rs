@@ -21,6 +21,7 @@ pub fn Legend(player: Player) -> impl IntoView {
         }
         entries
     });
+    // Only nodes that have a modelled CPU have gauges.
     let has_gauges = player
         .watch_snapshot(|snapshot| snapshot.nodes.iter().any(|node| node.cpu_queue_len.is_some()));
     let gauge = |class: &'static str, path: &'static str, label: &'static str| {

@@ -1,4 +1,7 @@
-//! Heat map of per-node load: messages, bytes, responses, latency or queue length.
+//! A heat map of the load on each node over time, in which an overloaded node's row stands out.
+//!
+//! The user chooses the metric: messages, bytes, responses, latency or queue length. Only the
+//! metrics that have data in this run are offered.
 
 use leptos::prelude::*;
 
@@ -6,6 +9,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{ClusterLoadView, LoadCell, Session};
 use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 
+/// One of the quantities that the heat map can show.
 struct LoadMetric {
     label: &'static str,
     title: &'static str,
@@ -47,22 +51,35 @@ const LOAD_METRICS: [LoadMetric; 5] = [
     },
 ];
 
-/// Returns the indices of the metrics that have data, and the one to show. Editing the scenario may
-/// leave the selected metric without data.
-fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> (Vec<usize>, usize) {
+/// The state of the metric selector, as indices into `LOAD_METRICS`.
+#[derive(Clone, Debug, PartialEq)]
+struct MetricChoice {
+    /// The metrics that have data.
+    available: Vec<usize>,
+    shown: usize,
+}
+
+/// The heat map of all clusters, and the metric that it shows.
+#[derive(PartialEq)]
+struct LoadModel {
+    heat: HeatMapData,
+    choice: MetricChoice,
+}
+
+/// Decides which metric to show. Editing the scenario may leave the selected one without data.
+fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> MetricChoice {
     let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|(_, cells)| cells);
     let has_data = |index: &usize| cells().any(|cell| (LOAD_METRICS[*index].value)(cell) > 0);
     let available: Vec<usize> = (0..LOAD_METRICS.len()).filter(has_data).collect();
     let first = available.first().copied().unwrap_or(0);
-    let shown_index = if available.contains(&selected) { selected } else { first };
-    (available, shown_index)
+    let shown = if available.contains(&selected) { selected } else { first };
+    MetricChoice { available, shown }
 }
 
-/// Returns the heat map of all clusters and the result of `resolve_metric`.
-fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usize>, usize)) {
+fn build_heat_map(session: &Session, selected: usize) -> LoadModel {
     let loads = session.node_loads();
-    let (available, shown_index) = resolve_metric(&loads, selected);
-    let metric = &LOAD_METRICS[shown_index];
+    let choice = resolve_metric(&loads, selected);
+    let metric = &LOAD_METRICS[choice.shown];
     let has_multiple_clusters = loads.len() > 1;
     let end_micros = session.end().0 as f64;
     let mut heat = HeatMapData {
@@ -82,7 +99,7 @@ fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usiz
             heat.rows.push(cells.iter().map(metric.value).collect());
         }
     }
-    (heat, (available, shown_index))
+    LoadModel { heat, choice }
 }
 
 /// The heat map and its metric selector. Hidden if there is no data.
@@ -98,12 +115,15 @@ pub fn LoadHeatMap(
         let selected = selected.get();
         player.read(|session| build_heat_map(session, selected))
     });
-    let available = Memo::new(move |_| model.with(|(_, (available, _))| available.clone()));
-    let shown_index = Memo::new(move |_| model.with(|(_, (_, index))| *index));
-    let map = Memo::new(move |_| model.with(|(heat_map, _)| heat_map.clone()));
+    let available = Memo::new(move |_| model.with(|model| model.choice.available.clone()));
+    let shown_index = Memo::new(move |_| model.with(|model| model.choice.shown));
+    let map = Memo::new(move |_| model.with(|model| model.heat.clone()));
     let button = move |index: usize| {
+        let label = LOAD_METRICS[index].label;
         view! {
-            <button type="button" data-load=LOAD_METRICS[index].label aria-pressed=move || (shown_index.get() == index).to_string() on:click=move |_| selected.set(index)>{LOAD_METRICS[index].label}</button>
+            <button type="button" data-load=label
+                aria-pressed=move || (shown_index.get() == index).to_string()
+                on:click=move |_| selected.set(index)>{label}</button>
         }
     };
     view! {
@@ -135,9 +155,15 @@ mod tests {
             }]
         };
         let queue = LOAD_METRICS.len() - 1;
-        assert_eq!(resolve_metric(&loads(busy), queue), (vec![0, 1, queue], queue));
+        assert_eq!(
+            resolve_metric(&loads(busy), queue),
+            MetricChoice { available: vec![0, 1, queue], shown: queue }
+        );
         // Without queued messages, the queue metric has no data, so the first metric is shown.
-        assert_eq!(resolve_metric(&loads(unqueued), queue), (vec![0, 1], 0));
-        assert_eq!(resolve_metric(&[], queue), (vec![], 0));
+        assert_eq!(
+            resolve_metric(&loads(unqueued), queue),
+            MetricChoice { available: vec![0, 1], shown: 0 }
+        );
+        assert_eq!(resolve_metric(&[], queue), MetricChoice { available: vec![], shown: 0 });
     }
 }

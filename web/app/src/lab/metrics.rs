@@ -1,15 +1,9 @@
-//! Metric tables and the timeline's time series chart.
+//! The Metrics panel, and the choice of the metrics by which clusters are compared.
 //!
-//! An expectation is an `expect` statement of the scenario. A profile (`ComparisonSpec`) names the
-//! primary metrics, by which clusters are ranked. A metric's `subject` is the cluster or node that
-//! it measures, and `SeedVariance` reruns the scenario with other seeds to confirm a ranking. An
-//! *active* cluster holds keys, elects a leader or has a *built-in workload*, which means that it
-//! generates its own load.
-//!
-//! A metric's `keyword` is its bare name, such as `moved`; its `name` includes any subject, as in
-//! `moved(b)`. *Current* values are those at the playback position, and *final* values cover the
-//! whole run. A lab is one kind of simulated system; if it `has_live_metrics`, current values are
-//! shown by default. `player.text` is the scenario's source, which `watch_text` tracks.
+//! With one cluster, the panel is a plain list. With several, it first ranks them by the *primary*
+//! metrics, which a *profile* (`ComparisonSpec`) names, and then lists the other metrics side by
+//! side. *Current* values cover the run up to the playhead, and *final* values cover all of it. The
+//! crate's documentation defines the other terms.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -21,33 +15,19 @@ use shardlab_layout::comparison::{
 };
 use shardlab_layout::comparison_spec::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
 use shardlab_layout::placement_comparison::{self, PLACEMENT_COMPARISON};
-use shardlab_layout::point::format_px;
-use shardlab_layout::series::{ValueScale, area_path, step_path};
-use shardlab_layout::timeline::TimeScale;
-use shardlab_layout::unit;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{MetricView, SeriesView, Session};
+use shardlab_ui::player::session::{MetricView, Session};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::views::sort::TableSort;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
 use shardlab_ui::widgets::term::Term;
 
-/// The points of a series as (microseconds, value), one at the end of each time bucket.
-#[must_use]
-pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
-    series
-        .values
-        .iter()
-        .enumerate()
-        .map(|(index, value)| (series.bucket_width.0 * (index as u64 + 1), *value))
-        .collect()
-}
-
 /// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
 pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
+    // A cluster with a built-in workload generates its own load, without a `traffic` statement.
     let has_builtin_workload = session
         .scenario()
         .active_clusters()
@@ -94,32 +74,60 @@ pub fn expectation_bands(
     cluster_names.iter().map(Some).chain([None]).filter_map(band).collect()
 }
 
-/// Returns the primary metrics and the rest. A metric is primary if the profile names it or it is
-/// in `expected`, the metrics that expectations mention.
+/// The metrics of a comparison, each with one cell for every cluster.
+#[derive(Clone, PartialEq)]
+pub struct MetricGroups {
+    pub primary: Vec<ComparedMetric>,
+    pub others: Vec<ComparedMetric>,
+}
+
+/// Arranges the metrics of the named clusters side by side. A metric is primary if the profile or
+/// one of the scenario's expectations names it.
 #[must_use]
 pub fn compare_metrics(
     metrics: &[MetricView],
     cluster_names: &[String],
     profile: &ComparisonSpec,
     metrics_in_expectations: &[String],
-) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
-    let metrics = metrics.iter().filter_map(|entry| {
-        let (keyword, formatted, millionths, description) =
-            (entry.keyword, &*entry.formatted, entry.value, entry.description);
+) -> MetricGroups {
+    let measurements = metrics.iter().filter_map(|metric| {
         Some(Measurement {
-            name: keyword,
-            cluster: cluster_index(entry, cluster_names)?,
-            formatted,
-            millionths,
-            description,
+            name: metric.keyword,
+            cluster: cluster_index(metric, cluster_names)?,
+            formatted: &metric.formatted,
+            millionths: metric.value,
+            description: metric.description,
         })
     });
-    compare_clusters(metrics, cluster_names.len(), profile, metrics_in_expectations)
+    let (primary, others) =
+        compare_clusters(measurements, cluster_names.len(), profile, metrics_in_expectations);
+    MetricGroups { primary, others }
 }
 
 /// The index in `names` of the metric's cluster.
 fn cluster_index(metric: &MetricView, names: &[String]) -> Option<usize> {
     names.iter().position(|name| Some(name) == metric.subject.as_ref())
+}
+
+/// The data and the settings that the panel's tables share.
+#[derive(Clone, Copy)]
+struct MetricsState {
+    current_metrics: Memo<Vec<MetricView>>,
+    final_metrics: Memo<Vec<MetricView>>,
+    /// The names of the clusters to compare; empty if there is only one cluster.
+    compared_clusters: Memo<Vec<String>>,
+    show_zeros: RwSignal<bool>,
+}
+
+impl MetricsState {
+    /// Whether to list the metric with this name or keyword. One that ends at zero in every cluster
+    /// is hidden by default.
+    fn is_shown(self, name: &str) -> bool {
+        let is_nonzero = |metric: &MetricView| {
+            metric.value != 0 && (metric.name == name || metric.keyword == name)
+        };
+        self.show_zeros.get() || self.final_metrics.with(|metrics| metrics.iter().any(is_nonzero))
+    }
 }
 
 /// A list of metrics, or a comparison table if there are several clusters.
@@ -132,160 +140,198 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
         player.read(Session::metrics)
     });
     let final_metrics = player.final_metrics();
-    // The lab decides whether the default is current or final values.
-    let defaults_to_current = player.watch_text(move |session| {
-        player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
-    });
-    let profile = Memo::new(move |_| {
-        player.text.track();
-        player.read(|session| select_comparison_spec(player.labs, session))
-    });
-    let prefers_current = RwSignal::new(None);
-    let shows_current =
-        Memo::new(move |_| prefers_current.get().unwrap_or(defaults_to_current.get()));
-    // The names of the clusters to compare; empty if there is only one cluster.
     let compared_clusters = player.watch_text(|session| {
         let names: Vec<String> = session.scenario().cluster_names().map(String::from).collect();
         if names.len() > 1 { names } else { Vec::new() }
     });
+    let show_zeros = RwSignal::new(false);
+    let state = MetricsState { current_metrics, final_metrics, compared_clusters, show_zeros };
     let has_multiple_clusters =
         Memo::new(move |_| compared_clusters.with(|names| !names.is_empty()));
-    let show_zeros = RwSignal::new(false);
-    // Metrics that end at zero in every cluster are hidden by default.
-    let is_shown = move |name: &str| {
-        let matches_name = |metric: &MetricView| metric.name == name || metric.keyword == name;
-        show_zeros.get()
-            || final_metrics
-                .with(|all| all.iter().any(|metric| metric.value != 0 && matches_name(metric)))
-    };
-    // Metrics that belong to none of the compared clusters.
-    let global_metrics = Memo::new(move |_| {
-        compared_clusters.with(|names| {
-            let all = final_metrics.get().into_iter();
-            all.filter(|metric| cluster_index(metric, names).is_none()).collect::<Vec<_>>()
-        })
-    });
-    // The primary metrics and the remaining ones, each with one cell per cluster.
-    let primary_and_other_metrics = Memo::new(move |_| {
-        let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
-        compared_clusters.with(|names| {
-            let (mut primary, rest) = displayed_metrics.with(|metrics| {
-                compare_metrics(
-                    metrics,
-                    names,
-                    profile.get(),
-                    /* metrics_in_expectations */ &[],
-                )
-            });
-            // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it
-            // only for final values, so current values get no marks.
-            if shows_current.get() && variance.is_seed_dependent.get() {
-                primary
-                    .iter_mut()
-                    .flat_map(|metric| &mut metric.cells)
-                    .for_each(|cell| cell.rank = None);
-            }
-            // This keeps every metric and clears only the marks on which the seeds disagree.
-            (variance.clear_insignificant_ranks(primary, names), rest)
-        })
-    });
-    let sort = TableSort::default();
-    let row_order = Memo::new(move |_| {
-        let value = |column: usize, index: usize| {
-            primary_and_other_metrics
-                .with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.millionths as f64))
-        };
-        sort.sorted_indices(compared_clusters.with(Vec::len), &|column, index| {
-            value(column, index).unwrap_or(0.0)
-        })
-    });
-    // Columns omit their cells, so that the sort buttons are not re-rendered during playback.
-    let columns = Memo::new(move |_| {
-        let column =
-            |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
-        primary_and_other_metrics
-            .with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
-    });
     // The notice appears if the scenario simulates only a sample of its keys.
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
         <div node_ref=node><Tables title="Metrics">
             {move || sampling_notice.get().map(|text| view! { <p class="muted">{text}</p> })}
-            <Show when=move || has_multiple_clusters.get()>
-                <div class="button-row">
-                    <Button label="Whole run" class="small" data_role="metrics-whole-run"
-                        pressed=Memo::new(move |_| !shows_current.get()) on_press=move |()| prefers_current.set(Some(false)) />
-                    <Button label="So far" class="small" data_role="metrics-now"
-                        pressed=shows_current on_press=move |()| prefers_current.set(Some(true)) />
-                </div>
-                <Show when=move || primary_and_other_metrics.with(|(primary, _)| !primary.is_empty())>
-                    <Show when=move || !shows_current.get()>
-                        <RunSeedsButton variance=variance role_name="metrics-seed-variance" explanation="Best and worst are marked only where all seeds agree." />
-                    </Show>
-                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
-                        <table class="metrics ranking" data-role="metrics-ranking">
-                            <caption class="visually-hidden">"One row per cluster. Each column \
-                             marks the best and worst value if all seeds agree."</caption>
-                            <thead>
-                                <tr>
-                                    <th scope="col">"Cluster"</th>
-                                    {move || columns.with(|columns| columns.iter().enumerate().map(|(index, metric)| column_header(index, metric, sort)).collect_view())}
-                                </tr>
-                            </thead>
-                            <tbody>{move || row_order.get().into_iter().filter_map(|index| {
-                                let name = compared_clusters.with(|names| names.get(index).cloned())?;
-                                Some(primary_and_other_metrics.with(|(primary, _)| cluster_row(name, index, primary)))
-                            }).collect_view()}</tbody>
-                        </table>
-                    </div>
-                </Show>
-                <div class="compare-scroll" tabindex="0" role="region" aria-label="Other metrics by cluster">
-                    <table class="metrics side-by-side" data-role="metrics-comparison">
-                        <thead>
-                            <tr>
-                                <th scope="col">"Metric"</th>
-                                {move || compared_clusters.get().into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
-                            </tr>
-                        </thead>
-                        <tbody>{move || primary_and_other_metrics.get().1.into_iter().filter(|it| is_shown(&it.name)).map(metric_row).collect_view()}</tbody>
-                    </table>
-                </div>
-            </Show>
-            <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple_clusters.get()>
-                <p class="muted">"No metrics: the scenario has no active cluster."</p>
-            </Show>
-            <Show when=move || !global_metrics.with(Vec::is_empty)>
-                <table class="metrics" data-role="metrics">
-                    <caption class="visually-hidden">"Metrics of this run"</caption>
-                    <thead>
-                        <tr><th scope="col">"Metric"</th><th scope="col">"So far"</th><th scope="col">"Whole run"</th></tr>
-                    </thead>
-                    <tbody>
-                        {move || {
-                            let current_values = current_metrics.get();
-                            global_metrics
-                                .get()
-                                .into_iter()
-                                .filter(|metric| is_shown(&metric.name))
-                                .map(|metric| {
-                                    let current = current_values.iter().find(|entry| entry.name == metric.name);
-                                    let current = current.map_or_else(|| "–".to_owned(), |entry| entry.formatted.clone());
-                                    let metric_name = metric.name.clone();
-                                    view! {
-                                        <tr data-metric=metric_name>
-                                            <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
-                                            <td>{current}</td>
-                                            <td>{metric.formatted}</td>
-                                        </tr>
-                                    }
-                                })
-                                .collect_view()
-                        }}
-                    </tbody>
-                </table>
-            </Show>
+            <ComparisonTables player variance state has_multiple_clusters />
+            <MetricList state has_multiple_clusters />
         </Tables></div>
-        <Button label="Show zeros" class="small" data_role="metrics-zeros" pressed=show_zeros on_press=move |()| show_zeros.update(|it| *it = !*it) />
+        <Button label="Show zeros" class="small" data_role="metrics-zeros" pressed=show_zeros
+            on_press=move |()| show_zeros.update(|shown| *shown = !*shown) />
+    }
+}
+
+/// The ranking of the clusters and the table of their other metrics, if there are several clusters.
+#[component]
+fn ComparisonTables(
+    player: Player,
+    variance: SeedVariance,
+    state: MetricsState,
+    has_multiple_clusters: Memo<bool>,
+) -> impl IntoView {
+    let MetricsState { current_metrics, final_metrics, compared_clusters, .. } = state;
+    // The lab decides whether current or final values are shown, until the user does.
+    let defaults_to_current = player.watch_text(move |session| {
+        player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
+    });
+    let prefers_current = RwSignal::new(None::<bool>);
+    let shows_current =
+        Memo::new(move |_| prefers_current.get().unwrap_or(defaults_to_current.get()));
+    let profile = Memo::new(move |_| {
+        player.text.track();
+        player.read(|session| select_comparison_spec(player.labs, session))
+    });
+    let groups = Memo::new(move |_| {
+        let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
+        let names = compared_clusters.get();
+        let MetricGroups { mut primary, others } = displayed_metrics.with(|metrics| {
+            compare_metrics(metrics, &names, profile.get(), /* metrics_in_expectations */ &[])
+        });
+        // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it only
+        // for final values, so current values get no marks.
+        if shows_current.get() && variance.is_seed_dependent.get() {
+            for cell in primary.iter_mut().flat_map(|metric| &mut metric.cells) {
+                cell.rank = None;
+            }
+        }
+        MetricGroups { primary: variance.clear_insignificant_ranks(primary, &names), others }
+    });
+    let sort = TableSort::default();
+    view! {
+        <Show when=move || has_multiple_clusters.get()>
+            <div class="button-row">
+                <Button label="Whole run" class="small" data_role="metrics-whole-run"
+                    pressed=Memo::new(move |_| !shows_current.get())
+                    on_press=move |()| prefers_current.set(Some(false)) />
+                <Button label="So far" class="small" data_role="metrics-now" pressed=shows_current
+                    on_press=move |()| prefers_current.set(Some(true)) />
+            </div>
+            <Show when=move || groups.with(|groups| !groups.primary.is_empty())>
+                <Show when=move || !shows_current.get()>
+                    <RunSeedsButton variance role_name="metrics-seed-variance"
+                        explanation="Best and worst are marked only where all seeds agree." />
+                </Show>
+                <RankingTable cluster_names=compared_clusters groups sort />
+            </Show>
+            <OtherMetricsTable state groups />
+        </Show>
+    }
+}
+
+/// A sortable table with a row for each cluster and a column for each primary metric.
+#[component]
+fn RankingTable(
+    cluster_names: Memo<Vec<String>>,
+    groups: Memo<MetricGroups>,
+    sort: TableSort,
+) -> impl IntoView {
+    let row_order = Memo::new(move |_| {
+        let value = |column: usize, row: usize| {
+            groups.with(|groups| {
+                let cell = groups.primary.get(column).and_then(|metric| metric.cells.get(row));
+                cell.map_or(0.0, |cell| cell.millionths as f64)
+            })
+        };
+        sort.sorted_indices(cluster_names.with(Vec::len), &value)
+    });
+    // Columns omit their cells, so that the sort buttons are not re-rendered during playback.
+    let columns = Memo::new(move |_| {
+        let column =
+            |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
+        groups.with(|groups| groups.primary.iter().map(column).collect::<Vec<_>>())
+    });
+    let headers = move || {
+        let numbered = columns.get().into_iter().enumerate();
+        numbered.map(|(index, metric)| column_header(index, &metric, sort)).collect_view()
+    };
+    let row = move |index: usize| {
+        let name = cluster_names.with(|names| names.get(index).cloned())?;
+        Some(groups.with(|groups| cluster_row(name, index, &groups.primary)))
+    };
+    view! {
+        <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
+            <table class="metrics ranking" data-role="metrics-ranking">
+                <caption class="visually-hidden">"One row per cluster. Each column \
+                 marks the best and worst value if all seeds agree."</caption>
+                <thead><tr><th scope="col">"Cluster"</th>{headers}</tr></thead>
+                <tbody>{move || row_order.get().into_iter().filter_map(row).collect_view()}</tbody>
+            </table>
+        </div>
+    }
+}
+
+/// A table with a row for each metric that is not primary, and a column for each cluster.
+#[component]
+fn OtherMetricsTable(state: MetricsState, groups: Memo<MetricGroups>) -> impl IntoView {
+    let headers = move || {
+        let names = state.compared_clusters.get().into_iter();
+        names.map(|name| view! { <th scope="col">{name}</th> }).collect_view()
+    };
+    let rows = move || {
+        let metrics = groups.get().others.into_iter();
+        metrics.filter(|metric| state.is_shown(&metric.name)).map(metric_row).collect_view()
+    };
+    view! {
+        <div class="compare-scroll" tabindex="0" role="region"
+            aria-label="Other metrics by cluster">
+            <table class="metrics side-by-side" data-role="metrics-comparison">
+                <thead><tr><th scope="col">"Metric"</th>{headers}</tr></thead>
+                <tbody>{rows}</tbody>
+            </table>
+        </div>
+    }
+}
+
+/// The metrics that belong to none of the compared clusters, which are all of them if there is only
+/// one cluster.
+#[component]
+fn MetricList(state: MetricsState, has_multiple_clusters: Memo<bool>) -> impl IntoView {
+    let MetricsState { current_metrics, final_metrics, compared_clusters, .. } = state;
+    let metrics = Memo::new(move |_| {
+        compared_clusters.with(|names| {
+            let all = final_metrics.get().into_iter();
+            all.filter(|metric| cluster_index(metric, names).is_none()).collect::<Vec<_>>()
+        })
+    });
+    let rows = move || {
+        let current = current_metrics.get();
+        let shown = metrics.get().into_iter().filter(|metric| state.is_shown(&metric.name));
+        shown.map(|metric| current_and_final_row(metric, &current)).collect_view()
+    };
+    view! {
+        <Show when=move || metrics.with(Vec::is_empty) && !has_multiple_clusters.get()>
+            <p class="muted">"No metrics: the scenario has no active cluster."</p>
+        </Show>
+        <Show when=move || !metrics.with(Vec::is_empty)>
+            <table class="metrics" data-role="metrics">
+                <caption class="visually-hidden">"Metrics of this run"</caption>
+                <thead>
+                    <tr>
+                        <th scope="col">"Metric"</th>
+                        <th scope="col">"So far"</th>
+                        <th scope="col">"Whole run"</th>
+                    </tr>
+                </thead>
+                <tbody>{rows}</tbody>
+            </table>
+        </Show>
+    }
+}
+
+fn current_and_final_row(
+    metric: MetricView,
+    current_metrics: &[MetricView],
+) -> impl IntoView + use<> {
+    let MetricView { name, formatted, description, .. } = metric;
+    let current = current_metrics.iter().find(|current| current.name == name);
+    let current = current.map_or_else(|| "–".to_owned(), |current| current.formatted.clone());
+    let label = metric_label(&name);
+    view! {
+        <tr data-metric=name>
+            <th scope="row"><Term term=label definition=description /></th>
+            <td>{current}</td>
+            <td>{formatted}</td>
+        </tr>
     }
 }
 
@@ -333,133 +379,5 @@ fn metric_row(metric: ComparedMetric) -> impl IntoView {
             <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
             {metric.cells.into_iter().map(|cell| view! { <td>{cell.formatted}</td> }).collect_view()}
         </tr>
-    }
-}
-
-/// Names of the metrics that have a time series, in menu order.
-#[must_use]
-pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
-    let all = available_series(labs, session).into_iter();
-    all.map(|(keyword, cluster_name)| MetricView::qualified_name(keyword, cluster_name.as_deref()))
-        .collect()
-}
-
-/// The menu entry for a series such as `latency(saga)`. The cluster comes first, because a narrow
-/// menu cuts off the end.
-#[must_use]
-pub fn series_label(name: &str) -> String {
-    match name.trim_end_matches(')').split_once('(') {
-        Some((keyword, cluster)) => format!("{cluster}: {}", keyword.replace('-', " ")),
-        None => name.replace('-', " "),
-    }
-}
-
-/// The series that the timeline shows initially: one named by an expectation, else the first of the
-/// first cluster that an expectation names, else the first of all.
-#[must_use]
-pub fn default_series(labs: &'static Labs, session: &Session) -> String {
-    let (available, expectation_cluster) =
-        (available_series(labs, session), session.first_expectation_subject());
-    let find_series = |expectation_keyword: &String| {
-        let series_of = |cluster| {
-            available.iter().find(|(keyword, cluster_name)| {
-                keyword == expectation_keyword && cluster_name.as_deref() == cluster
-            })
-        };
-        series_of(expectation_cluster).or_else(|| series_of(None))
-    };
-    let found = session.scenario().expected_metrics().iter().find_map(find_series);
-    let found = found
-        .or_else(|| available.iter().find(|(_, cluster)| cluster.as_deref() == expectation_cluster))
-        .or(available.first());
-    found
-        .map(|(keyword, cluster_name)| MetricView::qualified_name(keyword, cluster_name.as_deref()))
-        .unwrap_or_default()
-}
-
-/// Metrics that have a time series, with the cluster name if there are several clusters.
-fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
-    let clusters: Vec<&str> = session.scenario().cluster_names().collect();
-    let has_multiple_clusters = clusters.len() > 1;
-    let mut keyword_cluster_pairs: Vec<(&'static str, usize)> = Vec::new();
-    for lab_ui in labs.views {
-        for cluster in (lab_ui.clusters)(session) {
-            keyword_cluster_pairs
-                .extend(lab_ui.time_series_metrics.iter().map(|keyword| (*keyword, cluster)));
-        }
-    }
-    // Group by metric, then by cluster.
-    let mut keywords: Vec<&'static str> = Vec::new();
-    for (keyword, _) in &keyword_cluster_pairs {
-        if !keywords.contains(keyword) {
-            keywords.push(keyword);
-        }
-    }
-    let mut available = Vec::new();
-    for keyword in keywords {
-        let mut indices: Vec<usize> = keyword_cluster_pairs
-            .iter()
-            .filter(|(existing, _)| *existing == keyword)
-            .map(|(_, cluster)| *cluster)
-            .collect();
-        indices.sort_unstable();
-        let name = |cluster: usize| {
-            clusters.get(cluster).filter(|_| has_multiple_clusters).map(|it| (*it).to_owned())
-        };
-        available.extend(indices.into_iter().map(|cluster| (keyword, name(cluster))));
-    }
-    available.retain(|(keyword, cluster_name)| {
-        session.series(&MetricView::qualified_name(keyword, cluster_name.as_deref())).is_some()
-    });
-    available
-}
-
-/// A time series, drawn over the range that an expectation allows.
-#[component]
-pub fn SeriesChart(
-    #[prop(into)] series: Signal<SeriesView>,
-    #[prop(into)] scale: Signal<TimeScale>,
-    height: f64,
-) -> impl IntoView {
-    let y_scale = Memo::new(move |_| {
-        series.with(|series| {
-            let band = series
-                .expected_range
-                .iter()
-                .flat_map(|&(low, high)| [low, high])
-                .filter(|edge| edge.is_finite());
-            ValueScale::fit(series.values.iter().copied().chain(band), height - 2.0)
-        })
-    });
-    let band = move || {
-        series.with(|series| series.expected_range).map(|(low, high)| {
-            let y_scale = y_scale.get();
-            let top = if high.is_finite() { y_scale.y(high) } else { 0.0 };
-            (top, (y_scale.y(low) - top).max(2.0))
-        })
-    };
-    let unit = move || series.with(|series| series.unit);
-    view! {
-        <svg
-            class="series"
-            role="img"
-            aria-label=move || series.with(|series| format!("{} over time, in {}", series.name, series.unit))
-            width=move || format_px(scale.get().width)
-            height=format_px(height)
-        >
-            {move || {
-                band()
-                    .map(|(top, band_height)| {
-                        view! { <rect class="series-band" x="0" y=format_px(top) width="100%" height=format_px(band_height)></rect> }
-                    })
-            }}
-            <path class="series-area" d=move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()))></path>
-            <path class="series-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
-            <text class="series-max" x="4" y="10">{move || {
-                // An empty series has no scale to label.
-                let has_values = series.with(|series| !series.values.is_empty());
-                if has_values { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
-            }}</text>
-        </svg>
     }
 }

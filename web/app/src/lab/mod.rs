@@ -1,8 +1,12 @@
-//! Components of the lab page that combine the views supplied by each lab.
+//! The diagrams, charts and controls of the lab page. They work for every lab, and combine the
+//! views that each lab supplies. The course's pages reuse several of them.
 //!
-//! The `stage` is the area that draws the clusters, and a `sheet` is HTML content on it.
-//! `playback_controls` has the playback controls, `branches` the saved forks of a scenario, and `curves`
-//! the results of a parameter sweep.
+//! - `stage`, `sheet` and `legend` draw the clusters, and `inspector` describes the selected item.
+//! - `playback_controls` and `timeline` move through the run, and `series` plots a metric on it.
+//! - `results` sums up the run, with the help of `scorecard`, `load` and `before_after`. `metrics`
+//!   lists every measurement.
+//! - `branches` compares the run with a saved one. `variants` reruns it in a web worker: with other
+//!   seeds for `seed_variance`, and with other values of a parameter for `curves`.
 
 pub mod before_after;
 pub mod branches;
@@ -15,6 +19,7 @@ pub mod playback_controls;
 pub mod results;
 pub mod scorecard;
 pub mod seed_variance;
+pub mod series;
 pub mod sheet;
 pub mod stage;
 pub mod timeline;

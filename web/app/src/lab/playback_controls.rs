@@ -1,7 +1,7 @@
-//! Playback controls: play, step, speed and run-until.
+//! The playback controls below the stage: play, step, speed and "run until".
 //!
-//! `Player::watch_whole_run` and `Player::watch_text` memoize a query of the simulated run and of
-//! the scenario text, respectively.
+//! The input fields stop the propagation of key presses, so that typing does not trigger the page's
+//! keyboard shortcuts.
 
 use leptos::prelude::*;
 use web_sys::SubmitEvent;
@@ -73,6 +73,8 @@ fn SpeedSlider(player: Player) -> impl IntoView {
 
 /// Run-until suggestions that apply to every lab: a node crash and a lost message.
 const COMMON_SUGGESTIONS: [&str; 2] = ["crash", "lost"];
+/// The number of suggestions that fit in the empty field.
+const PLACEHOLDER_EXAMPLES: usize = 3;
 
 /// Runs until an event whose description matches the query.
 #[component]
@@ -85,20 +87,20 @@ pub fn RunUntil(
     let query = RwSignal::new(String::new());
     let suggestions = player.watch_text(move |session| {
         let mut all: Vec<&'static str> = Vec::new();
-        for suggestion in player
-            .labs
-            .used_by(session)
-            .flat_map(|lab_ui| lab_ui.run_until_suggestions)
-            .chain(&COMMON_SUGGESTIONS)
-        {
+        let of_labs = player.labs.used_by(session).flat_map(|lab_ui| lab_ui.run_until_suggestions);
+        for suggestion in of_labs.chain(&COMMON_SUGGESTIONS) {
             if !all.contains(suggestion) {
                 all.push(suggestion);
             }
         }
         all
     });
-    let examples =
-        move || suggestions.with(|all| all.iter().take(3).copied().collect::<Vec<_>>().join(", "));
+    let examples = move || {
+        suggestions.with(|all| {
+            all.iter().take(PLACEHOLDER_EXAMPLES).copied().collect::<Vec<_>>().join(", ")
+        })
+    };
+    // Both variants are on the page at once, so they need different IDs.
     let (id, list_id) = if narrow {
         ("until-log", "until-log-suggestions")
     } else {
@@ -108,12 +110,8 @@ pub fn RunUntil(
         event.prevent_default();
         // A query equal to one of these must match an event's kind, not just its description.
         let event_kinds: Vec<&str> = player.read(|session| {
-            player
-                .labs
-                .used_by(session)
-                .flat_map(|lab_ui| lab_ui.run_until_event_kinds)
-                .copied()
-                .collect()
+            let lab_uis = player.labs.used_by(session);
+            lab_uis.flat_map(|lab_ui| lab_ui.run_until_event_kinds).copied().collect()
         });
         player.run_until(&query.get_untracked(), &event_kinds);
     };

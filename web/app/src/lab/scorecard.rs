@@ -1,4 +1,10 @@
-//! A table of every metric that the scenario's expectations mention, for every cluster.
+//! The scorecard: a table of every metric that the scenario's expectations mention, for every
+//! cluster.
+//!
+//! An expectation usually names one cluster, but a comparison needs the same metric of the others.
+//! For example, `expect p99(naive.view) > 1s` gives a row "view: p99", with that *object's* p99 in
+//! each cluster. If the scenario declares itself a scale model, the metrics in its `scale`
+//! statement get a second row with the value extrapolated to full size.
 
 use leptos::prelude::*;
 use serde::Serialize;
@@ -9,26 +15,45 @@ use shardlab_ui::player::session::{Number, Session};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::term::Term;
 
+/// Scenarios are untrusted, so the number of metrics is bounded.
 const MAX_ROWS: usize = 24;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 struct Row {
     label: String,
     description: &'static str,
-    /// For each cluster, the text and its percentage of the row's maximum.
-    cells: Vec<Option<(String, i64)>>,
+    /// One entry for each cluster, which is `None` if the cluster lacks the metric.
+    cells: Vec<Option<Cell>>,
 }
 
-/// Each keyword with its object, if any, such as the `view` in `p99(naive.view)`.
-fn mentioned_metrics(scenario: &Scenario) -> Vec<(&str, Option<&str>)> {
-    let names = scenario.expectations.iter().flat_map(|it| match &it.assertion {
+#[derive(Clone, Debug, PartialEq, Serialize)]
+struct Cell {
+    text: String,
+    /// The value as a percentage of the row's maximum, which is drawn as a bar.
+    percent: i64,
+}
+
+/// A metric that the scenario mentions, without its cluster.
+#[derive(PartialEq)]
+struct Mention<'s> {
+    keyword: &'s str,
+    /// The part of a cluster that is measured, such as the `view` in `p99(naive.view)`.
+    object: Option<&'s str>,
+}
+
+/// The distinct metrics in the expectations and in the `scale` statement, in their written order.
+fn mentioned_metrics(scenario: &Scenario) -> Vec<Mention<'_>> {
+    let names = scenario.expectations.iter().flat_map(|expectation| match &expectation.assertion {
         Assertion::Metric { metric, expected: Expected::Metric(other), .. } => vec![metric, other],
         Assertion::Metric { metric, .. } => vec![metric],
         Assertion::Invariant(..) => Vec::new(),
     });
-    let expected =
-        names.map(|it| (&*it.keyword, it.subject.as_deref().and_then(|it| object(scenario, it))));
-    let scaled = scenario.scale.iter().flat_map(|it| &it.metrics).map(|it| (&**it, None));
+    let expected = names.map(|name| Mention {
+        keyword: &name.keyword,
+        object: name.subject.as_deref().and_then(|subject| object(scenario, subject)),
+    });
+    let scaled_keywords = scenario.scale.iter().flat_map(|scale| &scale.metrics);
+    let scaled = scaled_keywords.map(|keyword| Mention { keyword, object: None });
     let mut distinct = Vec::new();
     for metric in expected.chain(scaled) {
         if distinct.len() < MAX_ROWS && !distinct.contains(&metric) {
@@ -38,18 +63,21 @@ fn mentioned_metrics(scenario: &Scenario) -> Vec<(&str, Option<&str>)> {
     distinct
 }
 
+/// A metric's subject without any leading cluster name, or `None` if nothing else remains.
 fn object<'s>(scenario: &Scenario, subject: &'s str) -> Option<&'s str> {
     let mut path = subject.splitn(2, '.');
     let is_qualified =
-        path.next().is_some_and(|first| scenario.cluster_names().any(|it| it == first));
+        path.next().is_some_and(|first| scenario.cluster_names().any(|name| name == first));
     if is_qualified { path.next() } else { Some(subject) }
 }
 
+/// The metric's value in each cluster, as far as the run has been simulated.
 #[expect(clippy::disallowed_methods, reason = "no view model has the metrics of named objects")]
 fn measure(session: &Session, keyword: &str, object: Option<&str>) -> Vec<Option<Number>> {
     let source = session.metric_source(session.timeline().frontier());
     let value = |cluster: &str| {
-        let path = Vec::from_iter([cluster].into_iter().filter(|it| !it.is_empty()).chain(object));
+        let path =
+            Vec::from_iter([cluster].into_iter().filter(|name| !name.is_empty()).chain(object));
         source.evaluate(&MetricName {
             keyword: keyword.to_owned(),
             subject: (!path.is_empty()).then(|| path.join(".")),
@@ -61,38 +89,42 @@ fn measure(session: &Session, keyword: &str, object: Option<&str>) -> Vec<Option
 /// Three significant digits, since an extrapolation is no more precise than that.
 fn extrapolate(number: Number, factor: u64) -> String {
     let value = number.millionths as f64 / 1e6 * factor as f64;
-    match number.unit {
-        it if it == Number::bytes(0).unit => unit::bytes(value),
-        it if it == Number::rate(0).unit => unit::format_value(value, "/s"),
-        _ => unit::count(value),
+    if number.unit == Number::bytes(0).unit {
+        unit::bytes(value)
+    } else if number.unit == Number::rate(0).unit {
+        unit::format_value(value, "/s")
+    } else {
+        unit::count(value)
     }
 }
 
 fn rows(session: &Session) -> Vec<Row> {
     let (scenario, mut rows) = (session.scenario(), Vec::new());
-    for (keyword, object) in mentioned_metrics(scenario) {
+    for Mention { keyword, object } in mentioned_metrics(scenario) {
         let values = measure(session, keyword, object);
-        let Some(max) = values.iter().flatten().map(|it| it.millionths.max(1)).max() else {
+        let Some(max) = values.iter().flatten().map(|value| value.millionths.max(1)).max() else {
             continue;
         };
         let cells = |format: &dyn Fn(Number) -> String| {
-            let cell =
-                |it: Number| (format(it), (it.millionths as f64 / max as f64 * 100.0) as i64);
-            values.iter().map(|it| it.map(cell)).collect()
+            let cell = |value: Number| Cell {
+                text: format(value),
+                percent: (value.millionths as f64 / max as f64 * 100.0) as i64,
+            };
+            values.iter().map(|value| value.map(cell)).collect()
         };
         let description =
             keywords::find_metric(scenario.labs, keyword).map_or("", |metric| metric.help);
         let label =
             Vec::from_iter(object.into_iter().chain([keyword])).join(": ").replace('-', " ");
-        rows.push(Row { label: label.clone(), description, cells: cells(&|it| it.format()) });
-        if let Some(scale) =
-            scenario.scale.as_ref().filter(|it| it.metrics.iter().any(|it| it == keyword))
+        rows.push(Row { label: label.clone(), description, cells: cells(&|value| value.format()) });
+        if let Some(scale) = &scenario.scale
+            && scale.metrics.iter().any(|scaled| scaled == keyword)
         {
             let label = format!("{label} × {}", unit::with_commas(scale.factor));
             rows.push(Row {
                 label,
                 description,
-                cells: cells(&|it| format!("≈ {}", extrapolate(it, scale.factor))),
+                cells: cells(&|value| format!("≈ {}", extrapolate(value, scale.factor))),
             });
         }
     }
@@ -116,9 +148,13 @@ pub fn Scorecard(player: Player) -> impl IntoView {
     let title = player.watch_whole_run(|session| {
         format!("Measured {}", if session.is_complete() { "over the whole run" } else { "so far" })
     });
-    let heading = |name: String| view! { <th scope="col">{if name.is_empty() { "Value".to_owned() } else { name }}</th> };
-    let cell = |cell: Option<(String, i64)>| {
-        let (text, percent) = cell.unwrap_or(("–".to_owned(), 0));
+    let heading = |name: String| {
+        let text = if name.is_empty() { "Value".to_owned() } else { name };
+        view! { <th scope="col">{text}</th> }
+    };
+    let cell = |cell: Option<Cell>| {
+        let Cell { text, percent } =
+            cell.unwrap_or_else(|| Cell { text: "–".to_owned(), percent: 0 });
         view! { <td>{text}<i style:width=format!("{percent}%")></i></td> }
     };
     let row = move |Row { label, description, cells }| {
@@ -151,8 +187,9 @@ mod tests {
         let mut session = Session::open(shardlab::LABS, text);
         while !session.compute(10_000) {}
         let rows = rows(&session);
-        assert_eq!(rows[0].cells, [Some(("1".into(), 25)), Some(("4".into(), 100))]);
+        let cell = |text: &str, percent| Some(Cell { text: text.to_owned(), percent });
+        assert_eq!(rows[0].cells, [cell("1", 25), cell("4", 100)]);
         assert_eq!(rows[1].label, "shard count × 100");
-        assert_eq!(rows[1].cells[1], Some(("≈ 400".into(), 100)));
+        assert_eq!(rows[1].cells[1], cell("≈ 400", 100));
     }
 }

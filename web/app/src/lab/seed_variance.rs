@@ -1,4 +1,9 @@
 //! Reruns a scenario with other seeds to tell real differences between clusters from noise.
+//!
+//! One run may rank a cluster best by luck. So, on request, a web worker runs the scenario with ten
+//! seeds, and a rank is kept only if the ranges of the values do not overlap. For example, if the
+//! p99 latency of `a` lies between 4 and 6 ms and that of `b` between 5 and 9 ms, neither is marked
+//! as best, even if `a` was faster in the run on the screen.
 
 use leptos::prelude::*;
 
@@ -11,8 +16,19 @@ use shardlab_worker::parameter_sweep::{VariantResult, Variants};
 
 const SEED_COUNT: u32 = 10;
 
-/// Minimum, median and maximum of a metric across seeds, each with its run.
-pub type SeedRange<'m> = [(f64, &'m VariantResult); 3];
+/// A metric's value with one seed, and the run that measured it.
+#[derive(Clone, Copy)]
+pub struct SeedSample<'m> {
+    pub value: f64,
+    pub run: &'m VariantResult,
+}
+
+/// The spread of one cluster's metric across seeds.
+pub struct SeedRange<'m> {
+    pub min: SeedSample<'m>,
+    pub median: SeedSample<'m>,
+    pub max: SeedSample<'m>,
+}
 
 /// Runs with other seeds, shared by the bar charts and the metrics table.
 #[derive(Clone, Copy)]
@@ -54,11 +70,9 @@ impl SeedVariance {
         for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
             let ranges: Vec<_> = self.runs.results.with(|results| {
                 let runs = if results.len() < SEED_COUNT as usize { &[] } else { &results[..] };
-                let bounds = |[(min, _), _, (max, _)]: SeedRange<'_>| (min, max);
-                seed_ranges(metric, cluster_names, runs)
-                    .into_iter()
-                    .map(|it| it.map(bounds))
-                    .collect()
+                let bounds = |range: SeedRange<'_>| (range.min.value, range.max.value);
+                let ranges = seed_ranges(metric, cluster_names, runs);
+                ranges.into_iter().map(|range| range.map(bounds)).collect()
             });
             retain_robust_ranks(&mut metric.cells, &ranges);
         }
@@ -66,7 +80,7 @@ impl SeedVariance {
     }
 }
 
-/// The range of a metric across seeds, for each cluster.
+/// The range of a metric across seeds for each cluster, or `None` where no run has the metric.
 #[must_use]
 pub fn seed_ranges<'m>(
     metric: &ComparedMetric,
@@ -74,16 +88,18 @@ pub fn seed_ranges<'m>(
     seeds: &'m [VariantResult],
 ) -> Vec<Option<SeedRange<'m>>> {
     let range_of = |name: &String| {
-        let values =
-            seeds.iter().filter_map(|seed| Some((seed.metric(&metric.name, name)?.value, seed)));
-        let mut values: Vec<(f64, &VariantResult)> = values.collect();
-        values.sort_by(|a, b| a.0.total_cmp(&b.0));
-        Some([*values.first()?, values[values.len() / 2], *values.last()?])
+        let sample = |run: &'m VariantResult| {
+            Some(SeedSample { value: run.metric(&metric.name, name)?.value, run })
+        };
+        let mut samples: Vec<SeedSample<'m>> = seeds.iter().filter_map(sample).collect();
+        samples.sort_by(|left, right| left.value.total_cmp(&right.value));
+        let (min, max) = (*samples.first()?, *samples.last()?);
+        Some(SeedRange { min, median: samples[samples.len() / 2], max })
     };
     cluster_names.iter().map(range_of).collect()
 }
 
-/// Hidden if the results do not depend on the seed.
+/// Starts the runs and shows their progress. It is hidden if the results do not depend on the seed.
 #[component]
 pub fn RunSeedsButton(
     variance: SeedVariance,

@@ -1,11 +1,16 @@
 //! Sheets: HTML sections in the page's main drawing area. A sheet shows either a cluster, rendered
 //! by its lab, or an object that the scenario declares, such as a vertically partitioned table.
+//!
+//! Sheets are normally stacked. A lab whose clusters are whole system *designs* has large sheets,
+//! so above `MAX_STACKED_DESIGNS` of them only one is shown, with buttons to choose it.
 
 use leptos::prelude::*;
-use shardlab_ui::lab::MAX_STACKED_DESIGNS;
+use serde::Serialize;
+use shardlab_ui::lab::{Labs, MAX_STACKED_DESIGNS};
 
 use shardlab_layout::point::format_px;
 use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
 
 /// The space, in pixels, that the sheets leave free for the stage's drawings and their controls.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -22,6 +27,42 @@ impl SheetMargins {
     }
 }
 
+/// A cluster that is shown as a sheet.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+struct SheetId {
+    /// The index in `Labs::views` of the lab that renders it.
+    lab: usize,
+    cluster: usize,
+}
+
+/// A cluster that the design picker offers.
+#[derive(Clone, PartialEq, Serialize)]
+struct Design {
+    cluster: usize,
+    name: String,
+}
+
+fn cluster_sheets(labs: &Labs, session: &Session) -> Vec<SheetId> {
+    let mut sheets = Vec::new();
+    for (lab, lab_ui) in labs.views.iter().enumerate() {
+        if lab_ui.sheet.is_some() {
+            let clusters = (lab_ui.clusters)(session).into_iter();
+            sheets.extend(clusters.map(|cluster| SheetId { lab, cluster }));
+        }
+    }
+    sheets
+}
+
+/// The designs to choose among, or none if they are few enough to stack.
+fn designs_to_pick(labs: &Labs, session: &Session) -> Vec<Design> {
+    let lab_uis = labs.used_by(session).filter(|lab_ui| lab_ui.compares_designs);
+    let designs: Vec<Design> = lab_uis
+        .flat_map(|lab_ui| (lab_ui.clusters)(session))
+        .map(|cluster| Design { cluster, name: session.scenario().clusters[cluster].name.clone() })
+        .collect();
+    if designs.len() > MAX_STACKED_DESIGNS { designs } else { Vec::new() }
+}
+
 #[component]
 pub fn Sheets(
     player: Player,
@@ -29,40 +70,20 @@ pub fn Sheets(
     thumbnail: bool,
     margins: Memo<SheetMargins>,
 ) -> impl IntoView {
-    // The (lab index, cluster index) of each cluster whose lab renders a sheet.
-    let clusters = player.watch(move |session| {
-        let sheets = player
-            .labs
-            .views
-            .iter()
-            .copied()
-            .enumerate()
-            .filter(|(_, lab_ui)| lab_ui.sheet.is_some());
-        sheets
-            .flat_map(|(lab_index, lab_ui)| {
-                (lab_ui.clusters)(session).into_iter().map(move |cluster| (lab_index, cluster))
-            })
-            .collect::<Vec<_>>()
-    });
-    let designs = player.watch_text(move |session| {
-        let labs = player.labs.used_by(session).filter(|it| it.compares_designs);
-        let all = Vec::from_iter(
-            labs.flat_map(|it| (it.clusters)(session))
-                .map(|it| (it, session.scenario().clusters[it].name.clone())),
-        );
-        if all.len() > MAX_STACKED_DESIGNS { all } else { Vec::new() }
-    });
-    let chosen = RwSignal::new(0);
-    let is_shown = move |cluster| {
+    let sheets = player.watch(move |session| cluster_sheets(player.labs, session));
+    let designs = player.watch_text(move |session| designs_to_pick(player.labs, session));
+    let chosen_position = RwSignal::new(0_usize);
+    let is_shown = move |cluster: usize| {
         let designs = designs.read();
-        designs
-            .iter()
-            .position(|it| it.0 == cluster)
-            .is_none_or(|it| it == chosen.get().min(designs.len() - 1))
+        let position = designs.iter().position(|design| design.cluster == cluster);
+        // An edit may have removed the chosen design, in which case the last one is shown.
+        position.is_none_or(|position| position == chosen_position.get().min(designs.len() - 1))
     };
-    let design_button = move |(position, (cluster, name)): (usize, (usize, String))| {
+    let design_button = move |(position, Design { cluster, name }): (usize, Design)| {
         view! {
-                <button type="button" data-design=name.clone() aria-pressed=move || is_shown(cluster).to_string() on:click=move |_| chosen.set(position)>{name.clone()}</button>
+            <button type="button" data-design=name.clone()
+                aria-pressed=move || is_shown(cluster).to_string()
+                on:click=move |_| chosen_position.set(position)>{name.clone()}</button>
         }
     };
     let has_declarations =
@@ -72,17 +93,24 @@ pub fn Sheets(
         renderers.map(|render| untrack(|| render(player, thumbnail))).collect_view()
     };
     // A sheet's controls depend on its position among the others, so its key includes them all.
-    let key = move |sheet: &(usize, usize)| (*sheet, clusters.get_untracked());
-    let sheet = move |(lab, cluster): (usize, usize)| {
+    let key = move |sheet: &SheetId| (*sheet, sheets.get_untracked());
+    let shown_sheets =
+        move || sheets.get().into_iter().filter(move |sheet| is_shown(sheet.cluster));
+    let sheet = move |SheetId { lab, cluster }: SheetId| {
         player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, cluster, thumbnail)))
     };
     view! {
-        <Show when=move || !clusters.with(Vec::is_empty) || has_declarations.get()>
-            <div class="sheets" class:small=thumbnail style:margin=move || margins.get().to_css() tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
+        <Show when=move || !sheets.with(Vec::is_empty) || has_declarations.get()>
+            <div class="sheets" class:small=thumbnail style:margin=move || margins.get().to_css()
+                tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
                 <Show when=move || !thumbnail && !designs.read().is_empty()>
-                    <div class="design-picker"><div class="switch" role="group" aria-label="Cluster">{move || designs.get().into_iter().enumerate().map(design_button).collect_view()}</div></div>
+                    <div class="design-picker">
+                        <div class="switch" role="group" aria-label="Cluster">
+                            {move || designs.get().into_iter().enumerate().map(design_button).collect_view()}
+                        </div>
+                    </div>
                 </Show>
-                <For each=move || clusters.get().into_iter().filter(move |it| is_shown(it.1)) key=key children=sheet />
+                <For each=shown_sheets key=key children=sheet />
                 {declaration_sheets}
             </div>
         </Show>

@@ -1,8 +1,8 @@
 //! The stage: the page's main drawing area, which gives each cluster a rectangular frame.
 //!
-//! Each lab (one kind of simulated system) draws its own clusters through its `LabUi`. `Sheets`
-//! adds the content that is HTML rather than SVG, such as tables. `Player` holds the simulation and
-//! its playback state; `player.text` is the scenario's source.
+//! Each lab draws its own clusters, in three layers: a background, an SVG drawing and an HTML
+//! overlay. The stage stacks the layers of all labs. `Sheets` adds the clusters that are tables
+//! rather than drawings. The crate's documentation defines the terms.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -26,6 +26,7 @@ struct StageLayout {
 }
 
 impl StageLayout {
+    /// `size` is the stage's width and height in pixels.
     fn watch(player: Player, size: Memo<(f64, f64)>, thumbnail: bool) -> Self {
         let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
         // Height reserved under the drawings for a lab's own controls.
@@ -67,6 +68,7 @@ impl StageLayout {
             if !is_divided.get() {
                 SheetMargins::default()
             } else if area.width < size.get().0 {
+                // The drawings are on the left, and the sheets beside them.
                 SheetMargins { top: 0.0, bottom, left: area.width }
             } else {
                 SheetMargins { top: area.height, bottom, left: 0.0 }
@@ -118,19 +120,14 @@ pub fn Stage(
         });
         StageContext { player, thumbnail, clusters, cluster_bounds }
     };
-    let layers: Vec<_> = player
-        .labs
-        .views
-        .iter()
-        .copied()
-        .map(|lab_ui| (lab_ui.stage)(stage_context(lab_ui)))
-        .collect();
     let (mut backgrounds, mut drawing, mut overlays) = (Vec::new(), Vec::new(), Vec::new());
-    for layer in layers {
+    for &lab_ui in player.labs.views {
+        let layer = (lab_ui.stage)(stage_context(lab_ui));
         backgrounds.push(layer.background);
         drawing.push(layer.drawing);
         overlays.push(layer.overlay);
     }
+    let (width, height) = (move || size.get().0, move || size.get().1);
     view! {
         <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
             {backgrounds}
@@ -138,8 +135,8 @@ pub fn Stage(
                 class="stage-drawing"
                 role=if thumbnail { "img" } else { "group" }
                 aria-label=label
-                width=move || format_px(size.get().0)
-                height=move || format_px(size.get().1)
+                width=move || format_px(width())
+                height=move || format_px(height())
                 on:click=move |_| player.clear_selection()
             >
                 <PatternDefs />
@@ -149,7 +146,7 @@ pub fn Stage(
             <Sheets player=player thumbnail=thumbnail margins=sheet_margins />
             <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />
-            <Show when=move || size.get().0 == 0.0>
+            <Show when=move || width() == 0.0>
                 <p class="visually-hidden">"The stage is being laid out."</p>
             </Show>
         </div>

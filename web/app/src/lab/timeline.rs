@@ -1,22 +1,16 @@
-//! The timeline: faults, annotations, operations, a metric and verdicts on a shared time axis.
+//! The timeline, which shows the whole run on one time axis and lets the user seek in it.
 //!
-//! Each is drawn in a horizontal *lane*. A verdict is the outcome of an `expect` statement. Times
-//! are simulated microseconds, and `seq` is the sequence number of a trace event.
-//!
-//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_whole_run` and
-//! `run_revision` follow that computation, `watch_text` follows scenario edits, and
-//! `coarse_revision` follows playback a few times a second.
-//!
-//! A *lab* is a kind of cluster and may add a lane per cluster, such as Raft's terms; the CSS names
-//! all such lanes after terms. A *series* is a metric's values over time. A *caption* is narration
-//! that the scenario shows at a given time.
+//! It consists of horizontal *lanes*: faults, protocol events and captions, client operations, one
+//! metric, and verdicts. A lab may add a lane for each of its clusters, as Raft does for its terms;
+//! the style sheet names all such lanes after terms. The part of the run beyond the frontier is
+//! shaded. The crate's documentation defines the other terms.
 
-use crate::panels::verdicts;
+use crate::panels::verdicts::{self, OutcomeStyle};
 use leptos::html;
 use leptos::prelude::*;
 use web_sys::WheelEvent;
 
-use super::metrics::{SeriesChart, series_label, series_names};
+use super::series::{SeriesChart, points, series_label, series_names};
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::{MarkGroup, TimeScale, group_marks, labels_fit, ticks};
 use shardlab_layout::unit;
@@ -28,29 +22,49 @@ use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::measure::use_element_size;
 use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber};
 
+/// The height of the operations lane. This and all other lengths here are in pixels.
 const BARS_HEIGHT: f64 = 26.0;
 const SERIES_HEIGHT: f64 = 40.0;
 const MAX_TOOLTIP_LINES: usize = 8;
 /// Minimum distance between axis ticks, in pixels.
 const MIN_TICK_GAP: f64 = 92.0;
+/// A marker's label is not measured, but estimated from these two lengths.
 const LABEL_PADDING: f64 = 16.0;
 const LABEL_CHAR_WIDTH: f64 = 6.4;
+/// A tick label this close to the right edge is aligned to the left of its tick.
+const LAST_TICK_MARGIN: f64 = 40.0;
+/// With more lab-specific lanes than this, each is drawn thinner.
+const MAX_FULL_HEIGHT_LANES: usize = 3;
 /// The wheel distance that zooms by a factor of e.
 const WHEEL_DELTA_PER_ZOOM: f64 = 400.0;
 
-/// Lab-specific lanes, each with its cluster index.
-fn lab_specific_lanes(
-    labs: &'static Labs,
-    session: &Session,
-) -> impl Iterator<Item = (usize, TimelineLane)> {
-    let lanes = labs
-        .views
-        .iter()
-        .copied()
-        .filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.timeline_lane?)));
-    lanes.flat_map(|(clusters_of_lab, lane)| {
-        clusters_of_lab(session).into_iter().map(move |cluster| (cluster, lane))
-    })
+/// A lane that a lab adds for one of its clusters.
+struct ClusterLane {
+    cluster: usize,
+    lane: TimelineLane,
+}
+
+fn cluster_lanes(labs: &Labs, session: &Session) -> Vec<ClusterLane> {
+    let mut lanes = Vec::new();
+    for lab_ui in labs.views {
+        let Some(lane) = lab_ui.timeline_lane else { continue };
+        let clusters = (lab_ui.clusters)(session).into_iter();
+        lanes.extend(clusters.map(|cluster| ClusterLane { cluster, lane }));
+    }
+    lanes
+}
+
+/// A single lab-specific lane uses the lab's title; several use their clusters' names.
+fn cluster_lane_titles(labs: &Labs, session: &Session) -> Vec<String> {
+    let lanes = cluster_lanes(labs, session);
+    if let [only] = &lanes[..] {
+        return vec![only.lane.title.to_owned()];
+    }
+    let name = |lane: &ClusterLane| {
+        let cluster = session.scenario().clusters.get(lane.cluster);
+        cluster.map_or_else(String::new, |cluster| cluster.name.clone())
+    };
+    lanes.iter().map(name).collect()
 }
 
 #[component]
@@ -65,11 +79,11 @@ pub fn Timeline(
     let lane_data = player.timeline_lanes;
     let end = player.watch_whole_run(|session| session.end().0);
     let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
-    let metric_names = player.watch_text(move |session| series_names(player.labs, session));
     let series = Memo::new(move |_| {
         player.run_revision.track();
         player.read(|session| session.series(&selected_series.get()).unwrap_or_default())
     });
+    // The first and last time shown, or `None` for the whole run.
     let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
         let (start, range_end) = zoom_range.get().unwrap_or((0, end.get()));
@@ -107,87 +121,131 @@ pub fn Timeline(
         let run_end = end.get_untracked();
         let (start, range_end) =
             current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
-        zoom_range.set(if start == 0 && range_end >= run_end {
-            None
-        } else {
-            Some((start, range_end))
-        });
+        let shows_whole_run = start == 0 && range_end >= run_end;
+        zoom_range.set((!shows_whole_run).then_some((start, range_end)));
     };
     let lane_clusters = player.watch_text(move |session| {
-        lab_specific_lanes(player.labs, session).map(|(cluster, _)| cluster).collect::<Vec<_>>()
+        let lanes = cluster_lanes(player.labs, session);
+        lanes.into_iter().map(|lane| lane.cluster).collect::<Vec<_>>()
     });
-    // A single lab-specific lane uses the lab's title; several use their clusters' names.
-    let titles = player.watch_text(move |session| {
-        let clusters = &session.scenario().clusters;
-        let name = |cluster: usize| {
-            clusters.get(cluster).map_or_else(String::new, |cluster| cluster.name.clone())
-        };
-        let is_single_lane = lab_specific_lanes(player.labs, session).count() == 1;
-        let title = |(cluster, lane): (usize, TimelineLane)| match is_single_lane {
-            true => lane.title.to_owned(),
-            false => name(cluster),
-        };
-        lab_specific_lanes(player.labs, session).map(title).collect::<Vec<String>>()
-    });
-    let failed_count =
-        move || lane_data.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
+    let cluster_lane = move |cluster: usize| {
+        let lanes = player.read(|session| cluster_lanes(player.labs, session));
+        let ClusterLane { lane, .. } = lanes.into_iter().find(|lane| lane.cluster == cluster)?;
+        Some(untrack(|| (lane.view)(player, cluster, scale, computed_until)))
+    };
+    let has_many_lanes = move || lane_clusters.with(Vec::len) > MAX_FULL_HEIGHT_LANES;
+    let faults = Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone()));
+    let annotations = Memo::new(move |_| lane_data.with(annotation_markers));
+    let bucket_micros = Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0));
+    let bars = Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone()));
+    let current_value = move || {
+        player.coarse_revision.track();
+        series.with(|series| describe_value(series, player.clock.get_untracked()))
+    };
     view! {
-        <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { lane_clusters.with(Vec::len) > 3 } style=("--term-lane-count", move || lane_clusters.with(Vec::len).to_string())>
-            <ul class="lane-names" aria-hidden="true">
-                <li class="lane-axis"></li>
-                <li>"Faults"</li>
-                <li>"Events"</li>
-                {move || titles.get().into_iter().map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()}
-                <li class="lane-operations" title=move || format!("{} failed", unit::count(f64::from(failed_count())))>"Operations"</li>
-                <li class="lane-series">" "</li>
-                <li>"Verdicts"</li>
-            </ul>
-            <label class="series-picker" hidden=move || metric_names.with(Vec::is_empty)>
-                <span class="visually-hidden">"Metric to plot"</span>
-                <select
-                    data-role="series"
-                    on:change=move |event| selected_series.set(event_target_value(&event))
-                    on:keydown=|event| event.stop_propagation()
-                >
-                    {move || {
-                        metric_names
-                            .get()
-                            .into_iter()
-                            .map(|name| {
-                                let selected = name == selected_series.get();
-                                view! { <option value=name.clone() prop:selected=selected>{series_label(&name)}</option> }
-                            })
-                            .collect_view()
-                    }}
-                </select>
-            </label>
+        <section class="timeline" aria-label="Timeline" data-role="timeline"
+            class:many=has_many_lanes
+            style=("--term-lane-count", move || lane_clusters.with(Vec::len).to_string())>
+            <LaneNames player />
+            <SeriesPicker player selected_series />
             <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
-                <Scrubber fraction=playhead_fraction time_label=time_label times_ms=now_and_end_ms on_scrub=scrub>
+                <Scrubber fraction=playhead_fraction time_label=time_label times_ms=now_and_end_ms
+                    on_scrub=scrub>
                     <Axis scale=scale />
-                    <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone())) />
-                    <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lane_data.with(annotation_markers)) />
-                    <For each=move || lane_clusters.get() key=|index| *index let:cluster>
-                        {player.read(|session| lab_specific_lanes(player.labs, session).find(|(index, _)| *index == cluster)).map(|(_, lane)| {
-                            untrack(|| (lane.view)(player, cluster, scale, computed_until))
-                        })}
-                    </For>
-                    <Operations scale=scale bucket_micros=Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone())) />
-                    <div class="lane lane-series"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
+                    <Marks player=player scale=scale class="fault" marks=faults />
+                    <Marks player=player scale=scale class="note" marks=annotations />
+                    <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
+                    <Operations scale=scale bucket_micros=bucket_micros bars=bars />
+                    <div class="lane lane-series">
+                        <SeriesChart series=series scale=scale height=SERIES_HEIGHT />
+                    </div>
                     <VerdictMarks player=player scale=scale lanes=lane_data />
-                    <div
-                        class="unknown"
-                        aria-hidden="true"
-                        title="Not computed yet"
-                        style:left=move || format!("{}px", format_px(scale.get().x(computed_until.get()).clamp(0.0, scale.get().width)))
-                        style:display=move || if computed_until.get() < end.get() { "block" } else { "none" }
-                    ></div>
+                    <UncomputedShade scale computed_until end />
                 </Scrubber>
             </div>
             <Show when=move || zoom_range.get().is_some()>
-                <button type="button" class="button small timeline-reset-zoom" on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
+                <button type="button" class="button small timeline-reset-zoom"
+                    on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
             </Show>
-            <p class="visually-hidden">{move || { player.coarse_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
+            <p class="visually-hidden">{current_value}</p>
         </section>
+    }
+}
+
+/// The column of labels to the left of the lanes.
+#[component]
+fn LaneNames(player: Player) -> impl IntoView {
+    let titles = player.watch_text(move |session| cluster_lane_titles(player.labs, session));
+    let cluster_lane_names = move || {
+        let titles = titles.get().into_iter();
+        titles.map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()
+    };
+    let failures = move || {
+        let count = player
+            .timeline_lanes
+            .with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
+        format!("{} failed", unit::count(f64::from(count)))
+    };
+    view! {
+        <ul class="lane-names" aria-hidden="true">
+            <li class="lane-axis"></li>
+            <li>"Faults"</li>
+            <li>"Events"</li>
+            {cluster_lane_names}
+            <li class="lane-operations" title=failures>"Operations"</li>
+            <li class="lane-series">" "</li>
+            <li>"Verdicts"</li>
+        </ul>
+    }
+}
+
+/// The menu that selects the metric to plot, which also serves as the label of its lane.
+#[component]
+fn SeriesPicker(player: Player, selected_series: RwSignal<String>) -> impl IntoView {
+    let metric_names = player.watch_text(move |session| series_names(player.labs, session));
+    let option = move |name: String| {
+        let selected = name == selected_series.get();
+        let label = series_label(&name);
+        view! { <option value=name prop:selected=selected>{label}</option> }
+    };
+    view! {
+        <label class="series-picker" hidden=move || metric_names.with(Vec::is_empty)>
+            <span class="visually-hidden">"Metric to plot"</span>
+            <select
+                data-role="series"
+                on:change=move |event| selected_series.set(event_target_value(&event))
+                on:keydown=|event| event.stop_propagation()
+            >
+                {move || metric_names.get().into_iter().map(option).collect_view()}
+            </select>
+        </label>
+    }
+}
+
+/// Covers the part of the run that has not been simulated yet.
+#[component]
+fn UncomputedShade(
+    scale: Memo<TimeScale>,
+    computed_until: Memo<u64>,
+    end: Memo<u64>,
+) -> impl IntoView {
+    let left = move || {
+        let scale = scale.get();
+        format!("{}px", format_px(scale.x(computed_until.get()).clamp(0.0, scale.width)))
+    };
+    let display = move || if computed_until.get() < end.get() { "block" } else { "none" };
+    view! {
+        <div class="unknown" aria-hidden="true" title="Not computed yet" style:left=left
+            style:display=display></div>
+    }
+}
+
+/// Pauses at a marker's time, and selects its event if it has one.
+fn jump_to(player: Player, micros: u64, seq: Option<u32>) {
+    player.pause();
+    player.seek(micros);
+    if let Some(seq) = seq {
+        player.selection.set(vec![SelectedItem::Event(seq)]);
     }
 }
 
@@ -203,7 +261,7 @@ fn annotation_markers(lanes: &TimelineLanes) -> Vec<MarkerView> {
 
 /// The value of the series at `now`, for screen readers.
 fn describe_value(series: &SeriesView, now: u64) -> String {
-    let points = super::metrics::points(series);
+    let points = points(series);
     shardlab_layout::series::value_at(&points, now)
         .map(|value| format!("{}: {}", series.name, unit::format_value(value, series.unit)))
         .unwrap_or_default()
@@ -219,7 +277,7 @@ fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
                     .into_iter()
                     .map(|tick| {
                         // The class `last` keeps a label near the right edge inside the lane.
-                        let class = if tick.x > scale.width - 40.0 { "tick last" } else { "tick" };
+                        let class = if tick.x > scale.width - LAST_TICK_MARGIN { "tick last" } else { "tick" };
                         view! { <span class=class style:left=format!("{}px", format_px(tick.x))>{tick.label}</span> }
                     })
                     .collect_view()
@@ -233,6 +291,42 @@ fn marker_spacing(scale: TimeScale) -> f64 {
     if scale.width < 800.0 { 24.0 } else { 7.0 }
 }
 
+/// A group of nearby markers as it is drawn. Its time and event are those of its first marker.
+#[derive(Clone, PartialEq)]
+struct PlacedMarker {
+    x: f64,
+    label: String,
+    /// Whether there is room to show the label.
+    label_fits: bool,
+    /// Whether every marker of the group ends a fault, rather than beginning one.
+    is_recovery: bool,
+    micros: u64,
+    seq: Option<u32>,
+    tooltip: String,
+}
+
+fn place_markers(marks: &[MarkerView], scale: TimeScale) -> Vec<PlacedMarker> {
+    let times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
+    let groups = group_marks(&times, scale, marker_spacing(scale));
+    let labels: Vec<String> = groups.iter().map(|group| group_label(group, marks)).collect();
+    let positions: Vec<f64> = groups.iter().map(|group| group.x).collect();
+    let widths: Vec<f64> = labels
+        .iter()
+        .map(|label| LABEL_PADDING + label.chars().count() as f64 * LABEL_CHAR_WIDTH)
+        .collect();
+    let fits = labels_fit(&positions, &widths, scale.width);
+    let place = |(index, group): (usize, &MarkGroup)| PlacedMarker {
+        x: group.x,
+        label: labels[index].clone(),
+        label_fits: fits[index],
+        is_recovery: all_recoveries(group, marks),
+        micros: marks[group.first].at.0,
+        seq: marks[group.first].seq,
+        tooltip: group_tooltip(group, marks),
+    };
+    groups.iter().enumerate().map(place).collect()
+}
+
 /// A lane of markers, labeled where there is room. Nearby markers are grouped.
 #[component]
 fn Marks(
@@ -244,28 +338,7 @@ fn Marks(
 ) -> impl IntoView {
     let placed_markers = Memo::new(move |_| {
         let scale = scale.get();
-        marks.with(|marks| {
-            let times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
-            let groups = group_marks(&times, scale, marker_spacing(scale));
-            let labels: Vec<String> =
-                groups.iter().map(|group| group_label(group, marks)).collect();
-            let xs: Vec<f64> = groups.iter().map(|group| group.x).collect();
-            let widths: Vec<f64> = labels
-                .iter()
-                .map(|label| LABEL_PADDING + label.chars().count() as f64 * LABEL_CHAR_WIDTH)
-                .collect();
-            let fits = labels_fit(&xs, &widths, scale.width);
-            groups
-                .iter()
-                .enumerate()
-                .map(|(index, group)| {
-                    let mark = &marks[group.first];
-                    let appearance =
-                        (labels[index].clone(), fits[index], all_recoveries(group, marks));
-                    (xs[index], appearance, mark.at.0, mark.seq, group_tooltip(group, marks))
-                })
-                .collect::<Vec<_>>()
-        })
+        marks.with(|marks| place_markers(marks, scale))
     });
     // Faults and recoveries differ in shape as well as color.
     let symbol = move |is_recovery: bool| match class {
@@ -273,38 +346,27 @@ fn Marks(
         "fault" => "▲",
         _ => "●",
     };
+    let button = move |marker: PlacedMarker| {
+        let PlacedMarker { x, label, label_fits, is_recovery, micros, seq, tooltip } = marker;
+        view! {
+            <button
+                type="button"
+                class=if is_recovery { "mark recovery" } else { "mark" }
+                data-mark=class
+                data-at=micros
+                tabindex="-1"
+                title=tooltip
+                style:left=format!("{}px", format_px(x))
+                on:click=move |_| jump_to(player, micros, seq)
+            >
+                <span class="mark-symbol" aria-hidden="true">{symbol(is_recovery)}</span>
+                <span class=if label_fits { "" } else { "visually-hidden" }>{label}</span>
+            </button>
+        }
+    };
     view! {
         <div class=format!("lane marks {class}")>
-            {move || {
-                placed_markers
-                    .get()
-                    .into_iter()
-                    .map(|(x, (label, label_fits, is_recovery), at, seq, title)| {
-                        let jump_to = move |_| {
-                            player.pause();
-                            player.seek(at);
-                            if let Some(seq) = seq {
-                                player.selection.set(vec![SelectedItem::Event(seq)]);
-                            }
-                        };
-                        view! {
-                            <button
-                                type="button"
-                                class=if is_recovery { "mark recovery" } else { "mark" }
-                                data-mark=class
-                                data-at=at
-                                tabindex="-1"
-                                title=title
-                                style:left=format!("{}px", format_px(x))
-                                on:click=jump_to
-                            >
-                                <span class="mark-symbol" aria-hidden="true">{symbol(is_recovery)}</span>
-                                <span class=if label_fits { "" } else { "visually-hidden" }>{label}</span>
-                            </button>
-                        }
-                    })
-                    .collect_view()
-            }}
+            {move || placed_markers.get().into_iter().map(button).collect_view()}
         </div>
     }
 }
@@ -332,6 +394,44 @@ fn group_tooltip(group: &MarkGroup, marks: &[MarkerView]) -> String {
     lines.join("\n")
 }
 
+/// The SVG path data of all bars. One path per color is much cheaper than one element per bar.
+#[derive(Default, PartialEq)]
+struct OperationPaths {
+    succeeded: String,
+    failed: String,
+}
+
+fn operation_paths(bars: &[OperationBar], bucket_micros: u64, scale: TimeScale) -> OperationPaths {
+    const HEADROOM: f64 = 2.0;
+    // These keep any nonzero count visible.
+    const MIN_HEIGHT: f64 = 1.5;
+    const MIN_WIDTH: f64 = 0.6;
+    const GAP_BETWEEN_BARS: f64 = 0.4;
+
+    let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
+    let height_of = |count: u32| match count {
+        0 => 0.0,
+        _ => (f64::from(count) / f64::from(max) * (BARS_HEIGHT - HEADROOM)).max(MIN_HEIGHT),
+    };
+    let mut paths = OperationPaths::default();
+    for (index, bar) in bars.iter().enumerate() {
+        let left = scale.x(index as u64 * bucket_micros);
+        let right = scale.x((index as u64 + 1) * bucket_micros);
+        if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
+            continue;
+        }
+        let width = (right - left - GAP_BETWEEN_BARS).max(MIN_WIDTH);
+        let rectangle = |bottom: f64, height: f64| {
+            let [left, bottom, width, height] = [left, bottom, width, height].map(format_px);
+            format!("M{left} {bottom}v-{height}h{width}v{height}z")
+        };
+        let succeeded_height = height_of(bar.succeeded);
+        paths.succeeded.push_str(&rectangle(BARS_HEIGHT, succeeded_height));
+        paths.failed.push_str(&rectangle(BARS_HEIGHT - succeeded_height, height_of(bar.failed)));
+    }
+    paths
+}
+
 /// Stacked bars of successful and failed operations per time bucket.
 #[component]
 fn Operations(
@@ -341,53 +441,13 @@ fn Operations(
 ) -> impl IntoView {
     let paths = Memo::new(move |_| {
         let scale = scale.get();
-        bars.with(|bars| {
-            let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
-            let bucket_micros = bucket_micros.get();
-            let (mut succeeded_path, mut failed_path) = (String::new(), String::new());
-            for (index, bar) in bars.iter().enumerate() {
-                let left = scale.x(index as u64 * bucket_micros);
-                let right = scale.x((index as u64 + 1) * bucket_micros);
-                if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
-                    continue;
-                }
-                // Leave 2 pixels of headroom, and keep any nonzero count visible.
-                let height_of = |count: u32| {
-                    if count == 0 {
-                        0.0
-                    } else {
-                        (f64::from(count) / f64::from(max) * (BARS_HEIGHT - 2.0)).max(1.5)
-                    }
-                };
-                let (succeeded_height, failed_height) =
-                    (height_of(bar.succeeded), height_of(bar.failed));
-                // Leave a hairline gap between bars.
-                let width = (right - left - 0.4).max(0.6);
-                succeeded_path.push_str(&format!(
-                    "M{} {}v-{}h{}v{}z",
-                    format_px(left),
-                    format_px(BARS_HEIGHT),
-                    format_px(succeeded_height),
-                    format_px(width),
-                    format_px(succeeded_height)
-                ));
-                failed_path.push_str(&format!(
-                    "M{} {}v-{}h{}v{}z",
-                    format_px(left),
-                    format_px(BARS_HEIGHT - succeeded_height),
-                    format_px(failed_height),
-                    format_px(width),
-                    format_px(failed_height)
-                ));
-            }
-            (succeeded_path, failed_path)
-        })
+        bars.with(|bars| operation_paths(bars, bucket_micros.get(), scale))
     });
     view! {
         <div class="lane lane-operations">
             <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Successful and failed client operations over time">
-                <path class="operations-good" d=move || paths.with(|(succeeded, _)| succeeded.clone())></path>
-                <path class="operations-bad" d=move || paths.with(|(_, failed)| failed.clone())></path>
+                <path class="operations-good" d=move || paths.with(|paths| paths.succeeded.clone())></path>
+                <path class="operations-bad" d=move || paths.with(|paths| paths.failed.clone())></path>
             </svg>
         </div>
     }
@@ -399,7 +459,7 @@ const VERDICT_MARKER_WIDTH: f64 = 10.0;
 struct VerdictMarker {
     x: f64,
     outcome: Outcome,
-    at: u64,
+    micros: u64,
     seq: Option<u32>,
     label: String,
 }
@@ -412,16 +472,16 @@ fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<
         verdicts.iter().filter(|(mark, _)| scale.contains(mark.at.0)).collect();
     verdicts.sort_by_key(|(mark, _)| mark.at);
     for (mark, outcome) in verdicts {
-        let (at, outcome) = (mark.at.0, *outcome);
-        let x = scale.x(at).min(scale.width - VERDICT_MARKER_WIDTH);
-        let (.., outcome_label) = verdicts::outcome_style(outcome);
-        let label = format!("{}: {} {outcome_label}", unit::time(at as f64), mark.text);
+        let (micros, outcome) = (mark.at.0, *outcome);
+        let x = scale.x(micros).min(scale.width - VERDICT_MARKER_WIDTH);
+        let outcome_label = verdicts::outcome_style(outcome).label;
+        let label = format!("{}: {} {outcome_label}", unit::time(micros as f64), mark.text);
         let can_merge = |marker: &&mut VerdictMarker| {
             marker.outcome == outcome && (x - marker.x).abs() < VERDICT_MARKER_WIDTH
         };
         match markers.iter_mut().find(can_merge) {
             Some(marker) => marker.label += &format!("\n{label}"),
-            None => markers.push(VerdictMarker { x, outcome, at, seq: mark.seq, label }),
+            None => markers.push(VerdictMarker { x, outcome, micros, seq: mark.seq, label }),
         }
     }
     let mut right_neighbor_x = scale.width;
@@ -443,32 +503,26 @@ fn VerdictMarks(
     let (all_hidden, hidden_from) =
         (Memo::new(move |_| player.hides_verdicts()), player.verdicts_hidden_from());
     let marker_view = move |marker: VerdictMarker| {
-        let (class, symbol, _) = verdicts::outcome_style(marker.outcome);
+        let OutcomeStyle { class, symbol, .. } = verdicts::outcome_style(marker.outcome);
         let class = format!("mark {class}");
-        let VerdictMarker { at, seq, label, .. } = marker;
-        let jump_to = move |_| {
-            player.pause();
-            player.seek(at);
-            if let Some(seq) = seq {
-                player.selection.set(vec![SelectedItem::Event(seq)]);
-            }
-        };
+        let VerdictMarker { x, micros, seq, label, .. } = marker;
         view! {
-            <button type="button" class=class data-mark="verdict" data-at=at tabindex="-1" title=label.clone()
-                style:left=format!("{}px", format_px(marker.x)) on:click=jump_to>
+            <button type="button" class=class data-mark="verdict" data-at=micros tabindex="-1" title=label.clone()
+                style:left=format!("{}px", format_px(x)) on:click=move |_| jump_to(player, micros, seq)>
                 <span class="mark-symbol" aria-hidden="true">{symbol}</span>
                 <span class="visually-hidden">{label.clone()}</span>
             </button>
         }
     };
+    let markers = move || {
+        let mut revealed = lanes.with(|lanes| lanes.verdicts.clone());
+        let (all_hidden, hidden_from) = (all_hidden.get(), hidden_from.get());
+        revealed
+            .retain(|(marker, _)| !all_hidden && hidden_from.is_none_or(|from| marker.at < from));
+        verdict_markers(&revealed, scale.get()).into_iter().map(marker_view).collect_view()
+    };
     view! {
-        <div class="lane marks verdict-marks">
-            {move || lanes.with(|lanes| {
-                let (all_hidden, hidden_from) = (all_hidden.get(), hidden_from.get());
-                let revealed = lanes.verdicts.iter().filter(|(marker, _)| !all_hidden && hidden_from.is_none_or(|from| marker.at < from));
-                verdict_markers(&revealed.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(marker_view).collect_view()
-            })}
-        </div>
+        <div class="lane marks verdict-marks">{markers}</div>
     }
 }
 

@@ -1,4 +1,7 @@
 //! The start page: the hero banner, and the gallery of examples by topic.
+//!
+//! The gallery shows the topics of `scenarios::topics`, each with a few cards. As soon as the user
+//! searches, it shows one ranked list instead.
 
 pub mod card;
 pub mod search_form;
@@ -17,13 +20,14 @@ use super::hero::Hero;
 use super::preview;
 use super::scenarios::search::GalleryFilter;
 use super::scenarios::topics::{FEATURED_PER_TOPIC, TOPICS, Topic};
-use super::scenarios::{self, LearningPath};
+use super::scenarios::{self, LearningPath, PageLink};
 use super::site_header::SiteHeader;
 use crate::panels::history::OpenHistoryImport;
 
 /// The fragment that opens the start page at its gallery.
 pub const EXAMPLES_ROUTE: &str = "examples";
 
+/// The number of search results shown until the list is expanded.
 const INITIAL_RESULT_COUNT: usize = 12;
 
 /// The search and the expanded lists. The router owns them, so that they survive a visit to a lab.
@@ -99,7 +103,9 @@ pub fn Gallery(
 fn Catalog(state: GalleryState) -> impl IntoView {
     let resource = LocalResource::new(preview::load);
     let previews: LoadedPreviews = Signal::derive(move || resource.get()?.ok());
-    let results = Memo::new(move |_| state.filter.with(|it| it.is_active().then(|| it.search())));
+    // `None` unless the user has typed a query or chosen a filter.
+    let results =
+        Memo::new(move |_| state.filter.with(|filter| filter.is_active().then(|| filter.search())));
     let matches = Signal::derive(move || results.get().unwrap_or_default());
     let topics = move || {
         let section = |index| view! { <TopicSection index=index state=state previews=previews /> };
@@ -169,7 +175,7 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
             <details>
                 <summary>{format!("{} examples in order", path.scenario_names.len())}</summary>
                 <ol>{path.scenario_names.iter().map(step).collect_view()}</ol>
-                {path.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
+                {path.own_data_link.map(|PageLink { label, route }| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{label}</a></p> })}
             </details>
         </li>
     }
@@ -192,7 +198,9 @@ fn ImportHistoryLink() -> impl IntoView {
 fn focus_section(id: String) {
     let focus = move || {
         let target = document().get_element_by_id(&id);
-        if let Some(target) = target.and_then(|it| it.dyn_into::<web_sys::HtmlElement>().ok()) {
+        if let Some(target) =
+            target.and_then(|element| element.dyn_into::<web_sys::HtmlElement>().ok())
+        {
             target.scroll_into_view();
             let _ = target.focus();
         }

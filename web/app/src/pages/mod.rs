@@ -1,6 +1,8 @@
-//! The pages: the gallery of example scenarios, the lab that runs one, and the capacity planner.
-//! `hero` is the live demo at the top of the start page. `scenarios` is the gallery's catalog,
-//! `preview` draws its thumbnails, and `shortcuts` handles the lab page's keyboard shortcuts.
+//! The pages: the `gallery` of example scenarios, the `lab` that runs one, the `playground` in
+//! which a user starts their own, and the capacity `planner`.
+//!
+//! `hero` is the live demo above the gallery, `scenarios` is the gallery's catalog, and `preview`
+//! supplies its thumbnails. `shortcuts` and `side_panels` serve the lab page.
 
 pub mod gallery;
 pub mod hero;

@@ -1,4 +1,8 @@
 //! Gallery previews: stills of real runs, recorded in `static/previews` by `cargo xtask previews`.
+//!
+//! Simulating every scenario on each visit would be far too slow. Instead, `capture` renders each
+//! one ahead of time, and the gallery fetches the resulting markup in one file. That markup is part
+//! of the build, so it is safe to insert as HTML.
 
 pub mod capture;
 
@@ -35,6 +39,7 @@ pub struct CardVerdict {
     summary: String,
 }
 
+/// The preview of each gallery scenario, by the scenario's name.
 pub(super) type Previews = BTreeMap<String, Preview>;
 
 /// Loads all previews, keyed by scenario name.

@@ -1,6 +1,6 @@
 //! The catalog of bundled scenarios: topics, search and learning paths.
 //!
-//! The *gallery* is the page that lists them. Scenarios are named after their files in
+//! The gallery lists them. Scenarios are named after their files in
 //! `static/scenarios`. Those named `paper-*` compute key placement without simulating nodes.
 
 mod query;
@@ -37,8 +37,15 @@ pub struct LearningPath {
     pub learning_outcome: &'static str,
     /// A scenario is on at most one path, so its successor is unique.
     pub scenario_names: &'static [&'static str],
-    /// Label and route of a page that accepts the user's own data.
-    pub own_data_link: Option<(&'static str, &'static str)>,
+    /// A page on which users can apply the lesson to their own data.
+    pub own_data_link: Option<PageLink>,
+}
+
+/// A link to another page of the site.
+#[derive(Clone, Copy)]
+pub struct PageLink {
+    pub label: &'static str,
+    pub route: &'static str,
 }
 
 pub const LEARNING_PATHS: [LearningPath; 3] = [
@@ -57,7 +64,10 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
             "directory-tenant",
             "sql-own",
         ],
-        own_data_link: Some(("Find a design for your schema", url::ADVISOR_ROUTE)),
+        own_data_link: Some(PageLink {
+            label: "Find a design for your schema",
+            route: url::ADVISOR_ROUTE,
+        }),
     },
     LearningPath {
         title: "Understand consensus",
@@ -131,13 +141,16 @@ impl ScenarioHeader {
     #[must_use]
     pub fn level(&self) -> Level {
         let has_tag = |tag| self.tags().any(|candidate| candidate == tag);
-        match (has_tag("basics"), has_tag("advanced") || has_tag("bug")) {
-            (true, _) => Level::Basics,
-            (_, true) => Level::Advanced,
-            _ => Level::Intermediate,
+        if has_tag("basics") {
+            Level::Basics
+        } else if has_tag("advanced") || has_tag("bug") {
+            Level::Advanced
+        } else {
+            Level::Intermediate
         }
     }
 
+    /// Whether the scenario enables a deliberate protocol error, which a checker must detect.
     #[must_use]
     pub fn has_planted_bug(&self) -> bool {
         self.tags().any(|tag| tag == "bug")

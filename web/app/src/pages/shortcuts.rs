@@ -1,9 +1,7 @@
-//! Keyboard shortcuts of the lab page.
+//! The keyboard shortcuts of the lab page.
 //!
-//! The player controls playback; `inject_statement` adds a scenario statement at the current time.
-//! The stage is the main drawing area, and a caption is narration that a scenario shows at a given
-//! time. `save_branch` keeps a copy of the scenario to which the user can return after editing.
-//! Times are simulated microseconds.
+//! `handle_key` applies the shortcuts that concern only the player, such as seeking or crashing the
+//! selected node. For those that change the page around it, it returns a `PageCommand`.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -13,6 +11,7 @@ use crate::panels::caption;
 use shardlab_ui::player::session::{PowerState, Role};
 use shardlab_ui::player::{Player, SelectedItem};
 
+/// The keys and the description of each shortcut, for the help dialog.
 #[must_use]
 pub fn help_entries() -> Vec<(&'static str, &'static str)> {
     vec![
@@ -56,28 +55,16 @@ pub enum PageCommand {
     Close,
 }
 
-fn is_typing(event: &KeyboardEvent) -> bool {
-    event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok()).is_some_and(
-        |element| {
-            matches!(
-                element.tag_name().to_ascii_lowercase().as_str(),
-                "textarea" | "input" | "select"
-            )
-        },
-    )
-}
-
-fn targets_button(event: &KeyboardEvent) -> bool {
-    event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok()).is_some_and(
-        |element| {
-            matches!(element.tag_name().to_ascii_lowercase().as_str(), "button" | "a" | "summary")
-        },
-    )
+/// Whether the key was pressed in an element with one of these lowercase tag names.
+fn targets_any(event: &KeyboardEvent, tags: &[&str]) -> bool {
+    let element = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
+    element.is_some_and(|element| tags.contains(&element.tag_name().to_ascii_lowercase().as_str()))
 }
 
 /// Applies a player shortcut, or returns the command for the page to handle.
 pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> {
-    if is_typing(event) || event.alt_key() {
+    let is_typing = targets_any(event, &["textarea", "input", "select"]);
+    if is_typing || event.alt_key() {
         return None;
     }
     let key = event.key();
@@ -92,7 +79,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         return None;
     }
     // These keys activate a focused button or link.
-    if matches!(key.as_str(), " " | "Enter") && targets_button(event) {
+    if matches!(key.as_str(), " " | "Enter") && targets_any(event, &["button", "a", "summary"]) {
         return None;
     }
     let end = player.read(|session| session.end().0);
@@ -152,14 +139,14 @@ fn jump_to_marker(player: Player, now: u64, forward: bool) {
         let marks = lanes.faults.iter().chain(&lanes.protocol_events).chain(&lanes.captions);
         let times = marks.map(|mark| mark.at.0);
         if forward {
-            times.filter(|at| *at > now).min()
+            times.filter(|time| *time > now).min()
         } else {
-            times.filter(|at| *at < now).max()
+            times.filter(|time| *time < now).max()
         }
     });
-    if let Some(at) = target {
+    if let Some(time) = target {
         player.pause();
-        player.seek(at);
+        player.seek(time);
     }
 }
 

@@ -14,6 +14,7 @@ pub(super) struct PanelState {
 }
 
 impl PanelState {
+    /// A panel whose state is kept in local storage under `name`.
     pub(super) fn stored(name: &str) -> Self {
         let (preference, set_preference) = use_preference(name);
         Self {

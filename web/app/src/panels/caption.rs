@@ -1,8 +1,7 @@
 //! The current caption, and controls for stepping through a narrated scenario.
 //!
 //! A caption is a line of narration that a scenario shows at a given time. Each such time is one
-//! *step*. `player.timeline_lanes` holds the timeline's markers, including those of captions.
-//! `player.clock` is the playback position. All times are simulated microseconds.
+//! *step*. All times are simulated microseconds.
 
 use leptos::prelude::*;
 
@@ -20,6 +19,7 @@ pub fn Caption(player: Player) -> impl IntoView {
     }
 }
 
+/// The time of each step, in ascending order.
 fn caption_times(marks: &[MarkerView]) -> Vec<u64> {
     let mut times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
     times.dedup();
@@ -34,13 +34,14 @@ pub fn seek_adjacent_caption(player: Player, forward: bool) -> bool {
     let target = if forward {
         let end = player.read(|session| session.end().0);
         let has_captions = !times.is_empty();
-        times.into_iter().find(|at| *at > now).or((has_captions && now < end).then_some(end))
+        let next_caption = times.into_iter().find(|time| *time > now);
+        next_caption.or((has_captions && now < end).then_some(end))
     } else {
-        times.into_iter().rfind(|at| *at < now)
+        times.into_iter().rfind(|time| *time < now)
     };
-    if let Some(at) = target {
+    if let Some(time) = target {
         player.pause();
-        player.seek(at);
+        player.seek(time);
     }
     target.is_some()
 }
@@ -56,7 +57,7 @@ pub fn CaptionSteps(
         Memo::new(move |_| player.timeline_lanes.with(|lanes| caption_times(&lanes.captions)));
     let steps_reached = Memo::new(move |_| {
         let now = player.clock.get();
-        times.with(|times| times.partition_point(|at| *at <= now))
+        times.with(|times| times.partition_point(|time| *time <= now))
     });
     let count = move || times.with(Vec::len);
     let ended = Memo::new(move |_| player.clock.get() >= player.read(|session| session.end().0));
@@ -78,16 +79,16 @@ pub fn CaptionSteps(
     let at_end = Memo::new(move |_| steps_reached.get() == count() && ended.get());
     let at_start = Memo::new(move |_| {
         player.clock.get() == 0
-            || times.with(|times| times.first().is_none_or(|at| player.clock.get() <= *at))
+            || times.with(|times| times.first().is_none_or(|first| player.clock.get() <= *first))
     });
     view! {
         <Show when=move || times.with(|times| !times.is_empty())>
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
-                    disabled=at_start on_press=move |()| { seek_adjacent_caption(player, false); } />
+                    disabled=at_start on_press=move |()| { seek_adjacent_caption(player, /* forward */ false); } />
                 <span class="steps-position" data-role="steps-position" class:muted=move || !player.shows_captions.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
-                    disabled=at_end on_press=move |()| { seek_adjacent_caption(player, true); } />
+                    disabled=at_end on_press=move |()| { seek_adjacent_caption(player, /* forward */ true); } />
                 <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
                 <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| player.shows_captions.update(|shown| *shown = !*shown) />
             </div>

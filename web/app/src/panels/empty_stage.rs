@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 
 use crate::panels::reference::add_line;
+use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 
@@ -14,12 +15,16 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
         session.scenario().cluster_names().next().is_none()
             && session.scenario().declared_names().next().is_none()
     });
+    let starter_button = move |lab_ui: &&LabUi| {
+        let line = lab_ui.starter_declaration;
+        view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }
+    };
     view! {
         <Show when=move || empty.get()>
             <div class="stage-empty" data-role="stage-empty">
                 <p>"The scenario defines no cluster. Start with one of these lines:"</p>
                 <div class="button-row">
-                    {player.labs.views.iter().map(|lab_ui| lab_ui.starter_declaration).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
+                    {player.labs.views.iter().map(starter_button).collect_view()}
                 </div>
             </div>
         </Show>

@@ -1,6 +1,10 @@
 //! Imports the user's keys from a file, which never leaves the browser, or from a pasted list.
 //!
-//! `Player` is the UI's handle to the simulation session, and `player.text` is the scenario source.
+//! Pasted keys are written into the scenario. A file is too large for that, so the scenario only
+//! names it, as in `load file "users.csv" column "id"`. The import reads the file in chunks, keeps
+//! just that column, attaches it to the session and saves it in browser storage. When a scenario
+//! names a file that is not attached, `MissingFilePrompt` looks in that storage, and otherwise asks
+//! the user for it.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -13,7 +17,7 @@ use web_sys::{File, HtmlInputElement};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::key_source::lacks_column;
-use shardlab_ui::player::session::{Edit, MAX_FILE_KEYS, Session, csv};
+use shardlab_ui::player::session::{Edit, MAX_FILE_KEYS, Session, csv, quoted};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
@@ -24,6 +28,7 @@ const HEADER_PROBE_BYTES: f64 = 65_536.0;
 /// Pasted keys become part of the scenario, which is encoded in the URL when it is shared.
 const MAX_PASTED_BYTES: usize = 60_000;
 
+/// The state of an import, from the choice of a file to the choice of its column.
 #[derive(Clone, Copy)]
 struct KeyImport {
     player: Player,
@@ -31,6 +36,7 @@ struct KeyImport {
     file: StoredValue<Option<File>, LocalStorage>,
     /// Columns to choose from.
     columns: RwSignal<Vec<String>>,
+    /// The progress message, which is empty unless a read is under way.
     status: RwSignal<String>,
     /// Incremented for each read; reads of an older generation stop.
     generation: StoredValue<u32>,
@@ -106,106 +112,162 @@ impl KeyImport {
         let Some(file) = self.file.get_value() else { return };
         let generation = self.cancel_read();
         spawn_local(async move {
-            let name = file.name();
-            // Build a CSV file of only this column, in which `selector` still finds it: a name
-            // needs a header row, and a position needs empty columns in front.
-            let skipped_columns = selector.parse().unwrap_or(1_usize).saturating_sub(1);
-            let mut column_csv = Vec::new();
-            if selector.parse::<usize>().is_err() {
-                csv::push_row(&mut column_csv, [&selector]);
+            match self.extract_column(&file, &selector, generation).await {
+                Ok(Some(column)) => self.finish(&file.name(), &selector, &column, generation).await,
+                Ok(None) => {}
+                Err(message) => self.report(NoticeLevel::Error, message),
             }
-            let (mut offset, mut key_count, mut non_utf8_count) = (0.0, 0_usize, 0_usize);
-            let mut column_reader = None;
-            while offset < file.size() && key_count < MAX_FILE_KEYS {
-                let Some(chunk) = read_chunk(&file, offset, offset + CHUNK_BYTES).await else {
-                    return self.report(
-                        NoticeLevel::Error,
-                        format!("Could not read {name} beyond {}.", unit::bytes(offset)),
-                    );
-                };
-                // The panel was closed or another file was selected.
-                if self.generation.try_get_value() != Some(generation) {
-                    return;
-                }
-                offset += CHUNK_BYTES;
-                let column_reader =
-                    column_reader.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
-                let mut rest = &chunk[..];
-                while key_count < MAX_FILE_KEYS
-                    && let Some(cell) = column_reader
-                        .next(&mut rest, /* is_last_chunk */ offset >= file.size())
-                {
-                    non_utf8_count += usize::from(std::str::from_utf8(cell).is_err());
-                    csv::push_row(
-                        &mut column_csv,
-                        std::iter::repeat_n(&[][..], skipped_columns).chain([cell]),
-                    );
-                    key_count += 1;
-                }
-                if column_reader.pending_bytes() as f64 > CHUNK_BYTES {
-                    return self.report(
-                        NoticeLevel::Error,
-                        format!(
-                            "{name} has a field larger than {}; a closing quote may be missing.",
-                            unit::bytes(CHUNK_BYTES)
-                        ),
-                    );
-                }
-                self.status.set(format!(
-                    "Reading {name}: {} of {}, {} keys",
-                    unit::bytes(offset.min(file.size())),
-                    unit::bytes(file.size()),
-                    unit::with_commas(key_count as u64)
+        });
+    }
+
+    /// Reads one column of the file, up to `MAX_FILE_KEYS` keys. Returns `None` if the read was
+    /// cancelled, and an error message for the user if it failed.
+    async fn extract_column(
+        self,
+        file: &File,
+        selector: &str,
+        generation: u32,
+    ) -> Result<Option<KeyColumn>, String> {
+        let name = file.name();
+        let mut column = KeyColumn::new(selector);
+        let mut reader: Option<csv::ColumnReader> = None;
+        let mut offset = 0.0;
+        while offset < file.size() && !column.is_full() {
+            let Some(chunk) = read_chunk(file, offset, offset + CHUNK_BYTES).await else {
+                return Err(format!("Could not read {name} beyond {}.", unit::bytes(offset)));
+            };
+            // The panel was closed or another file was selected.
+            if self.generation.try_get_value() != Some(generation) {
+                return Ok(None);
+            }
+            offset += CHUNK_BYTES;
+            let is_last_chunk = offset >= file.size();
+            let reader = reader.get_or_insert_with(|| csv::ColumnReader::new(&chunk, selector));
+            let mut rest = &chunk[..];
+            while !column.is_full()
+                && let Some(key) = reader.next(&mut rest, is_last_chunk)
+            {
+                column.push(key);
+            }
+            if reader.pending_bytes() as f64 > CHUNK_BYTES {
+                return Err(format!(
+                    "{name} has a field larger than {}; a closing quote may be missing.",
+                    unit::bytes(CHUNK_BYTES)
                 ));
             }
-            if key_count == 0 {
-                return self.report(
-                    NoticeLevel::Error,
-                    format!("{name} has no keys in column {selector}."),
-                );
+            self.status.set(format!(
+                "Reading {name}: {} of {}, {} keys",
+                unit::bytes(offset.min(file.size())),
+                unit::bytes(file.size()),
+                unit::with_commas(column.key_count as u64)
+            ));
+        }
+        if column.key_count == 0 {
+            return Err(format!("{name} has no keys in column {selector}."));
+        }
+        column.multiline_row = reader.as_ref().and_then(csv::ColumnReader::first_multiline_row);
+        Ok(Some(column))
+    }
+
+    /// Saves the column, makes the scenario load it, and tells the user.
+    async fn finish(self, name: &str, selector: &str, column: &KeyColumn, generation: u32) {
+        store_file(name, &column.csv).await;
+        // While the file was being stored, the import may have been cancelled or replaced, or the
+        // player closed.
+        let is_cancelled = self.generation.try_get_value().is_some_and(|now| now != generation);
+        if is_cancelled || self.player.text.is_disposed() {
+            return;
+        }
+        attach_file(self.player, name, &column.csv);
+        let configured = self.player.read(|session| session.requested_column(name));
+        if configured.as_deref() != Some(selector) {
+            self.player.apply_edit(&Edit::LoadFile { file: name, column: selector });
+        }
+        let is_suspect = column.multiline_row.is_some();
+        let level = if is_suspect { NoticeLevel::Error } else { NoticeLevel::Success };
+        self.report(level, column.describe(name));
+    }
+
+    /// Adds pasted keys, one per line, to the scenario.
+    fn paste_keys(self, list: &str) {
+        let keys: Vec<&str> = list.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
+        let count = unit::with_commas(keys.len() as u64);
+        // In the scenario, each key is quoted and takes one more byte for a separator.
+        let length = |key: &&str| Some(quoted(key)?.len() + 1);
+        let error = match keys.iter().map(length).sum::<Option<usize>>() {
+            None => "Pasted keys cannot contain quotation marks. Import them from a file instead."
+                .to_owned(),
+            Some(0) => "The list is empty. Enter one key per line.".to_owned(),
+            Some(bytes) if bytes > MAX_PASTED_BYTES => {
+                format!("{count} keys are too many for a link. Import them from a file instead.")
             }
-            let mut text = format!(
-                "Imported {} keys from {name}. They stay in this browser; shared links contain \
-                 only the file name.",
-                unit::with_commas(key_count as u64)
-            );
-            if non_utf8_count > 0 {
-                text = format!(
-                    "{text} {} of them are not UTF-8 and are placed by their bytes.",
-                    unit::with_commas(non_utf8_count as u64)
-                );
+            Some(_) => {
+                self.player.apply_edit(&Edit::LoadKeys(&keys));
+                let message = format!("Added {count} keys to the scenario.");
+                return self.report(NoticeLevel::Success, message);
             }
-            let multiline_row =
-                column_reader.as_ref().and_then(csv::ColumnReader::first_multiline_row);
-            if let Some(row) = multiline_row {
-                text = format!(
-                    "A field in row {row} spans several lines. If this is unintended, a closing \
-                     quote is missing and some keys were skipped. {text}"
-                );
-            }
-            if key_count == MAX_FILE_KEYS {
-                text = format!(
-                    "{text} Only the first {} keys are used.",
-                    unit::with_commas(key_count as u64)
-                );
-            }
-            store_file(&name, &column_csv).await;
-            // While the file was being stored, the import may have been cancelled or replaced, or
-            // the player closed.
-            let is_cancelled = self.generation.try_get_value().is_some_and(|now| now != generation);
-            if is_cancelled || self.player.text.is_disposed() {
-                return;
-            }
-            attach_file(self.player, &name, &column_csv);
-            let configured = self.player.read(|session| session.requested_column(&name));
-            if configured.as_ref() != Some(&selector) {
-                self.player.apply_edit(&Edit::LoadFile { file: &name, column: &selector });
-            }
-            self.report(
-                if multiline_row.is_some() { NoticeLevel::Error } else { NoticeLevel::Success },
-                text,
-            );
-        });
+        };
+        self.report(NoticeLevel::Error, error);
+    }
+}
+
+/// One column of the user's file, rewritten as a CSV file of its own.
+///
+/// The selector that found the column in the original must also find it here. So a column chosen by
+/// name gets a header row, and one chosen by position gets empty columns in front.
+#[derive(Default)]
+struct KeyColumn {
+    csv: Vec<u8>,
+    /// The number of empty columns before the key in each row.
+    padding: usize,
+    key_count: usize,
+    non_utf8_count: usize,
+    /// The first row with a field that spans lines, which often means that a quote is not closed.
+    multiline_row: Option<usize>,
+}
+
+impl KeyColumn {
+    fn new(selector: &str) -> Self {
+        let mut column = Self::default();
+        match selector.parse::<usize>() {
+            Ok(position) => column.padding = position.saturating_sub(1),
+            Err(_) => csv::push_row(&mut column.csv, [selector]),
+        }
+        column
+    }
+
+    fn is_full(&self) -> bool {
+        self.key_count >= MAX_FILE_KEYS
+    }
+
+    fn push(&mut self, key: &[u8]) {
+        self.non_utf8_count += usize::from(std::str::from_utf8(key).is_err());
+        csv::push_row(&mut self.csv, std::iter::repeat_n(&[][..], self.padding).chain([key]));
+        self.key_count += 1;
+    }
+
+    /// The message that reports the import of this column from the file `name`.
+    fn describe(&self, name: &str) -> String {
+        let count = unit::with_commas(self.key_count as u64);
+        let mut sentences = Vec::new();
+        if let Some(row) = self.multiline_row {
+            sentences.push(format!(
+                "A field in row {row} spans several lines. If this is unintended, a closing quote \
+                 is missing and some keys were skipped."
+            ));
+        }
+        sentences.push(format!(
+            "Imported {count} keys from {name}. They stay in this browser; shared links contain \
+             only the file name."
+        ));
+        if self.non_utf8_count > 0 {
+            let count = unit::with_commas(self.non_utf8_count as u64);
+            sentences.push(format!("{count} of them are not UTF-8 and are placed by their bytes."));
+        }
+        if self.is_full() {
+            sentences.push(format!("Only the first {count} keys are used."));
+        }
+        sentences.join(" ")
     }
 }
 
@@ -274,6 +336,7 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
 /// Read progress and the column picker.
 #[component]
 fn ReadProgress(import: KeyImport) -> impl IntoView {
+    let button = move |(index, name): (usize, String)| column_button(import, index, name);
     view! {
         <p role="status" data-role="import-progress">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
@@ -284,19 +347,26 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
             (!columns.is_empty()).then(|| view! {
                 <p>"Which column has the keys?"</p>
                 <div class="button-row" data-role="columns">
-                    {columns.into_iter().enumerate().map(|(index, name)| {
-                        // A numeric heading would be mistaken for a column position.
-                        let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
-                        let selector = if by_name { name.clone() } else { (index + 1).to_string() };
-                        let label = if by_name { name } else { format!("Column {}", index + 1) };
-                        let (file, own_selector) = (import.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
-                        let pressed = import.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own_selector));
-                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| import.read_column(selector.clone()) /> }
-                    }).collect_view()}
+                    {columns.into_iter().enumerate().map(button).collect_view()}
                 </div>
             })
         }}
     }
+}
+
+/// The button that imports the file's column at `index`, whose heading is `name`.
+fn column_button(import: KeyImport, index: usize, name: String) -> impl IntoView {
+    // A numeric heading would be mistaken for a column position.
+    let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
+    let selector = if by_name { name.clone() } else { (index + 1).to_string() };
+    let label = if by_name { name } else { format!("Column {}", index + 1) };
+    let file_name = import.file.get_value().map(|file| file.name()).unwrap_or_default();
+    let own_selector = selector.clone();
+    let pressed = import.player.watch_text(move |session| {
+        session.requested_column(&file_name).as_ref() == Some(&own_selector)
+    });
+    let press = move |()| import.read_column(selector.clone());
+    view! { <Button label=label class="small" pressed=pressed on_press=press /> }
 }
 
 #[component]
@@ -304,35 +374,8 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
     let import = KeyImport::new(player, notice);
     let list = NodeRef::<html::Textarea>::new();
     let submit = move |()| {
-        let Some(field) = list.get_untracked() else { return };
-        let text = field.value();
-        let keys: Vec<&str> = text.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
-        // In the scenario, each key is quoted and takes one more byte for a separator.
-        let length = |key: &&str| Some(shardlab_ui::player::session::quoted(key)?.len() + 1);
-        let Some(length) = keys.iter().map(length).sum::<Option<usize>>() else {
-            let text =
-                "Pasted keys cannot contain quotation marks. Import them from a file instead.";
-            return import.report(NoticeLevel::Error, text.to_owned());
-        };
-        if keys.is_empty() {
-            import.report(
-                NoticeLevel::Error,
-                "The list is empty. Enter one key per line.".to_owned(),
-            );
-        } else if length > MAX_PASTED_BYTES {
-            import.report(
-                NoticeLevel::Error,
-                format!(
-                    "{} keys are too many for a link. Import them from a file instead.",
-                    unit::with_commas(keys.len() as u64)
-                ),
-            );
-        } else {
-            player.apply_edit(&Edit::LoadKeys(&keys));
-            import.report(
-                NoticeLevel::Success,
-                format!("Added {} keys to the scenario.", unit::with_commas(keys.len() as u64)),
-            );
+        if let Some(field) = list.get_untracked() {
+            import.paste_keys(&field.value());
         }
     };
     view! {

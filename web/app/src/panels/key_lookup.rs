@@ -1,4 +1,5 @@
-//! Traces how a key is routed, in each cluster of the run and under the rules of real products.
+//! The "Key lookup" panel. The user types a key, and the panel traces how it is routed, in each
+//! cluster of the run and under the rules of real products.
 
 use leptos::prelude::*;
 use web_sys::Event;
@@ -6,7 +7,7 @@ use web_sys::Event;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
 
-/// `player` controls the playback of the simulation and gives access to its current state.
+/// The typed key is kept in the player, so that the stage can mark it too.
 #[component]
 pub fn KeyLookup(player: Player) -> impl IntoView {
     let lookups = Memo::new(move |_| {

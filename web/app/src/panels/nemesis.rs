@@ -31,7 +31,6 @@ fn targets(session: &Session) -> FaultTargets {
 
 #[component]
 pub fn Nemesis(player: Player) -> impl IntoView {
-    // `watch_text` memoizes a query until the scenario text changes.
     let targets = player.watch_text(targets);
     let configured_faults = player.watch_text(Session::nemesis_faults);
     // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
@@ -91,8 +90,8 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                         };
                         let mixes = FAULT_MIXES.iter().enumerate();
                         let mixes = mixes.map(|(index, mix)| option(index.to_string(), mix.name, mix.requires_consensus && !has_consensus_group));
-                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", false));
-                        let none = option(String::new(), "Scripted faults only", false);
+                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", /* disabled */ false));
+                        let none = option(String::new(), "Scripted faults only", /* disabled */ false);
                         std::iter::once(none).chain(mixes).chain(custom).collect_view()
                     }}
                 </select>

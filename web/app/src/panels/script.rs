@@ -1,4 +1,5 @@
-//! The scenario editor, with highlighting, diagnostics and completion.
+//! The Script panel. It connects the generic `Editor` to the scenario language, by converting the
+//! session's highlights, diagnostics and completions to the editor's types.
 
 use leptos::prelude::*;
 
@@ -33,13 +34,13 @@ pub fn Script(player: Player) -> impl IntoView {
             let parse_diagnostics = session.diagnostics().into_iter();
             parse_diagnostics
                 .chain(warnings)
-                .map(|item| EditorDiagnostic {
-                    line: item.line as usize,
-                    start: item.start as usize,
-                    end: item.end as usize,
-                    message: item.message,
-                    fix: item.suggestion,
-                    is_warning: item.is_warning,
+                .map(|diagnostic| EditorDiagnostic {
+                    line: diagnostic.line as usize,
+                    start: diagnostic.start as usize,
+                    end: diagnostic.end as usize,
+                    message: diagnostic.message,
+                    fix: diagnostic.suggestion,
+                    is_warning: diagnostic.is_warning,
                 })
                 .collect::<Vec<_>>()
         })
@@ -49,11 +50,11 @@ pub fn Script(player: Player) -> impl IntoView {
             session
                 .complete(&text, cursor as u32)
                 .into_iter()
-                .map(|item| CompletionItem {
-                    text: item.word,
-                    detail: item.description,
-                    start: item.start as usize,
-                    end: item.end as usize,
+                .map(|completion| CompletionItem {
+                    text: completion.word,
+                    detail: completion.description,
+                    start: completion.start as usize,
+                    end: completion.end as usize,
                 })
                 .collect::<Vec<_>>()
         })

@@ -1,4 +1,5 @@
-//! Minimizes the scenario of a failing seed in a worker and shows the result.
+//! Shrinks the scenario of a failing seed in a web worker, and shows the result. Shrinking removes
+//! statements for as long as the same expectation still fails, which leaves a minimal reproduction.
 
 use leptos::prelude::*;
 use shardlab_layout::unit;
@@ -10,6 +11,15 @@ use shardlab_worker::shrink::ShrinkJob;
 
 use super::worker_boundary::WorkerBoundary;
 
+/// How far a shrink job has come.
+#[derive(Clone, Copy, Default)]
+struct ShrinkProgress {
+    /// The number of candidate scenarios tried.
+    attempts: u32,
+    /// The number of statements in the smallest candidate that still fails.
+    statements: u32,
+}
+
 /// The state of a shrink job.
 #[derive(Clone, Copy, Default)]
 pub struct Shrink {
@@ -17,8 +27,7 @@ pub struct Shrink {
     seed: RwSignal<Option<u64>>,
     /// The failing `expect` assertion, without its keyword.
     expectation: RwSignal<String>,
-    /// The number of candidate scenarios tried, and of statements in the smallest that still fails.
-    progress: RwSignal<(u32, u32)>,
+    progress: RwSignal<ShrinkProgress>,
     minimized: RwSignal<Option<String>>,
     worker: Worker,
 }
@@ -29,7 +38,8 @@ impl Shrink {
         self.seed.set(Some(seed));
         self.expectation.set(job.expectation.clone());
         self.worker.start(job, move |response| {
-            self.progress.set((response.attempts, response.statements));
+            let (attempts, statements) = (response.attempts, response.statements);
+            self.progress.set(ShrinkProgress { attempts, statements });
             if response.minimized.is_some() {
                 self.worker.stop();
                 self.minimized.set(response.minimized);
@@ -41,12 +51,12 @@ impl Shrink {
     pub(super) fn clear(self) {
         self.worker.reset();
         self.seed.set(None);
-        self.progress.set((0, 0));
+        self.progress.set(ShrinkProgress::default());
         self.minimized.set(None);
     }
 
     fn status(self) -> String {
-        let (attempts, statements) = self.progress.get();
+        let ShrinkProgress { attempts, statements } = self.progress.get();
         let progress = format!(
             "{} candidates tried, {statements} statements left",
             unit::with_commas(attempts.into())
@@ -55,8 +65,8 @@ impl Shrink {
             format!("Shrinking: {progress}")
         } else if self.minimized.with(Option::is_none) {
             format!("Stopped: {progress}")
-        // The first attempt runs the unchanged scenario.
         } else if attempts <= 1 {
+            // The first attempt runs the unchanged scenario.
             "The failure did not reproduce with this seed, so there is nothing to shrink."
                 .to_owned()
         } else {
@@ -67,10 +77,7 @@ impl Shrink {
 
 /// The progress and result of a shrink job.
 #[component]
-pub fn ShrinkPanel(
-    /// The job.
-    shrink: Shrink,
-) -> impl IntoView {
+pub fn ShrinkPanel(shrink: Shrink) -> impl IntoView {
     view! {
         <Show when=move || shrink.seed.with(Option::is_some)>
             <section class="shrink" data-role="shrink" aria-label="Minimal failing scenario">

@@ -1,9 +1,10 @@
-//! Seed sweep: runs the scenario with many seeds and shows a grid of outcomes and failure counts.
+//! The seed sweep, which runs the scenario with many seeds to find failures that depend on timing.
 //!
-//! A seed is *untested* if its run never exercised an expected invariant, and *undecided*
-//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed, as when the run was
-//! *truncated* (stopped early). *Shrinking* reduces a failing scenario to a smaller one that still
-//! fails. The `Nemesis` control selects the random faults to inject. Seeds run in a web worker.
+//! The seeds run in a web worker, and each fills one cell of a grid that links to its run. A seed
+//! is *untested* if its run never exercised an expected invariant, and *undecided*
+//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed. Afterwards, the first
+//! failing seed is *shrunk* to a minimal scenario that still fails. The `Nemesis` control selects
+//! the random faults to inject.
 
 use std::rc::Rc;
 
@@ -24,6 +25,7 @@ use shardlab_worker::shrink::ShrinkJob;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
 use shardlab_worker::{Attachments, Worker};
 
+const DEFAULT_SEEDS: u64 = 100;
 const MAX_SEEDS: u64 = 10_000;
 const MAX_LISTED_FAILURES: usize = 50;
 
@@ -130,7 +132,7 @@ fn describe_seed(report: &SeedReport) -> String {
 #[component]
 pub fn SweepPanel(player: Player) -> impl IntoView {
     let sweep = Sweep::new();
-    let count = RwSignal::new(100_u64);
+    let count = RwSignal::new(DEFAULT_SEEDS);
     let start_or_cancel = move |_| {
         if sweep.worker.is_running() {
             sweep.worker.stop();
@@ -183,6 +185,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
     }
 }
 
+/// A line such as "40 of 100 seeds, 2 failed".
 fn summary(sweep: Sweep) -> String {
     sweep.reports.with(|seeds| {
         let count =
@@ -285,6 +288,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
     }
 }
 
+/// The grid cell on which an event occurred.
 fn cell_of(event: &web_sys::Event) -> Option<Element> {
     let target = event.target()?.dyn_into::<Element>().ok()?;
     target.closest("[data-seed]").ok()?
@@ -300,7 +304,8 @@ fn ensure_link(sweep: Sweep, event: &web_sys::Event) {
     }
 }
 
-/// Arrow key navigation with a roving tabindex.
+/// Moves the focus with the arrow keys. Only the focused cell is a tab stop, so that Tab leaves the
+/// grid in one step.
 fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     let Some(current) = cell_of(event) else { return };
     let Ok(Some(grid)) = current.closest(".seeds") else { return };

@@ -1,42 +1,44 @@
-//! The event log.
+//! The Log panel, which lists the latest events of the trace up to the playhead. Routine events,
+//! such as messages and timers, are hidden unless the user asks for them.
 
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Time, TimelineLane};
+use shardlab_ui::player::session::{EventView, Session, Time, TimelineLane};
 use shardlab_ui::views::event::EventList;
 
-const MAX_LINES: u32 = 60;
+const MAX_LINES: usize = 60;
 /// The trace is scanned backwards in batches, up to a limit that bounds the work per update.
 const BATCH_EVENTS: u32 = 200;
 const MAX_BATCHES: u32 = 12;
 
 /// The events up to the playhead, newest first.
+fn latest_events(session: &Session, is_verbose: bool) -> Vec<EventView> {
+    let mut lines = Vec::new();
+    let mut end_seq = session.seq_after(Time(session.now().0));
+    for _ in 0..MAX_BATCHES {
+        if end_seq == 0 || lines.len() >= MAX_LINES {
+            break;
+        }
+        let start_seq = end_seq.saturating_sub(BATCH_EVENTS);
+        let mut batch = session.events(start_seq, end_seq - start_seq);
+        // The `Network` lane holds all routine events: messages, timers and disk I/O.
+        batch.retain(|event| is_verbose || event.lane != TimelineLane::Network);
+        lines.extend(batch.into_iter().rev());
+        end_seq = start_seq;
+    }
+    lines.truncate(MAX_LINES);
+    lines
+}
+
 #[component]
 pub fn Trace(player: Player) -> impl IntoView {
     let verbose = RwSignal::new(false);
     let lines = Memo::new(move |_| {
-        // `coarse_revision` changes only a few times a second in playback, keeping the log readable.
+        // Update only a few times a second during playback, which keeps the log readable.
         player.coarse_revision.track();
         let is_verbose = verbose.get();
-        player.read(|session| {
-            // `end`, `lower` and `upper` are event sequence numbers.
-            let end = session.seq_after(Time(session.now().0));
-            let mut lines = Vec::new();
-            let mut upper = end;
-            let mut batches = 0;
-            while upper > 0 && lines.len() < MAX_LINES as usize && batches < MAX_BATCHES {
-                let lower = upper.saturating_sub(BATCH_EVENTS);
-                let mut batch = session.events(lower, upper - lower);
-                // The `Network` lane holds all routine events: messages, timers and disk I/O.
-                batch.retain(|event| is_verbose || event.lane != TimelineLane::Network);
-                lines.extend(batch.into_iter().rev());
-                upper = lower;
-                batches += 1;
-            }
-            lines.truncate(MAX_LINES as usize);
-            lines
-        })
+        player.read(|session| latest_events(session, is_verbose))
     });
     view! {
         <div class="trace" data-role="trace">

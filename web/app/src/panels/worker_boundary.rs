@@ -1,4 +1,5 @@
-//! Error display for worker jobs.
+//! Shows the failure of a web worker, such as a panic or a load error, in the panel that started
+//! it.
 
 use leptos::prelude::*;
 use shardlab_worker::Worker;

@@ -7,13 +7,14 @@
 use leptos::prelude::*;
 use shardlab_app::lab::inspector::Inspector;
 use shardlab_app::lab::legend::Legend;
-use shardlab_app::lab::metrics::default_series;
 use shardlab_app::lab::playback_controls::PlaybackControls;
 use shardlab_app::lab::results::Results;
 use shardlab_app::lab::seed_variance::SeedVariance;
+use shardlab_app::lab::series::default_series;
 use shardlab_app::lab::stage::{HaltNotice, Stage};
 use shardlab_app::lab::timeline::Timeline;
-use shardlab_app::pages::lab::{StageSwitch, screen_reader_announcement};
+use shardlab_app::pages::lab::screen_reader_announcement;
+use shardlab_app::pages::lab::stage_area::StageSwitch;
 use shardlab_app::pages::shortcuts;
 use shardlab_app::panels::caption::Caption;
 use shardlab_app::panels::history::HistoryView;

@@ -1,4 +1,5 @@
-//! Inspector panel for the directed network link between two nodes.
+//! The inspector's panel for the directed network link between two nodes. It shows the traffic on
+//! the link, and offers the faults that can be injected into it.
 
 use leptos::prelude::*;
 
@@ -7,6 +8,7 @@ use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
+/// `from` and `to` are node names.
 #[component]
 pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
     let title = format!("{from} → {to}");
@@ -43,25 +45,17 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         action("Slow down", "slow", format!("slow {from} -> {to} 10x")),
         action("Heal all partitions", "restart", "heal".to_owned()),
     ];
-    let endpoints = [from, to];
+    let inspect_button = move |name: String| {
+        let label = format!("Inspect {name}");
+        let select = move |_| player.selection.set(vec![SelectedItem::Node(name.clone())]);
+        view! { <button type="button" class="link" on:click=select>{label}</button> }
+    };
     view! {
         <article class="panel-section" data-role="link-panel">
             <header class="panel-section-head"><h3>{title}</h3></header>
             <Actions player=player actions=actions />
             <Rows rows=rows />
-            <div class="button-row">
-                {endpoints
-                    .into_iter()
-                    .map(|name| {
-                        let label = format!("Inspect {name}");
-                        view! {
-                            <button type="button" class="link" on:click=move |_| player.selection.set(vec![SelectedItem::Node(name.clone())])>
-                                {label}
-                            </button>
-                        }
-                    })
-                    .collect_view()}
-            </div>
+            <div class="button-row">{[from, to].into_iter().map(inspect_button).collect_view()}</div>
         </article>
     }
 }

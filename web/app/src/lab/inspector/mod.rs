@@ -1,6 +1,8 @@
-//! The inspector: state, available actions and causes of the selected items.
+//! The inspector, which shows the state, the available actions and the causes of the selected
+//! items.
 //!
-//! `seq` is the sequence number of a trace event. A lab is one kind of simulated system.
+//! An item is a node, a link, a message in flight or an event of the trace. Each kind has a generic
+//! panel, which a lab can replace with its own. The crate's documentation defines the terms.
 
 pub mod link;
 pub mod message;
@@ -77,9 +79,7 @@ fn EventPanel(player: Player, seq: u32) -> impl IntoView {
     move || event_panel(player, seq, event.get())
 }
 
-/// An `Explained` event holds a multi-line query plan, which is shown preformatted. `crash_buttons`
-/// offers to crash a node just before or after a time in microseconds, which its last argument
-/// names.
+/// The details of the event with this sequence number. `event` is `None` until it is simulated.
 fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
     // Empty unless the event is the response to a stale read.
     let stale_read_events = player.read(|session| session.explain_event(seq));
@@ -87,20 +87,35 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
         .as_ref()
         .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
     let send_event = player.read(|session| session.event(delivery_or_loss?.cause?));
+    // An `Explained` event holds a multi-line query plan, which is shown preformatted.
+    let explained = event.as_ref().filter(|event| event.category == EventCategory::Explained);
+    let query_plan = explained.map(|event| {
+        view! { <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre> }
+    });
+    // Crashing a node just before or after a message or a write is how many bugs are exposed.
+    let io_event = event.as_ref().filter(|event| {
+        matches!(
+            event.category,
+            EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted
+        )
+    });
+    let crash_at_event =
+        io_event.map(|event| crash_buttons(player, &event.node_name, event.at.0, "this event"));
+    let crash_at_send = send_event
+        .filter(|event| matches!(event.category, EventCategory::Sent(_)))
+        .map(|event| crash_buttons(player, &event.node_name, event.at.0, "sending"));
     view! {
         <article class="panel-section" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
-            {event.as_ref().filter(|event| event.category == EventCategory::Explained).map(|event| view! {
-                <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre>
-            })}
+            {query_plan}
             {(!stale_read_events.is_empty()).then(|| view! {
                 <div class="causes" data-role="stale-causes">
                     <h3>"Why was this read stale?"</h3>
                     <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>
             })}
-            {event.as_ref().filter(|event| matches!(event.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|event| crash_buttons(player, &event.node_name, event.at.0, "this event"))}
-            {send_event.filter(|event| matches!(event.category, EventCategory::Sent(_))).map(|event| crash_buttons(player, &event.node_name, event.at.0, "sending"))}
+            {crash_at_event}
+            {crash_at_send}
             <EventList player=player events=Vec::from_iter(event.clone()) />
             <CausalChain player=player seq=seq />
         </article>

@@ -1,10 +1,13 @@
-//! Inspector panel for a node: state, recent events and actions.
+//! The inspector's panel for a node: its state at the playhead, its recent events, and the faults
+//! that can be injected into it. The node's lab may add actions and replace the status badge.
 
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{EventView, NodeSnapshot, Role, Time, TimelineLane};
+use shardlab_ui::player::session::{
+    EventView, NodeId, NodeSnapshot, Role, Session, Time, TimelineLane,
+};
 use shardlab_ui::views::action::{Actions, action, node_actions};
 use shardlab_ui::views::display;
 use shardlab_ui::views::event::{CausalChain, EventList};
@@ -31,11 +34,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     let lab_details = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
-            player
-                .labs
-                .views
-                .iter()
-                .find_map(|lab_ui| (lab_ui.node_details)(player, node_snapshot.as_ref()?))
+            let mut lab_uis = player.labs.views.iter();
+            lab_uis.find_map(|lab_ui| (lab_ui.node_details)(player, node_snapshot.as_ref()?))
         })
     });
     let actions = Memo::new(move |_| {
@@ -50,36 +50,21 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         }
         actions
     });
-    // The CSS class and the label of the node's status.
     let status_badge = Memo::new(move |_| {
         let lab_badge =
             lab_details.with(|details| details.as_ref().map(|details| details.status_badge));
-        lab_badge
-            .or_else(|| {
-                node_snapshot.with(|node_snapshot| {
-                    node_snapshot
-                        .as_ref()
-                        .map(|node| (display::status_class(node), display::status_label(node)))
-                })
-            })
-            .unwrap_or(("neutral", "not present at this time"))
+        match lab_badge {
+            Some((class, label)) => StatusBadge { class, label },
+            None => node_snapshot.with(|node| StatusBadge::generic(node.as_ref())),
+        }
     });
     let show_causes = RwSignal::new(false);
+    let toggle_causes = move |_| show_causes.update(|shown| *shown = !*shown);
     let recent_events = Memo::new(move |_| {
         // Refresh only a few times a second during playback.
         player.coarse_revision.track();
         let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
-        id.map_or_else(Vec::new, |id| {
-            player.read(|session| {
-                let end = session.seq_after(Time(session.now().0));
-                let start = end.saturating_sub(LOOKBACK_EVENTS);
-                let mut events = session.events(start, end - start);
-                events.retain(|event| event.node == id);
-                events.reverse();
-                events.truncate(MAX_RECENT_EVENTS);
-                events
-            })
-        })
+        id.map_or_else(Vec::new, |id| player.read(|session| recent_events_of(session, id)))
     });
     let explained_seq = Memo::new(move |_| {
         recent_events
@@ -90,7 +75,9 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         <article class="panel-section" data-role="node-panel" data-node=name.clone()>
             <header class="panel-section-head">
                 <h3>{name.clone()}</h3>
-                <span class=move || format!("state {}", status_badge.get().0)>{move || status_badge.get().1}</span>
+                <span class=move || format!("state {}", status_badge.get().class)>
+                    {move || status_badge.get().label}
+                </span>
             </header>
             <Actions player=player actions=actions />
             <Rows rows=metric_rows />
@@ -101,13 +88,43 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             <Show when=move || !recent_events.with(Vec::is_empty)>
                 <h4>"Recent events"</h4>
                 <EventList player=player events=recent_events />
-                <button type="button" class="link" data-role="causes" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
+                <button type="button" class="link" data-role="causes" on:click=toggle_causes>
                     {move || if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }}
                 </button>
                 {move || explained_seq.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
             </Show>
         </article>
     }
+}
+
+/// The word beside a node's name, such as whether it is up.
+#[derive(Clone, Copy, PartialEq)]
+struct StatusBadge {
+    class: &'static str,
+    label: &'static str,
+}
+
+impl StatusBadge {
+    /// The badge of a node whose lab supplies none. `None` is a node that has not joined yet.
+    fn generic(node: Option<&NodeSnapshot>) -> Self {
+        match node {
+            Some(node) => {
+                Self { class: display::status_class(node), label: display::status_label(node) }
+            }
+            None => Self { class: "neutral", label: "not present at this time" },
+        }
+    }
+}
+
+/// The node's latest events up to the playhead, newest first.
+fn recent_events_of(session: &Session, node: NodeId) -> Vec<EventView> {
+    let end = session.seq_after(Time(session.now().0));
+    let start = end.saturating_sub(LOOKBACK_EVENTS);
+    let mut events = session.events(start, end - start);
+    events.retain(|event| event.node == node);
+    events.reverse();
+    events.truncate(MAX_RECENT_EVENTS);
+    events
 }
 
 /// The latest protocol event or fault, or else the latest event. `events` is newest first.
@@ -119,6 +136,7 @@ fn event_to_explain(events: &[EventView]) -> Option<u32> {
         .map(|event| event.seq)
 }
 
+/// The label and value of each measurement that applies to the node.
 fn node_metric_rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));

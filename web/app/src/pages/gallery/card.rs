@@ -1,4 +1,6 @@
-//! The gallery's cards.
+//! The gallery's cards. A card shows one scenario with a recorded picture and result, and lists its
+//! *variants*, which are closely related scenarios. A variant may have a *planted bug*, a
+//! deliberate error in a protocol that a checker must detect.
 
 use leptos::prelude::*;
 use shardlab_ui::url;
@@ -23,9 +25,8 @@ pub(super) fn CardList(
         examples.get().into_iter().take(limit)
     };
     let remaining = move || examples.with(Vec::len).saturating_sub(initial_count);
-    let label = move || match expanded.get() {
-        true => "Show fewer".to_owned(),
-        false => format!("Show {} more", remaining()),
+    let label = move || {
+        if expanded.get() { "Show fewer".to_owned() } else { format!("Show {} more", remaining()) }
     };
     // The button precedes the cards, so that it stays in place when the list grows or shrinks.
     view! {

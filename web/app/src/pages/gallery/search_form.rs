@@ -1,4 +1,5 @@
-//! The gallery's search field and filters.
+//! The gallery's search field and filters. They edit a `GalleryFilter`, from which the gallery
+//! computes the results. Pressing Enter opens the best match.
 
 use leptos::prelude::*;
 use shardlab_ui::url;
@@ -33,9 +34,13 @@ pub(super) fn SearchForm(
         }
     };
     let set_query = move |event: Event| filter.write().query = event_target_value(&event);
-    let (level, set_level) = create_slice(filter, |it| it.level, |it, level| it.level = level);
-    let (seconds, set_seconds) =
-        create_slice(filter, |it| it.max_seconds, |it, seconds| it.max_seconds = seconds);
+    let (level, set_level) =
+        create_slice(filter, |filter| filter.level, |filter, level| filter.level = level);
+    let (seconds, set_seconds) = create_slice(
+        filter,
+        |filter| filter.max_seconds,
+        |filter, seconds| filter.max_seconds = seconds,
+    );
     view! {
         <form class="gallery-filters" role="search" on:submit=open_best_match>
             <input class="field" type="search" data-role="gallery-search" aria-label="Search the examples"
@@ -48,12 +53,15 @@ pub(super) fn SearchForm(
     }
 }
 
+/// A menu that selects one value of a filter, or none.
 #[component]
 fn FilterMenu<T: Copy + PartialEq + Send + Sync + 'static>(
     label: &'static str,
     /// The text of the option that turns the filter off.
     any: &'static str,
+    /// The `data-role` attribute, for tests.
     role: &'static str,
+    /// The value and the label of each option.
     options: &'static [(T, &'static str)],
     value: Signal<Option<T>>,
     set_value: SignalSetter<Option<T>>,

@@ -13,8 +13,11 @@ use crate::format_as_sentence;
 /// The text of each edited field, by key.
 type Edits = BTreeMap<&'static str, String>;
 
+/// The planner's inputs as typed. They are kept as text, so that an invalid one can be corrected.
 #[derive(Clone, Copy)]
-pub(super) struct Form(RwSignal<Edits>);
+pub(super) struct Form {
+    edits: RwSignal<Edits>,
+}
 
 impl Form {
     pub(super) fn from_url() -> Self {
@@ -22,21 +25,27 @@ impl Form {
         let _ = use_event_listener(window(), ev::hashchange, move |_| {
             let _ = edits.try_set(read_url());
         });
-        Self(edits)
+        Self { edits }
     }
 
     pub(super) fn inputs(self) -> Result<Inputs, InputError> {
-        self.0.with(|edits| Inputs::parse(edits.iter().map(|(key, text)| (*key, text.as_str()))))
+        self.edits
+            .with(|edits| Inputs::parse(edits.iter().map(|(key, text)| (*key, text.as_str()))))
     }
 
     fn text(self, field: &Field) -> String {
-        self.0.with(|edits| edits.get(field.key).cloned()).unwrap_or_else(|| field.default.into())
+        self.edits
+            .with(|edits| edits.get(field.key).cloned())
+            .unwrap_or_else(|| field.default.into())
     }
 
     fn set(self, field: &Field, text: String) {
-        self.0.update(|edits| {
-            edits.remove(field.key);
-            edits.extend((text != field.default).then_some((field.key, text)));
+        self.edits.update(|edits| {
+            if text == field.default {
+                edits.remove(field.key);
+            } else {
+                edits.insert(field.key, text);
+            }
             write_url(edits);
         });
     }
@@ -44,7 +53,9 @@ impl Form {
     pub(super) fn view(self) -> impl IntoView {
         let sections = [Section::Load, Section::Machine, Section::Assumptions].map(|section| {
             let fields = FIELDS.iter().filter(|field| field.section == section);
-            let is_edited = |field: &Field| self.0.with_untracked(|it| it.contains_key(field.key));
+            let is_edited =
+                |field: &Field| self.edits.with_untracked(|edits| edits.contains_key(field.key));
+            // The assumptions are folded away unless the link has changed one of them.
             let is_open = section != Section::Assumptions || fields.clone().any(is_edited);
             let inputs = fields.map(|field| self.input(field)).collect_view();
             view! { <details open=is_open><summary>{section.title()}</summary>{inputs}</details> }
@@ -61,12 +72,13 @@ impl Form {
                     aria-invalid=move || error().is_some().to_string()
                     prop:value=move || self.text(field)
                     on:input=move |event| self.set(field, event_target_value(&event)) />
-                {move || error().map(|it| view! { <small>{format_as_sentence(&it.message)}</small> })}
+                {move || error().map(|error| view! { <small>{format_as_sentence(&error.message)}</small> })}
             </label>
         }
     }
 }
 
+/// Parses a fragment such as `#planner&writes=30M&reads=20`, ignoring unknown keys.
 fn read_url() -> Edits {
     let parse = |parameter: &str| {
         let (key, text) = parameter.split_once('=')?;

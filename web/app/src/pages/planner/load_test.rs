@@ -1,4 +1,7 @@
-//! "Run this plan". The view is rebuilt when the plan changes, which stops its worker.
+//! The planner's "Run this plan" section, which simulates the planned cluster in a web worker and
+//! shows the measurements beside the plan's estimates.
+//!
+//! The view is rebuilt when the plan changes, which stops its worker.
 
 use leptos::prelude::*;
 use shardlab_capacity::{LoadTest, Plan};

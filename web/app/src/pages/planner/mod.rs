@@ -1,4 +1,7 @@
-//! The capacity planner.
+//! The capacity planner's page, which answers how many shards and machines a load needs.
+//!
+//! `form` collects the inputs, the crate `shardlab_capacity` computes and words the plan, and
+//! `load_test` checks it by simulation. This module lays them out.
 
 mod form;
 mod load_test;
@@ -60,6 +63,7 @@ fn details(plan: &Plan) -> impl IntoView + use<> {
     }
 }
 
+/// Renders a table whose first cell in each row names the row.
 fn table(Table { header, rows }: Table) -> AnyView {
     let row = |cells: Vec<String>| {
         let mut cells = cells.into_iter();

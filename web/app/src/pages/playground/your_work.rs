@@ -1,4 +1,5 @@
-//! The list of saved scenarios.
+//! The playground's "Your work" list, in which the user reopens, renames or deletes the scenarios
+//! that the crate's `saved` module has stored in the browser.
 
 use leptos::prelude::*;
 use shardlab_ui::widgets::button::Button;
@@ -14,7 +15,9 @@ const RECENT_COUNT: usize = 4;
 pub fn YourWork() -> impl IntoView {
     let mut recent = SavedScenario::all();
     let older = recent.split_off(RECENT_COUNT.min(recent.len()));
-    let list = |entries: Vec<SavedScenario>| view! { <ul class="saved-list">{entries.into_iter().map(row).collect_view()}</ul> };
+    let list = |entries: Vec<SavedScenario>| {
+        view! { <ul class="saved-list">{entries.into_iter().map(row).collect_view()}</ul> }
+    };
     let summary = format!("{} older", older.len());
     (!recent.is_empty()).then(|| view! {
         <h2>"Your work"</h2>
@@ -42,15 +45,21 @@ fn row(saved: SavedScenario) -> impl IntoView {
         let entry = latest();
         let succeeded = if is_deleted.get_untracked() { entry.store() } else { entry.delete() };
         saved.set(entry);
-        is_deleted.update(|it| *it ^= succeeded);
+        if succeeded {
+            is_deleted.update(|deleted| *deleted = !*deleted);
+        }
         has_failed.set(!succeeded);
     };
     let toggle_label =
         Signal::derive(move || if is_deleted.get() { "Restore" } else { "Delete" }.to_owned());
-    let status = move || match (has_failed.get(), is_deleted.get()) {
-        (true, _) => "Not saved: the browser's storage is full".to_owned(),
-        (false, true) => "Deleted".to_owned(),
-        (false, false) => edited_at.clone(),
+    let status = move || {
+        if has_failed.get() {
+            "Not saved: the browser's storage is full".to_owned()
+        } else if is_deleted.get() {
+            "Deleted".to_owned()
+        } else {
+            edited_at.clone()
+        }
     };
     view! {
         <li data-role="saved">

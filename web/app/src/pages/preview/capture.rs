@@ -1,7 +1,8 @@
 //! Mounts a paused stage for the preview generator (`tests/src/previews`) to record.
 //!
-//! The stage is the component that draws a scenario's clusters. A card is a scenario's entry in the
-//! gallery, with a thumbnail of the stage and the verdict of one `expect` statement.
+//! The generator drives a browser through the methods that `Capture` exports to JavaScript. For
+//! each card of the gallery, it stores the stage's markup, the verdict, and the trace hash by which
+//! a test detects a stale preview.
 
 use std::any::Any;
 
@@ -70,8 +71,9 @@ fn card_time(labs: &Labs, session: &Session) -> Time {
         return end;
     }
     let faults = session.lanes().faults;
-    let fault_after =
-        |time| faults.iter().map(|fault| fault.at).find(|at| *at > time).unwrap_or(end);
+    let fault_after = |time| {
+        faults.iter().map(|fault| fault.at).find(|fault_time| *fault_time > time).unwrap_or(end)
+    };
     let first = fault_after(Time::ZERO);
     Time(first.0.midpoint(fault_after(first).0))
 }
@@ -79,11 +81,11 @@ fn card_time(labs: &Labs, session: &Session) -> Time {
 fn card_verdict(session: &Session) -> Option<CardVerdict> {
     let all_verdicts = session.verdicts();
     let finding = verdicts::highlights(verdicts::findings(session)).into_iter().next()?;
-    let (class, sign, _) = verdicts::outcome_style(finding.verdict.outcome());
+    let style = verdicts::outcome_style(finding.verdict.outcome());
     let hit_resource_limit = session.truncation().is_some();
     Some(CardVerdict {
-        class: class.to_owned(),
-        sign: sign.to_owned(),
+        class: style.class.to_owned(),
+        sign: style.symbol.to_owned(),
         sentence: finding.sentence,
         summary: verdicts::summary(&all_verdicts, hit_resource_limit),
     })

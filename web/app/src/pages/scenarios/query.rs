@@ -1,4 +1,12 @@
-//! Parses search text into terms and expands their synonyms.
+//! Parses the gallery's search text into terms, and expands their synonyms.
+//!
+//! Users type questions and the jargon of other systems, which the scenarios may not contain. So
+//! the query is normalized, its stop words are dropped, and each known phrase gains the words that
+//! the scenarios use for it. A word such as "vs" divides the query into the *sides* of a
+//! comparison.
+//!
+//! For example, "2PC vs sagas" has two sides. The first has the term `2pc`, with the synonym
+//! `two phase`, and the second has the term `saga`.
 
 /// Comma-separated phrases that a user may type, and the phrases that the scenarios use for them.
 const SYNONYMS: &[(&str, &str)] = &[
@@ -43,6 +51,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("coordinated omission", "closed loop"),
 ];
 
+/// Words that are ignored in a query, because they say nothing about its subject.
 const STOP_WORDS: &str = "a an and are data do does from happens how i in is it many much my of on \
                           should the there to what when which why with";
 
@@ -62,10 +71,12 @@ pub(super) struct Term {
 pub(super) fn normalize(text: &str) -> String {
     // Without the abbreviation, a search for two-phase commit would find two-phase locking.
     let text = text.to_lowercase().replace("two-phase locking", "2pl locking");
-    let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+    let words =
+        text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
     words.fold(" ".to_owned(), |normalized, word| normalized + singular(word) + " ")
 }
 
+/// Strips a plural ending. Short words such as "is" and "has" are left alone.
 fn singular(word: &str) -> &str {
     let has_es_plural = ["xes", "shes"].iter().any(|ending| word.ends_with(ending));
     word.strip_suffix(if has_es_plural { "es" } else { "s" })
@@ -80,6 +91,7 @@ pub(super) fn parse(query: &str) -> Vec<Vec<Term>> {
     let mut rest = query.as_str();
     while let Some(word) = rest.split_whitespace().next() {
         let term = known_phrase(rest).unwrap_or_else(|| plain_word(word));
+        // A literal begins with the space before its first word, just as `rest` does.
         rest = &rest[term.literal.trim_end().len()..];
         let whole_word = format!(" {word} ");
         if separators.contains(&whole_word) {
@@ -96,9 +108,10 @@ pub(super) fn parse(query: &str) -> Vec<Vec<Term>> {
 /// The longest phrase of `SYNONYMS` at the start of `text`. Only whole words match it, so that
 /// "OCC" does not find "occurs".
 fn known_phrase(text: &str) -> Option<Term> {
-    let (literal, synonyms) = SYNONYMS
-        .iter()
-        .flat_map(|(phrases, synonyms)| phrases.split(',').map(move |it| (normalize(it), synonyms)))
+    let known_phrases = SYNONYMS.iter().flat_map(|(phrases, synonyms)| {
+        phrases.split(',').map(move |phrase| (normalize(phrase), synonyms))
+    });
+    let (literal, synonyms) = known_phrases
         .filter(|(phrase, _)| text.starts_with(phrase))
         .max_by_key(|(phrase, _)| phrase.len())?;
     Some(Term { literal, synonyms: synonyms.split(',').map(normalize).collect() })

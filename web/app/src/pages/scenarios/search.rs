@@ -1,4 +1,12 @@
 //! Ranked search over the gallery's cards.
+//!
+//! Each scenario is indexed as a few text fields with weights, so that a word in its title counts
+//! for more than one in its source. A term scores the weights of the fields that contain it, and a
+//! scenario matches only if every term on one side of the query scores (see the `query` module).
+//! Introductory scenarios get a bonus, and a card ranks as its best scenario does.
+//!
+//! For example, the term `raft` in both the title (weight 8) and the tags (weight 4) scores 24,
+//! since the typed word counts double. The same matches through a synonym, for `paxos`, score 12.
 
 use std::cmp::Reverse;
 use std::sync::LazyLock;
@@ -15,14 +23,31 @@ const LITERAL_FACTOR: u32 = 2;
 /// Added for each sign that a scenario is a good first read.
 const PROMINENCE_BONUS: u32 = 4;
 
-/// Every card with the documents of its scenarios, in gallery order.
-static INDEX: LazyLock<Vec<(&Example, Vec<Document>)>> =
+/// Every card, in gallery order.
+static INDEX: LazyLock<Vec<IndexedCard>> =
     LazyLock::new(|| TOPICS.iter().flat_map(index_topic).collect());
 
+/// A card, with a document for each of its scenarios.
+struct IndexedCard {
+    example: &'static Example,
+    documents: Vec<Document>,
+}
+
+/// How well a scenario matches a query; greater is better. Because `matched_sides` is compared
+/// first, a scenario that covers both sides of a comparison outranks any that covers one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The number of sides whose terms all match.
+    matched_sides: usize,
+    score: u32,
+}
+
+/// The contents of the gallery's search form. A filter that is `None` admits every scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GalleryFilter {
     pub query: String,
     pub level: Option<Level>,
+    /// The longest estimated time to watch and read.
     pub max_seconds: Option<u32>,
 }
 
@@ -36,7 +61,8 @@ impl GalleryFilter {
     #[must_use]
     pub fn search(&self) -> Vec<Example> {
         let sides = query::parse(&self.query);
-        let best_match = |(example, documents): &(&Example, Vec<Document>)| {
+        // `Reverse` sorts the best first, while ties keep the order of the gallery.
+        let best_match = |IndexedCard { example, documents }: &IndexedCard| {
             let (rank, header) = documents
                 .iter()
                 .filter(|document| self.admits(document.header))
@@ -55,7 +81,7 @@ impl GalleryFilter {
     }
 }
 
-fn index_topic(topic: &Topic) -> impl Iterator<Item = (&Example, Vec<Document>)> {
+fn index_topic(topic: &'static Topic) -> impl Iterator<Item = IndexedCard> {
     topic.examples.iter().enumerate().map(move |(position, example)| {
         let document = |header: &'static ScenarioHeader| {
             let is_main = header.name == example.main.name;
@@ -67,44 +93,52 @@ fn index_topic(topic: &Topic) -> impl Iterator<Item = (&Example, Vec<Document>)>
             let prominence = signs.map(u32::from).iter().sum::<u32>() * PROMINENCE_BONUS;
             Document { header, fields: weighted_fields(header, topic), prominence }
         };
-        (example, example.scenarios().map(document).collect())
+        IndexedCard { example, documents: example.scenarios().map(document).collect() }
     })
 }
 
-fn weighted_fields(header: &ScenarioHeader, topic: &Topic) -> [(String, u32); 6] {
+fn weighted_fields(header: &ScenarioHeader, topic: &Topic) -> [WeightedField; 6] {
     // Nearly every scenario sets a network latency, which says nothing about its subject.
     let source: Vec<_> = header.text.lines().filter(|line| !line.starts_with("network")).collect();
     [
-        (normalize(header.title), 8),
-        (normalize(header.tags), 4),
-        (normalize(topic.title), 3),
-        (normalize(header.summary), 3),
-        (normalize(header.name), 2),
-        (normalize(&source.join(" ")), 1),
+        WeightedField { text: normalize(header.title), weight: 8 },
+        WeightedField { text: normalize(header.tags), weight: 4 },
+        WeightedField { text: normalize(topic.title), weight: 3 },
+        WeightedField { text: normalize(header.summary), weight: 3 },
+        WeightedField { text: normalize(header.name), weight: 2 },
+        WeightedField { text: normalize(&source.join(" ")), weight: 1 },
     ]
 }
 
 /// The searchable form of a scenario.
 struct Document {
     header: &'static ScenarioHeader,
-    /// Normalized text and its weight.
-    fields: [(String, u32); 6],
+    fields: [WeightedField; 6],
+    /// The bonus for being a good first read, which is added to the score of any match.
     prominence: u32,
 }
 
+struct WeightedField {
+    /// Normalized in the same way as the query.
+    text: String,
+    weight: u32,
+}
+
 impl Document {
-    /// The number of sides whose terms all match, then the score. A scenario that covers both sides
-    /// of a comparison therefore outranks any that covers one.
-    fn rank(&self, sides: &[Vec<Term>]) -> Option<(usize, u32)> {
+    /// Returns `None` if no side of the query matches. An empty query matches every scenario.
+    fn rank(&self, sides: &[Vec<Term>]) -> Option<Rank> {
+        // A sum of options is `None` if any term is missing.
         let side_score =
             |terms: &Vec<Term>| -> Option<u32> { terms.iter().map(|term| self.score(term)).sum() };
         let scores: Vec<u32> = sides.iter().filter_map(side_score).collect();
-        (sides.is_empty() || !scores.is_empty())
-            .then(|| (scores.len(), scores.iter().sum::<u32>() + self.prominence))
+        let score = scores.iter().sum::<u32>() + self.prominence;
+        let is_match = sides.is_empty() || !scores.is_empty();
+        is_match.then_some(Rank { matched_sides: scores.len(), score })
     }
 
+    /// The sum over the fields that contain the term, or `None` if none does.
     fn score(&self, term: &Term) -> Option<u32> {
-        let field_score = |(text, weight): &(String, u32)| {
+        let field_score = |WeightedField { text, weight }: &WeightedField| {
             if text.contains(&term.literal) {
                 return Some(weight * LITERAL_FACTOR);
             }
@@ -172,7 +206,7 @@ mod tests {
     fn filters_by_level_and_duration() {
         for level in [Level::Basics, Level::Intermediate, Level::Advanced] {
             let found = GalleryFilter { level: Some(level), ..GalleryFilter::default() }.search();
-            assert!(found.len() >= 15 && found.iter().all(|it| it.main.level() == level));
+            assert!(found.len() >= 15 && found.iter().all(|card| card.main.level() == level));
         }
         let [short, medium] = DURATION_FILTERS.map(|(seconds, _)| {
             GalleryFilter { max_seconds: Some(seconds), ..GalleryFilter::default() }.search().len()

@@ -14,6 +14,7 @@ const OUTLINE: &str = include_str!("topics.txt");
 
 pub static TOPICS: LazyLock<Vec<Topic>> = LazyLock::new(|| parse(OUTLINE));
 
+/// A heading of the gallery and the cards below it, the most important first.
 pub struct Topic {
     pub title: &'static str,
     pub description: &'static str,
@@ -70,7 +71,8 @@ mod tests {
     #[test]
     fn every_scenario_is_on_one_card() {
         for ScenarioHeader { name, .. } in HEADERS {
-            let listed = examples().flat_map(Example::scenarios).filter(|it| it.name == *name);
+            let listed =
+                examples().flat_map(Example::scenarios).filter(|header| header.name == *name);
             assert_eq!(listed.count(), 1, "list {name} once in topics.txt");
         }
     }

@@ -1,4 +1,5 @@
-//! One row of the form: a menu, between step buttons if its choices are amounts.
+//! One row of the Build panel's form: a menu, between step buttons if its choices are amounts. The
+//! crate `shardlab_builder` defines sections and controls.
 
 use leptos::prelude::*;
 use shardlab_builder::{Change, Choice, ControlView, SectionId};
@@ -7,6 +8,7 @@ use web_sys::{Event, HtmlSelectElement};
 
 use super::Form;
 
+/// The row of the control with this label in the section `id`, followed by any feedback on it.
 pub(super) fn control_row(
     form: Form,
     id: SectionId,

@@ -1,4 +1,8 @@
 //! The Build panel: a form that edits the scenario text.
+//!
+//! The form has no state of its own. `shardlab_builder` derives its sections and controls from the
+//! text, and turns each change into a new text. This module renders them, and shows the reason next
+//! to a control whose change was refused.
 
 pub mod add_node;
 mod control;
@@ -23,12 +27,15 @@ const BUTTONS: &str = "";
 /// An error or warning about the latest change.
 #[derive(Clone)]
 struct Feedback {
-    source: (SectionId, &'static str),
+    section: SectionId,
+    /// The label of the control that was changed, or `BUTTONS`.
+    label: &'static str,
     message: String,
     /// The feedback disappears once the scenario differs from this text.
     scenario: String,
 }
 
+/// The handle through which the controls submit changes and show feedback.
 #[derive(Clone, Copy)]
 struct Form {
     player: Player,
@@ -42,12 +49,8 @@ impl Form {
 
     fn submit(self, id: SectionId, label: &'static str, change: Change<'_>) {
         let Self { player, feedback } = self;
-        let message = match apply(
-            player.labs.simulation_registry,
-            &player.text.get_untracked(),
-            id,
-            change,
-        ) {
+        let text = player.text.get_untracked();
+        let message = match apply(player.labs.simulation_registry, &text, id, change) {
             Ok(edited) => {
                 player.replace_scenario(&edited.text);
                 edited.warning
@@ -55,19 +58,19 @@ impl Form {
             Err(reason) => Some(format!("not changed: {reason}")),
         };
         let scenario = player.text.get_untracked();
-        feedback.set(message.map(|message| Feedback { source: (id, label), message, scenario }));
+        feedback.set(message.map(|message| Feedback { section: id, label, message, scenario }));
     }
 
     fn feedback_view(self, id: SectionId, label: &'static str) -> impl IntoView {
         move || {
-            let is_current =
-                |it: &Feedback| it.source == (id, label) && it.scenario == *self.player.text.read();
-            let message = format_as_sentence(
-                &self.feedback.get().filter(is_current)?.message.replace('`', ""),
-            );
-            Some(
-                view! { <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p> },
-            )
+            let feedback = self.feedback.get()?;
+            let is_current = feedback.section == id
+                && feedback.label == label
+                && feedback.scenario == *self.player.text.read();
+            let message = format_as_sentence(&feedback.message.replace('`', ""));
+            is_current.then(|| view! {
+                <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p>
+            })
         }
     }
 }
@@ -76,7 +79,10 @@ impl Form {
 pub fn Builder(player: Player) -> impl IntoView {
     let form = Form::new(player);
     let sections = Memo::new(move |_| sections(&player.text.read()));
-    let ids = move || Vec::from_iter(sections.read().iter().map(|it| it.id));
+    let ids = move || Vec::from_iter(sections.read().iter().map(|section| section.id));
+    let watch_section = move |id: SectionId| {
+        Memo::new(move |_| sections.read().iter().find(|section| section.id == id).cloned())
+    };
     let used_labs = player.watch_text(move |session| {
         Vec::from_iter(player.labs.views.iter().map(|lab| lab.is_used_by(session)))
     });
@@ -88,7 +94,7 @@ pub fn Builder(player: Player) -> impl IntoView {
     view! {
         <div class="builder" id=PANEL_ID tabindex="-1" data-role="builder">
             <For each=ids key=|id| *id let:id>
-                <FormSection form=form id=id section=Memo::new(move |_| sections.read().iter().find(|it| it.id == id).cloned()) />
+                <FormSection form=form id=id section=watch_section(id) />
             </For>
             {lab_sections}
             <div class="builder-notes">
@@ -100,13 +106,16 @@ pub fn Builder(player: Player) -> impl IntoView {
     }
 }
 
+/// One section's heading, buttons and controls. `section` is `None` just after its removal.
 #[component]
 fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> impl IntoView {
-    let title = section.get_untracked().map_or("", |it| it.title);
-    let detail = move || section.get().map(|it| it.detail).unwrap_or_default();
-    let controls = move || section.get().map(|it| it.controls).unwrap_or_default();
+    let title = section.get_untracked().map_or("", |section| section.title);
+    let detail = move || section.get().map(|section| section.detail).unwrap_or_default();
+    let controls = move || section.get().map(|section| section.controls).unwrap_or_default();
     let control = move |label| {
-        Memo::new(move |_| controls().into_iter().find(|it| it.label == label).unwrap_or_default())
+        Memo::new(move |_| {
+            controls().into_iter().find(|control| control.label == label).unwrap_or_default()
+        })
     };
     let button = move |label: &'static str, change: Change<'static>| {
         let press = move |()| {
@@ -123,11 +132,11 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
             <div class="builder-heading">
                 <h2>{title}" "<span>{detail}</span></h2>
                 <Show when=move || controls().is_empty()>{button("Add", Change::Add)}</Show>
-                <Show when=move || section.get().is_some_and(|it| it.can_remove)>{button("Remove", Change::Remove)}</Show>
+                <Show when=move || section.get().is_some_and(|section| section.can_remove)>{button("Remove", Change::Remove)}</Show>
                 {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
             </div>
             {form.feedback_view(id, BUTTONS)}
-            <For each=controls key=|it| it.label let:initial>
+            <For each=controls key=|control| control.label let:initial>
                 {control_row(form, id, initial.label, control(initial.label))}
             </For>
             {(id.kind == Kind::Regions).then(|| view! {

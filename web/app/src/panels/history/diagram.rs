@@ -26,7 +26,10 @@ const CLIENT_COLUMN_WIDTH: f64 = 72.0;
 const AXIS_HEIGHT: f64 = 28.0;
 const WIDTH_PER_BAR: f64 = 26.0;
 const MAX_WIDTH: f64 = 5_000.0;
+/// A short history may shrink to fit a narrow screen; a longer one scrolls instead.
 const MAX_SHORT_HISTORY_BARS: usize = 8;
+const MIN_SHORT_HISTORY_WIDTH: f64 = 200.0;
+const MIN_LONG_HISTORY_WIDTH: f64 = 420.0;
 const MIN_TICK_GAP: f64 = 110.0;
 
 pub(super) fn history_diagram(
@@ -39,8 +42,8 @@ pub(super) fn history_diagram(
     let layout = Memo::new(move |_| {
         let bars = bars.read();
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
-        // A short history may shrink to fit a narrow screen; a longer one scrolls instead.
-        let min_width = if bars.len() <= MAX_SHORT_HISTORY_BARS { 200.0 } else { 420.0 };
+        let is_short = bars.len() <= MAX_SHORT_HISTORY_BARS;
+        let min_width = if is_short { MIN_SHORT_HISTORY_WIDTH } else { MIN_LONG_HISTORY_WIDTH };
         let (container_width, _) = size.get();
         let width =
             (container_width - CLIENT_COLUMN_WIDTH - 12.0).max(preferred_width).max(min_width);
@@ -49,8 +52,8 @@ pub(super) fn history_diagram(
     view! {
         <div class="history-bars" node_ref=node>
             <svg
-                width=move || format_px(CLIENT_COLUMN_WIDTH + layout.with(|it| it.scale.width) + 8.0)
-                height=move || format_px(layout.with(|it| it.height))
+                width=move || format_px(CLIENT_COLUMN_WIDTH + layout.with(|layout| layout.scale.width) + 8.0)
+                height=move || format_px(layout.with(|layout| layout.height))
                 role="group"
                 aria-label="Operations by client over time"
             >
@@ -73,6 +76,7 @@ pub(super) fn history_diagram(
                 {move || {
                     let (layout, bars) = (layout.read(), bars.read());
                     let pairs = || layout.positions.iter().zip(bars.iter());
+                    // The points follow all of the bars, so that they are drawn on top.
                     let bar_views = pairs().map(|(geometry, bar)| operation_bar(state, geometry, bar)).collect_view();
                     (bar_views, pairs().filter_map(|(geometry, bar)| linearization_point(geometry, bar)).collect_view())
                 }}
@@ -122,35 +126,14 @@ fn operation_bar(
     }
     let symbol = if bar.is_unlinearizable { "✗ " } else { "" };
     let label = truncate(&format!("{symbol}{}", bar.label), geometry.max_chars);
-    let description = match (bar.is_unlinearizable, bar.linearization_position, bar.returned_at) {
-        (true, ..) => format!("{}: {}, cannot be linearized", bar.client, bar.label),
-        (_, Some(position), _) => {
-            format!("{}: {}, position {position} in the linearization", bar.client, bar.label)
-        }
-        (_, None, None) => format!("{}: {}, never returned", bar.client, bar.label),
-        _ => format!("{}: {}", bar.client, bar.label),
-    };
-    // An operation that never returned has no right edge.
-    let (end, bottom) = (x + width, y + BAR_HEIGHT);
-    let path = match bar.returned_at {
-        Some(_) => {
-            format!(
-                "M{} {}H{}V{}H{}Z",
-                format_px(x),
-                format_px(y),
-                format_px(end),
-                format_px(bottom),
-                format_px(x)
-            )
-        }
-        None => format!(
-            "M{} {}H{}V{}H{}",
-            format_px(end),
-            format_px(y),
-            format_px(x),
-            format_px(bottom),
-            format_px(end)
-        ),
+    let description = describe_operation(bar);
+    let end = x + width;
+    let [left, top, right, bottom] = [x, y, end, y + BAR_HEIGHT].map(format_px);
+    let path = if bar.returned_at.is_some() {
+        format!("M{left} {top}H{right}V{bottom}H{left}Z")
+    } else {
+        // An operation that never returned has no right edge.
+        format!("M{right} {top}H{left}V{bottom}H{right}")
     };
     let (for_focus, for_click) = (bar.clone(), bar.clone());
     view! {
@@ -168,6 +151,20 @@ fn operation_bar(
                 <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>
             })}
         </g>
+    }
+}
+
+/// The tooltip of a bar, which is also its label for screen readers.
+fn describe_operation(bar: &OperationBar) -> String {
+    let operation = format!("{}: {}", bar.client, bar.label);
+    if bar.is_unlinearizable {
+        format!("{operation}, cannot be linearized")
+    } else if let Some(position) = bar.linearization_position {
+        format!("{operation}, position {position} in the linearization")
+    } else if bar.returned_at.is_none() {
+        format!("{operation}, never returned")
+    } else {
+        operation
     }
 }
 
@@ -191,7 +188,7 @@ fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl 
 /// Arrow keys move the focus between operations.
 fn move_focus(event: KeyboardEvent) {
     let Some(current) =
-        event.current_target().and_then(|it| it.dyn_into::<web_sys::Element>().ok())
+        event.current_target().and_then(|target| target.dyn_into::<web_sys::Element>().ok())
     else {
         return;
     };
@@ -203,7 +200,7 @@ fn move_focus(event: KeyboardEvent) {
     event.prevent_default();
     event.stop_propagation();
     if let Some(next) =
-        next.filter(|it| it.get_attribute("data-role").as_deref() == Some("operation"))
+        next.filter(|sibling| sibling.get_attribute("data-role").as_deref() == Some("operation"))
     {
         let _ = next.unchecked_into::<web_sys::SvgElement>().focus();
     }

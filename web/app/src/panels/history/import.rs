@@ -1,5 +1,7 @@
 //! The state of an uploaded or pasted history of client operations.
-//! A web worker checks the history for consistency violations.
+//!
+//! A web worker checks the history for consistency violations. It stays alive afterwards, because
+//! it holds the parsed history and answers the requests for other keys.
 
 use js_sys::Uint8Array;
 use leptos::prelude::*;
@@ -13,14 +15,21 @@ use web_sys::File;
 
 const MAX_FILE_BYTES: f64 = 64_000_000.0;
 
+/// How many of the history's operations the worker has checked.
+#[derive(Clone, Copy, Default)]
+pub(super) struct CheckProgress {
+    pub(super) done: u32,
+    pub(super) total: u32,
+}
+
+/// An imported history and its check. The default value has nothing imported.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Import {
     /// The display name of the import. Empty if nothing is imported, in which case the panel shows
     /// the history of the running simulation.
     pub(super) name: RwSignal<String>,
     pub(super) report: RwSignal<Option<HistoryReport>>,
-    /// Operations checked and operations in total.
-    pub(super) progress: RwSignal<(u32, u32)>,
+    pub(super) progress: RwSignal<CheckProgress>,
     /// Set once the check has finished.
     pub(super) elapsed_ms: RwSignal<Option<f64>>,
     input_error: RwSignal<Option<ImportError>>,
@@ -36,7 +45,7 @@ impl Import {
         self.generation.update_value(|generation| *generation += 1);
         self.name.set(String::new());
         self.report.set(None);
-        self.progress.set((0, 0));
+        self.progress.set(CheckProgress::default());
         self.elapsed_ms.set(None);
         self.input_error.set(None);
     }
@@ -89,7 +98,9 @@ impl Import {
         let job = HistoryJob { format: None, bytes: Bytes(bytes) };
         self.worker.start(job, move |response| match response {
             HistoryResponse::Invalid(error) => self.reject(error),
-            HistoryResponse::Progress { done, total } => self.progress.set((done, total)),
+            HistoryResponse::Progress { done, total } => {
+                self.progress.set(CheckProgress { done, total });
+            }
             HistoryResponse::Checked { report, elapsed_ms } => {
                 self.report.set(Some(report));
                 self.elapsed_ms.set(Some(elapsed_ms));

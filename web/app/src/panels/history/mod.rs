@@ -1,8 +1,8 @@
 //! The client history view: operations, and their linearization or a counterexample, for the
 //! current run or an imported history.
 //!
-//! The `Player` owns the simulated run and its playback. The diagram draws each operation as a bar
-//! from its call to its return.
+//! A history is *linearizable* if its operations can be put in one order, a *linearization*, that
+//! explains every result and respects real time. `diagram` draws the operations of one key.
 //!
 //! In a `HistoryReport`, `key` names the displayed key, or several if atomic batches connect them,
 //! and `key_operations` counts their operations. `keys` and `operations` count the whole history.
@@ -12,7 +12,6 @@ mod import;
 
 use leptos::html;
 use leptos::prelude::*;
-use wasm_bindgen::JsCast;
 use web_sys::{DragEvent, Event, HtmlInputElement};
 
 use diagram::history_diagram;
@@ -28,10 +27,12 @@ use shardlab_worker::history::{ImportError, Selection, to_history_report};
 #[derive(Clone, Copy)]
 pub struct OpenHistoryImport(pub RwSignal<bool>);
 
+/// Which history the view shows, and which part of it.
 #[derive(Clone, Copy)]
 struct HistoryState {
     player: Player,
     import: Import,
+    /// The index of the simulated cluster whose history is shown, unless one is imported.
     cluster: RwSignal<usize>,
     /// `None` selects the key with a violation, or else the busiest.
     key: RwSignal<Option<String>>,
@@ -74,7 +75,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     player.mutate_untracked(Session::request_history_check);
     player.request_frames();
     let open_import = use_context::<OpenHistoryImport>()
-        .is_some_and(|request| std::mem::take(&mut *request.0.write()));
+        .is_some_and(|OpenHistoryImport(requested)| std::mem::take(&mut *requested.write()));
     let state = HistoryState {
         player,
         import: Import::default(),
@@ -84,10 +85,12 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         focused: RwSignal::new(None),
         is_awaiting_import: RwSignal::new(open_import),
     };
+    // The index and name of each cluster that has a history.
     let clusters = player.watch_whole_run(|session| {
         let scenario = session.scenario();
         let with_name = |index: usize| {
-            (index, scenario.clusters.get(index).map_or_else(String::new, |it| it.name.clone()))
+            let name = scenario.clusters.get(index).map(|cluster| cluster.name.clone());
+            (index, name.unwrap_or_default())
         };
         session.clusters_with_history().into_iter().map(with_name).collect::<Vec<_>>()
     });
@@ -95,11 +98,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         // Fall back to the first cluster that has a history.
         let selected = clusters.with(|clusters| {
             let current = state.cluster.get_untracked();
-            clusters
-                .iter()
-                .any(|(index, _)| *index == current)
-                .then_some(current)
-                .or(clusters.first().map(|(index, _)| *index))
+            let indices = || clusters.iter().map(|(index, _)| *index);
+            indices().find(|index| *index == current).or_else(|| indices().next())
         });
         state.cluster.set(selected.unwrap_or(0));
     });
@@ -118,8 +118,6 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             .map(to_history_report)
     });
     let is_checked = player.watch_whole_run(Session::is_history_check_complete);
-    let checked_operations = move || state.import.progress.with(|(checked, _)| *checked);
-    let total_operations = move || state.import.progress.with(|(_, total)| *total);
     view! {
         <div class="history" data-role="history" tabindex="-1"
             on:dragover=move |event: DragEvent| event.prevent_default()
@@ -131,24 +129,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 }
             }
         >
-            <Show when=move || state.is_imported()>
-                <div class="history-file" data-role="history-file">
-                    <strong>{move || state.import.name.get()}</strong>
-                    <Show when=move || state.import.is_checking()>
-                        <progress aria-label="Operations checked" max=move || total_operations().max(1).to_string()
-                            prop:value=move || checked_operations().to_string()></progress>
-                        <Button label="Cancel" class="small" data_role="history-cancel" on_press=move |()| state.close_import() />
-                    </Show>
-                    <span class="muted" data-role="history-elapsed">{move || {
-                        let elapsed_micros = state.import.elapsed_ms.get()? * 1000.0;
-                        let elapsed = unit::time(elapsed_micros);
-                        Some(format!("parsed and checked in {elapsed}"))
-                    }}</span>
-                    <Show when=move || !state.import.is_checking()>
-                        <Button label="Back to the run" class="small" data_role="history-back" on_press=move |()| state.close_import() />
-                    </Show>
-                </div>
-            </Show>
+            <Show when=move || state.is_imported()><ImportStatus state /></Show>
             {move || state.import.error().map(import_error)}
             {move || report.with(|report| report.as_ref().map(|history| verdict_header(state, history)))}
             <Show when=move || clusters.with(|all| all.len() > 1) && !state.is_imported()>
@@ -179,6 +160,33 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     }
 }
 
+/// The name of the imported history, and the progress or the duration of its check.
+#[component]
+fn ImportStatus(state: HistoryState) -> impl IntoView {
+    let import = state.import;
+    let close = move |()| state.close_import();
+    let elapsed = move || {
+        let elapsed_micros = import.elapsed_ms.get()? * 1000.0;
+        Some(format!("parsed and checked in {}", unit::time(elapsed_micros)))
+    };
+    view! {
+        <div class="history-file" data-role="history-file">
+            <strong>{move || import.name.get()}</strong>
+            <Show when=move || import.is_checking()>
+                <progress aria-label="Operations checked"
+                    max=move || import.progress.get().total.max(1).to_string()
+                    prop:value=move || import.progress.get().done.to_string()></progress>
+                <Button label="Cancel" class="small" data_role="history-cancel" on_press=close />
+            </Show>
+            <span class="muted" data-role="history-elapsed">{elapsed}</span>
+            <Show when=move || !import.is_checking()>
+                <Button label="Back to the run" class="small" data_role="history-back"
+                    on_press=close />
+            </Show>
+        </div>
+    }
+}
+
 /// `line` is 0 if the error concerns the history as a whole.
 fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
     view! {
@@ -200,25 +208,22 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
     let is_counterexample = state.counterexample_only.get()
         && history.counterexample_len > 0
         && bar_count == history.counterexample_len;
-    let count_label = match () {
-        () if is_counterexample => format!(
-            "Counterexample: {bar_count} of {} operations on {}",
-            unit::with_commas(history.key_operations.into()),
-            history.key
-        ),
-        () if bar_count < history.key_operations => format!(
-            "Showing {bar_count} of {} operations on {} (limit: {MAX_HISTORY_BARS})",
-            unit::with_commas(history.key_operations.into()),
-            history.key
-        ),
-        () => format!("All {bar_count} operations on {}", history.key),
+    let key = history.key.clone();
+    let key_operations = unit::with_commas(history.key_operations.into());
+    let count_label = if is_counterexample {
+        format!("Counterexample: {bar_count} of {key_operations} operations on {key}")
+    } else if bar_count < history.key_operations {
+        format!(
+            "Showing {bar_count} of {key_operations} operations on {key} (limit: {MAX_HISTORY_BARS})"
+        )
+    } else {
+        format!("All {bar_count} operations on {key}")
     };
     let multi_key_note = if history.displayed_key_count > 1 {
         "These keys are checked together because batches span them. "
     } else {
         ""
     };
-    let key = history.key.clone();
     view! {
         <div class="history-head">
             <p><span class=class data-role="history-verdict">{format!("{symbol} {}", history.verdict)}</span>
@@ -304,7 +309,7 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
             <div class="button-row">
                 <label class="button small">"Choose a file"<input class="visually-hidden" type="file" data-role="history-input"
                     on:change=move |event: Event| {
-                        let Some(input) = event.target().and_then(|it| it.dyn_into::<HtmlInputElement>().ok()) else { return };
+                        let input = event_target::<HtmlInputElement>(&event);
                         if let Some(file) = input.files().and_then(|files| files.get(0)) {
                             state.reset_selection();
                             state.import.open_file(file);

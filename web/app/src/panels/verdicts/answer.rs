@@ -1,4 +1,7 @@
 //! The answer to the scenario's question: its most informative verdicts in one paragraph.
+//!
+//! The answer appears below the page's header. It is *masked* while playback has not reached the
+//! verdicts, so that the user can watch the run first, and a button reveals it early.
 
 use leptos::prelude::*;
 use shardlab_ui::player::Player;
@@ -18,12 +21,15 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
         let may_be_ahead = !is_complete.get() && !player.verdicts_revealed.get();
         may_be_ahead || player.hides_verdicts() || hidden_from.get().is_some()
     });
-    let sentences = move || match (is_masked.get(), is_complete.get()) {
-        (true, _) => view! { <span class="muted">"The run is in progress. "</span> }.into_any(),
-        (_, false) => {
+    let sentences = move || {
+        let (is_masked, is_complete) = (is_masked.get(), is_complete.get());
+        if is_masked {
+            view! { <span class="muted">"The run is in progress. "</span> }.into_any()
+        } else if is_complete {
+            highlights(all.get()).into_iter().map(sentence).collect_view().into_any()
+        } else {
             view! { <span class="muted">"The result is not ready yet. "</span> }.into_any()
         }
-        _ => highlights(all.get()).into_iter().map(sentence).collect_view().into_any(),
     };
     // One button serves both purposes, so that revealing the result keeps the keyboard focus.
     let role = move || if is_masked.get() { "answer-reveal" } else { "answer-details" };
@@ -55,7 +61,8 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     }
 }
 
-/// Waits for the whole run, since the alternatives look alike until the load or the fault arrives.
+/// The headline of a scenario that compares system designs: its problem, cure and cost. It waits
+/// for the whole run, since the alternatives look alike until the load or the fault arrives.
 #[component]
 pub fn DesignHeadline(player: Player) -> impl IntoView {
     let selected = player.watch_whole_run(|session| {
@@ -86,7 +93,7 @@ fn errors_note(count: usize) -> Option<impl IntoView> {
 }
 
 fn sentence(Finding { verdict, sentence, role, .. }: Finding) -> impl IntoView {
-    let (class, ..) = outcome_style(verdict.outcome());
+    let class = outcome_style(verdict.outcome()).class;
     let has_failed = verdict.outcome() == Outcome::Failed;
     let warning = has_failed.then(|| view! { <span class="answer-fault">"Unexpected: "</span> });
     let label = role.map(|role| view! { <b>{role}": "</b> });

@@ -1,4 +1,12 @@
 //! Pairs each verdict with its sentence, and selects the most informative ones.
+//!
+//! A *finding* is a verdict in words: `lost(a) = 0` becomes "Modulo lost no keys." The wording is
+//! in `shardlab_layout::verdict`, and this module translates the scenario's expectations for it.
+//!
+//! A run may have a dozen findings, but a headline has room for three, the *highlights*. Each
+//! finding gets a `Priority`, and the best ones that do not repeat each other are taken while they
+//! fit. For example, a failed `lost = 1` is shown first, then `keys(a) = 10`, then the invariant
+//! `durable`. `keys(b) = 10` is skipped, since it reports the same value as `keys(a)`.
 
 use serde::Serialize;
 use shardlab_layout::verdict::subject::Clusters;
@@ -53,8 +61,8 @@ pub fn findings(session: &Session) -> Vec<Finding> {
     let verdicts = session.verdicts();
     let has_roles = is_design(session)
         && scenario.expectations.len() >= DESIGN_ROLES.len()
-        && verdicts.iter().take(DESIGN_ROLES.len()).all(|it| it.holds == Some(true))
-        && verdicts.iter().all(|it| it.outcome() != Outcome::Failed);
+        && verdicts.iter().take(DESIGN_ROLES.len()).all(|verdict| verdict.holds == Some(true))
+        && verdicts.iter().all(|verdict| verdict.outcome() != Outcome::Failed);
     let finding = |(index, verdict): (usize, &Verdict)| {
         let expectation = scenario.expectations.get(index);
         let check = check(scenario.labs, verdict, expectation, &clusters);
@@ -71,6 +79,8 @@ pub fn findings(session: &Session) -> Vec<Finding> {
     verdicts.iter().enumerate().map(finding).collect()
 }
 
+/// Describes a verdict in the form from which its sentence is worded. `expectation` is `None` for
+/// an invariant that the lab checks implicitly.
 fn check<'a>(
     labs: Registry,
     verdict: &'a Verdict,
@@ -87,7 +97,7 @@ fn check<'a>(
         definition: find_metric(labs, &name.keyword).map(Definition::Metric),
         subject: clusters.subject(name.subject.as_deref()),
     };
-    let (operand, condition) = match expectation.map(|it| &it.assertion) {
+    let (operand, condition) = match expectation.map(|expectation| &expectation.assertion) {
         Some(Assertion::Invariant(keyword, subject)) => {
             (invariant_operand(keyword, subject.as_deref()), None)
         }
@@ -116,6 +126,7 @@ fn check<'a>(
     }
 }
 
+/// The words for a comparison, or `None` for equality, which needs none.
 fn relation(comparison: Comparison) -> Option<&'static str> {
     match comparison {
         Comparison::Less => Some("less than"),
@@ -177,18 +188,24 @@ impl Finding {
 /// Empty only if there are no findings.
 #[must_use]
 pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
-    if findings.iter().any(|it| it.role.is_some()) {
-        findings.retain(|it| it.role.is_some());
+    if findings.iter().any(|finding| finding.role.is_some()) {
+        findings.retain(|finding| finding.role.is_some());
         return findings;
     }
-    findings.sort_by_key(|it| it.priority);
+    findings.sort_by_key(|finding| finding.priority);
     let Some(lead) = findings.first().cloned() else { return findings };
-    findings.sort_by_key(|it| it.priority > Priority::Inconclusive && it.keyword != lead.keyword);
+    // The sort is stable, so this moves the lead's counterparts ahead of the other passing checks.
+    findings.sort_by_key(|finding| {
+        let needs_attention = finding.priority <= Priority::Inconclusive;
+        let is_counterpart = finding.keyword == lead.keyword;
+        !(needs_attention || is_counterpart)
+    });
     let mut length = lead.sentence.chars().count();
     let mut selected = vec![lead];
     for finding in findings {
-        if finding.priority == Priority::Implicit || selected.iter().any(|it| it.repeats(&finding))
-        {
+        // The lead is still in the list, and is skipped here because it repeats itself.
+        let is_repetition = selected.iter().any(|earlier| earlier.repeats(&finding));
+        if finding.priority == Priority::Implicit || is_repetition {
             continue;
         }
         length += finding.sentence.chars().count();
@@ -200,17 +217,27 @@ pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
     selected
 }
 
-/// The time and wording of the latest verdicts up to `now`, for screen readers.
+/// Something that happened in the run, worded for screen readers.
+pub struct Announcement {
+    /// The simulated time at which it happened.
+    pub micros: u64,
+    pub text: String,
+}
+
+/// Announces the latest verdicts that were decided up to the time `now`, if there are any.
 #[must_use]
-pub fn announcement(findings: &[Finding], now: u64) -> Option<(u64, String)> {
-    let at = findings.iter().filter_map(|it| it.verdict.at).filter(|at| at.0 <= now).max()?;
-    let latest: Vec<_> = findings.iter().filter(|it| it.verdict.at == Some(at)).cloned().collect();
-    let passed = latest.iter().filter(|it| it.verdict.holds == Some(true)).count();
+pub fn announcement(findings: &[Finding], now: u64) -> Option<Announcement> {
+    let decision_times = findings.iter().filter_map(|finding| finding.verdict.at);
+    let time = decision_times.filter(|time| time.0 <= now).max()?;
+    let latest: Vec<_> =
+        findings.iter().filter(|finding| finding.verdict.at == Some(time)).cloned().collect();
+    let passed = latest.iter().filter(|finding| finding.verdict.holds == Some(true)).count();
     let tally = match (passed, latest.len()) {
         (1, 1) => "As expected.".to_owned(),
         (0, 1) => "Not as expected.".to_owned(),
         (_, total) => format!("{passed} of {total} expectations hold."),
     };
-    let sentences = highlights(latest).into_iter().map(|it| it.sentence);
-    Some((at.0, sentences.chain([tally]).collect::<Vec<_>>().join(" ")))
+    let sentences = highlights(latest).into_iter().map(|finding| finding.sentence);
+    let text = sentences.chain([tally]).collect::<Vec<_>>().join(" ");
+    Some(Announcement { micros: time.0, text })
 }

@@ -1,10 +1,9 @@
-//! The verdict of each expectation as a sentence, with its assertion and evidence.
+//! The Verdicts panel, which shows the verdict of each expectation as a sentence, with its
+//! assertion and a link to its *evidence*, the trace events that support it.
 //!
-//! An expectation is an `expect` line of the scenario, and its evidence is a list of trace events.
-//! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them.
-//! A scenario narrated by captions hides them all until playback ends, to not spoil its outcome.
-//!
-//! An expectation is *untested* if the run never exercised it. A *truncated* run stopped early.
+//! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them. A
+//! scenario narrated by captions hides them all until playback ends, so as not to spoil its
+//! outcome. The crate's documentation defines the other terms.
 
 pub mod answer;
 mod finding;
@@ -12,7 +11,7 @@ mod finding;
 mod tests;
 
 pub use answer::{Answer, DesignHeadline};
-pub use finding::{Finding, announcement, findings, highlights};
+pub use finding::{Announcement, Finding, announcement, findings, highlights};
 pub use shardlab_ui::player::stage_mode::is_design;
 
 use leptos::prelude::*;
@@ -24,34 +23,44 @@ use shardlab_ui::player::session::{
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 
-/// CSS class, symbol and label of an outcome.
+/// The appearance of a verdict's outcome, wherever it is shown.
+#[derive(Clone, Copy)]
+pub struct OutcomeStyle {
+    pub class: &'static str,
+    pub symbol: &'static str,
+    /// The outcome in words, which can follow the text of the expectation.
+    pub label: &'static str,
+}
+
 #[must_use]
-pub fn outcome_style(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
+pub fn outcome_style(outcome: Outcome) -> OutcomeStyle {
+    let style = |class, symbol, label| OutcomeStyle { class, symbol, label };
     match outcome {
-        Outcome::Untested => ("waiting", "–", "untested"),
-        Outcome::Undecided => ("waiting", "…", "undecided"),
+        Outcome::Untested => style("waiting", "–", "untested"),
+        Outcome::Undecided => style("waiting", "…", "undecided"),
         // The scenario expects this violation, but a ✓ would suggest that the invariant held.
-        Outcome::ExpectedViolation => ("caught", "✗", "violated, as expected"),
-        Outcome::Held => ("good", "✓", "holds"),
-        Outcome::Failed => ("fault", "✗", "does not hold"),
+        Outcome::ExpectedViolation => style("caught", "✗", "violated, as expected"),
+        Outcome::Held => style("good", "✓", "holds"),
+        Outcome::Failed => style("fault", "✗", "does not hold"),
     }
 }
 
 /// Presents a verdict as undecided if it was reached at or after `hidden_from`.
 #[must_use]
 pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
-    match verdict.at.zip(hidden_from).filter(|(at, hidden_from)| at >= hidden_from) {
-        None => verdict,
-        Some(_) => Verdict {
-            holds: None,
-            measured: String::new(),
-            reason: "Decided later in the run.".to_owned(),
-            short_reason: None,
-            at: None,
-            evidence: Vec::new(),
-            basis: VerdictBasis::Measured,
-            ..verdict
-        },
+    let is_hidden = verdict.at.zip(hidden_from).is_some_and(|(decided, from)| decided >= from);
+    if !is_hidden {
+        return verdict;
+    }
+    Verdict {
+        holds: None,
+        measured: String::new(),
+        reason: "Decided later in the run.".to_owned(),
+        short_reason: None,
+        at: None,
+        evidence: Vec::new(),
+        basis: VerdictBasis::Measured,
+        ..verdict
     }
 }
 
@@ -92,6 +101,7 @@ fn errors_notice(error_count: usize) -> Option<String> {
 
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
+    // Each finding, with a note on the parts of its invariant that the run did not exercise.
     let verdicts = player.watch_whole_run(|session| {
         let numbered = findings(session).into_iter().enumerate();
         let all = numbered
@@ -136,7 +146,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     }
 }
 
-/// Lists the unexercised parts of a compound invariant, given as `(name, reason)` pairs.
+/// Lists the unexercised parts of a compound invariant, each with the reason.
 fn untested_notice(parts: &[UntestedConjunct]) -> Option<String> {
     let parts: Vec<String> =
         parts.iter().map(|part| format!("{} ({})", part.name, part.reason)).collect();
@@ -152,7 +162,7 @@ fn VerdictRow(
 ) -> impl IntoView {
     let verdict = mask_unrevealed(finding.verdict, hidden_from);
     let sentence = if verdict.is_undecided() { finding.masked_sentence } else { finding.sentence };
-    let (class, symbol, outcome_label) = outcome_style(verdict.outcome());
+    let OutcomeStyle { class, symbol, label: outcome_label } = outcome_style(verdict.outcome());
     // The sentence is true either way, so "does not hold" must not follow it.
     let outcome_label =
         if verdict.outcome() == Outcome::Failed { "not as expected" } else { outcome_label };
@@ -162,6 +172,7 @@ fn VerdictRow(
     } else {
         "visually-hidden"
     };
+    // An invariant was violated if a plain `expect` failed, or if a negated one held.
     let is_violation = finding.is_invariant
         && verdict.basis == VerdictBasis::Measured
         && verdict.holds == Some(verdict.negated);
@@ -192,17 +203,17 @@ fn VerdictRow(
 /// Seeks to the moment of the verdict and selects the event that supports it.
 fn evidence_link(player: Player, verdict: &Verdict) -> Option<impl IntoView + use<>> {
     let evidence = verdict.evidence.first().copied();
-    let at = verdict.at.map(|at| at.0);
-    let label = match (at, evidence) {
-        (Some(at), Some(_)) => format!("Why? Evidence at {}", unit::timestamp(at)),
-        (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
+    let micros = verdict.at.map(|time| time.0);
+    let label = match (micros, evidence) {
+        (Some(micros), Some(_)) => format!("Why? Evidence at {}", unit::timestamp(micros)),
+        (Some(micros), None) => format!("Decided at {}", unit::timestamp(micros)),
         (None, Some(_)) => "Why?".to_owned(),
         (None, None) => return None,
     };
     let jump_to = move |_| {
         player.pause();
-        if let Some(at) = at {
-            player.seek(at);
+        if let Some(micros) = micros {
+            player.seek(micros);
         }
         if let Some(event_seq) = evidence {
             player.selection.set(vec![SelectedItem::Event(event_seq)]);

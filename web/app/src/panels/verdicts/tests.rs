@@ -1,3 +1,5 @@
+//! Checks the wording of verdicts, and the choice of highlights, on real runs.
+
 use shardlab::LABS;
 
 use super::*;
@@ -36,7 +38,7 @@ fn sentences_report_what_happened() {
 fn design_reads_problem_cure_cost_unless_an_expectation_fails() {
     let roles = |last| {
         let all = run(&["lost = 0\ntags design", "keys(a) = 10", "keys(b) = 10", last]);
-        Vec::from_iter(highlights(all).into_iter().filter_map(|it| it.role))
+        Vec::from_iter(highlights(all).into_iter().filter_map(|finding| finding.role))
     };
     assert_eq!(roles("lost = 0"), ["Problem", "Cure", "Cost"]);
     assert!(roles("lost = 1").is_empty());
@@ -45,6 +47,6 @@ fn design_reads_problem_cure_cost_unless_an_expectation_fails() {
 #[test]
 fn highlights_put_failures_first_and_skip_repetition() {
     let selected = highlights(run(&["durable", "keys(a) = 10", "keys(b) = 10", "lost = 1"]));
-    let texts: Vec<_> = selected.iter().map(|it| &it.verdict.text).collect();
+    let texts: Vec<_> = selected.iter().map(|finding| &finding.verdict.text).collect();
     assert_eq!(texts, ["lost = 1", "keys(a) = 10", "durable"]);
 }

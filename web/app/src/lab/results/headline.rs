@@ -1,0 +1,148 @@
+//! Chooses the sentence at the top of the results view.
+//!
+//! A run can be summed up in many ways, so the most specific one that applies is used:
+//!
+//! 1. The lab's own summary of its comparison.
+//! 2. How the clusters differ in the metrics that the scenario's expectations mention.
+//! 3. The violation that the scenario expects, since it exists to demonstrate that.
+//! 4. The last caption, if there are too few requests for statistics.
+//! 5. The throughput and latency of the requests.
+//!
+//! With an overlay, the user wants two runs compared, so 2 to 4 are skipped. A scenario with the
+//! tag `design` has a headline of its own, `DesignHeadline`.
+
+use leptos::prelude::*;
+
+use super::model::RunResults;
+use super::stats::request_stats_by_cluster;
+use crate::panels::verdicts::{DesignHeadline, findings, is_design};
+use shardlab_layout::comparison_spec::SummaryInput;
+use shardlab_layout::{summary, unit};
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Outcome, Session};
+
+/// What the verdicts say about the run.
+#[derive(Clone, Copy)]
+struct RunStatus {
+    /// The sentence of the first invariant that was violated as the scenario expects.
+    expected_violation: Memo<Option<String>>,
+    /// Whether there are expectations, and all of them held.
+    all_passed: Memo<bool>,
+    is_complete: Memo<bool>,
+}
+
+impl RunStatus {
+    fn watch(player: Player) -> Self {
+        let expected_violation = player.watch_whole_run(|session| {
+            let mut all = findings(session).into_iter();
+            let violation =
+                all.find(|finding| finding.verdict.outcome() == Outcome::ExpectedViolation);
+            violation.map(|finding| finding.sentence)
+        });
+        let all_passed = player.watch_whole_run(|session| {
+            let verdicts = session.verdicts();
+            !verdicts.is_empty()
+                && verdicts.iter().all(|verdict| verdict.outcome() == Outcome::Held)
+        });
+        let is_complete = player.watch_whole_run(Session::is_complete);
+        Self { expected_violation, all_passed, is_complete }
+    }
+}
+
+#[component]
+pub(super) fn Headline(results: RunResults) -> impl IntoView {
+    let RunResults { player, overlay, cluster_names, .. } = results;
+    let status = RunStatus::watch(player);
+    let sentence = Memo::new(move |_| choose_sentence(results, status));
+    let is_design = player.watch_text(is_design);
+    // The last caption explains an expected violation.
+    let conclusion = Memo::new(move |_| {
+        last_caption(player).filter(|_| {
+            status.is_complete.get()
+                && status.expected_violation.with(Option::is_some)
+                && cluster_names.with(Vec::len) == 1
+        })
+    });
+    let partial_notice = player.watch_whole_run(partial_notice);
+    view! {
+        <p class="results-summary" data-role="results-summary">
+            <Show
+                when=move || is_design.get() && overlay.with(Option::is_none)
+                fallback=move || move || sentence.get()
+            >
+                <DesignHeadline player />
+            </Show>
+            {move || conclusion.get().map(|text| view! { <small class="muted">{text}</small> })}
+            {move || partial_notice.get().map(|text| view! { <small class="muted">{text}</small> })}
+        </p>
+    }
+}
+
+fn choose_sentence(results: RunResults, status: RunStatus) -> String {
+    let primary = results.primary.get();
+    let cluster_names = results.cluster_names.get();
+    let expected_metrics = results.expected_metrics.get();
+    let expectation_summary =
+        summary::summarize_metrics_in_expectations(&primary, &cluster_names, &expected_metrics);
+    let has_expectation_summary = !expectation_summary.is_empty();
+    let has_overlay = results.overlay.with(Option::is_some);
+    let expected_violation = status.expected_violation.get();
+    let input = SummaryInput {
+        primary: &primary,
+        cluster_names: &cluster_names,
+        expectation_metrics: &expected_metrics,
+        has_expectation_summary,
+        has_overlay,
+        has_expected_violation: expected_violation.is_some(),
+    };
+    if let Some(lab_summary) = (results.comparison_spec.get().summarize)(&input) {
+        return lab_summary;
+    }
+    if has_overlay {
+        return request_sentence(results, status);
+    }
+    match expected_violation {
+        Some(violation) if has_expectation_summary => format!("{violation} {expectation_summary}"),
+        Some(violation) => violation,
+        None if has_expectation_summary => expectation_summary,
+        None => request_sentence(results, status),
+    }
+}
+
+/// Sums up the client requests of the run, and those of the overlay if there is one.
+fn request_sentence(results: RunResults, status: RunStatus) -> String {
+    let RunResults { player, overlay, latencies, final_metrics, .. } = results;
+    let cluster_stats = latencies.with(|latencies| {
+        final_metrics.with(|metrics| request_stats_by_cluster(latencies, metrics))
+    });
+    let request_count: u64 = cluster_stats.iter().map(|stats| stats.succeeded + stats.failed).sum();
+    // A caption describes the intended outcome, so it is used only if all expectations hold.
+    if let Some(caption) = last_caption(player)
+        && request_count < summary::MIN_QUANTILE_SAMPLES
+        && status.all_passed.get()
+        && overlay.with(Option::is_none)
+    {
+        return caption;
+    }
+    // Clusters look alike before the first fault, so a partial comparison would mislead.
+    if !status.is_complete.get() && cluster_stats.len() > 1 {
+        return "Measuring…".to_owned();
+    }
+    let sentence = summary::summarize_requests(&cluster_stats);
+    overlay.with(|overlay| match overlay {
+        Some(overlay) => overlay.extend_summary(sentence),
+        None => sentence,
+    })
+}
+
+fn last_caption(player: Player) -> Option<String> {
+    player.timeline_lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()))
+}
+
+/// Says how much of the run the results cover, or `None` once they cover all of it.
+fn partial_notice(session: &Session) -> Option<String> {
+    let simulated = unit::time(session.frontier_time().0 as f64);
+    let end = unit::time(session.end().0 as f64);
+    (!session.is_complete())
+        .then(|| format!("Partial results from the first {simulated} of {end}."))
+}

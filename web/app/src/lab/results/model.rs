@@ -1,0 +1,99 @@
+//! The measurements that the parts of the results view share.
+//!
+//! Charts are computed from the run's trace, which can have a million events. Aggregating them all
+//! at once would freeze the page, so one batch is aggregated per animation frame, and the charts
+//! grow as the batches arrive.
+
+use leptos::prelude::*;
+
+use super::overlay::OverlayRun;
+use crate::lab::metrics::{compare_metrics, select_comparison_spec};
+use shardlab_layout::comparison::ComparedMetric;
+use shardlab_layout::comparison_spec::ComparisonSpec;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{LatencyView, MetricView, Session};
+
+const EVENTS_PER_FRAME: u32 = 60_000;
+
+/// The results of the player's run, as far as it has been simulated.
+#[derive(Clone, Copy)]
+pub(super) struct RunResults {
+    pub(super) player: Player,
+    /// Changes whenever more of the trace has been aggregated.
+    pub(super) revision: RwSignal<u64>,
+    /// The other run that the user has chosen to show in the same charts.
+    pub(super) overlay: RwSignal<Option<OverlayRun>>,
+    /// The request counts and latencies of each cluster, without those of the overlay.
+    pub(super) latencies: Memo<Vec<LatencyView>>,
+    pub(super) comparison_spec: Memo<&'static ComparisonSpec>,
+    pub(super) cluster_names: Memo<Vec<String>>,
+    pub(super) final_metrics: Memo<Vec<MetricView>>,
+    /// The keywords of the metrics that the scenario's expectations mention.
+    pub(super) expected_metrics: Memo<Vec<String>>,
+    /// The primary metrics, each with its value in every cluster.
+    pub(super) primary: Memo<Vec<ComparedMetric>>,
+}
+
+impl RunResults {
+    pub(super) fn watch(player: Player) -> Self {
+        let revision = use_aggregation(player);
+        let latencies = Memo::new(move |_| {
+            revision.track();
+            player.read(Session::latencies)
+        });
+        let comparison_spec = Memo::new(move |_| {
+            player.text.track();
+            player.read(|session| select_comparison_spec(player.labs, session))
+        });
+        let cluster_names = player.watch_text(|session| {
+            session.scenario().cluster_names().map(String::from).collect::<Vec<String>>()
+        });
+        let final_metrics = player.final_metrics();
+        let expected_metrics = player.watch_text(|session| session.scenario().expected_metrics());
+        let primary = Memo::new(move |_| {
+            let (metrics, names) = (final_metrics.get(), cluster_names.get());
+            let expected = expected_metrics.get();
+            compare_metrics(&metrics, &names, comparison_spec.get(), &expected).primary
+        });
+        Self {
+            player,
+            revision,
+            overlay: RwSignal::new(None),
+            latencies,
+            comparison_spec,
+            cluster_names,
+            final_metrics,
+            expected_metrics,
+            primary,
+        }
+    }
+}
+
+/// Aggregates one batch of events per frame until it catches up with the simulation.
+fn aggregate_incrementally(player: Player, revision: RwSignal<u64>, busy: StoredValue<bool>) {
+    // The signal is disposed when the view unmounts, which ends the loop.
+    if revision.try_get_untracked().is_none() {
+        return;
+    }
+    let mut done = true;
+    player.mutate_untracked(|session| done = session.update_time_series(EVENTS_PER_FRAME));
+    busy.set_value(!done);
+    revision.update(|count| *count += 1);
+    if !done {
+        request_animation_frame(move || aggregate_incrementally(player, revision, busy));
+    }
+}
+
+/// Keeps the chart data up to date. The returned signal changes after each batch.
+pub(super) fn use_aggregation(player: Player) -> RwSignal<u64> {
+    let revision = RwSignal::new(0_u64);
+    let busy = StoredValue::new(false);
+    Effect::new(move || {
+        player.run_revision.track();
+        // A loop that is still running will reach the new events by itself.
+        if !busy.get_value() {
+            untrack(|| aggregate_incrementally(player, revision, busy));
+        }
+    });
+    revision
+}

@@ -1,0 +1,148 @@
+//! The top of the lab page: the scenario's title, the toolbar, and the question that the scenario
+//! asks together with its measured answer.
+
+use leptos::prelude::*;
+use web_sys::MouseEvent;
+
+use super::state::PageState;
+use super::url_state_of;
+use crate::pages::site_header::SiteNav;
+use crate::panels::verdicts::Answer;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::widgets::icon::{Icon, Wordmark};
+use shardlab_ui::widgets::menu::Menu;
+use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
+use shardlab_ui::widgets::seed::NewSeed;
+use shardlab_ui::widgets::theme::ThemeSwitch;
+use shardlab_ui::{export, url};
+
+#[component]
+pub(super) fn Header(page: PageState) -> impl IntoView {
+    let player = page.player;
+    let scenario_title = player.watch_text(Session::title);
+    view! {
+        <a class="skip" href="#play" on:click=skip_to("play")>"Skip to play"</a>
+        <a class="skip" href="#stage" on:click=skip_to("stage")>"Skip to the stage"</a>
+        <header class="header">
+            <a class="wordmark" href="#" title="Back to the gallery"
+                aria-label="Shardlab, to the gallery"><Wordmark /></a>
+            <div class="header-title">
+                <h1>{move || scenario_title.get()}</h1>
+            </div>
+            <SiteNav />
+            <Toolbar page />
+        </header>
+        <section class="brief" aria-label="Question and result">
+            <Question player />
+            <Answer player on_details=move |()| page.show_verdicts() />
+        </section>
+    }
+}
+
+/// The click handler of a skip link. Following the link would replace the URL's fragment, which
+/// holds the scenario, so the handler moves the focus itself.
+fn skip_to(id: &'static str) -> impl Fn(MouseEvent) + Copy + Send + Sync {
+    move |event: MouseEvent| {
+        event.prevent_default();
+        focus(id);
+    }
+}
+
+/// The header of an embedded page, which only links to the full one.
+#[component]
+pub(super) fn EmbedHeader(player: Player) -> impl IntoView {
+    let scenario_title = player.watch_text(Session::title);
+    let link = move || {
+        player.clock.track();
+        url::absolute(&url_state_of(player, /* embed */ false))
+    };
+    view! {
+        <header>
+            <h1 class="visually-hidden">{move || scenario_title.get()}</h1>
+            <a class="embed-open" target="_blank" rel="noopener" href=link>
+                <Icon name="open" />
+                "Shardlab"
+            </a>
+        </header>
+    }
+}
+
+#[component]
+fn Toolbar(page: PageState) -> impl IntoView {
+    let PageState { player, notice, builder_open, script_open, inspector, is_phone, .. } = page;
+    let cannot_undo = player.watch_text(|session| !session.can_undo());
+    let cannot_redo = player.watch_text(|session| !session.can_redo());
+    view! {
+        <div class="header-tools">
+            <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z"
+                data_role="undo" disabled=cannot_undo on_press=move |()| player.undo() />
+            <Button label="Redo" icon="redo" icon_only=true class="plain" shortcut="Ctrl+Y"
+                data_role="redo" disabled=cannot_redo on_press=move |()| player.redo() />
+            <Show when=move || !is_phone.get()><NewSeed player /></Show>
+            <Menu label="Export" icon="export"><Exports player notice /></Menu>
+            <Button label="Build" icon="plus" class="plain only-wide" data_role="toggle-builder"
+                pressed=builder_open on_press=move |()| builder_open.update(|open| *open = !*open) />
+            <Button label="Script" icon="code" class="plain only-wide" data_role="toggle-script"
+                pressed=script_open on_press=move |()| page.toggle_script() />
+            <Button label="Inspector" icon="panel" class="plain only-wide"
+                data_role="toggle-inspector" pressed=inspector.is_open
+                on_press=move |()| inspector.toggle() />
+            <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide"
+                shortcut="?" data_role="show-shortcuts" on_press=move |()| page.toggle_help() />
+            <ThemeSwitch />
+            <Button label="Share" icon="share" class="main" shortcut="S" data_role="share"
+                on_press=move |()| page.share() />
+        </div>
+    }
+}
+
+/// The scenario's summary, with its opening question emphasized.
+#[component]
+fn Question(player: Player) -> impl IntoView {
+    let summary = player.watch_text(Session::summary);
+    move || {
+        let mut question = Some(summary.get()).filter(|text| !text.is_empty())?;
+        let explanation = question.split_off(question.find('?').map_or(0, |index| index + 1));
+        Some(view! {
+            <p class="question" data-role="question"><strong>{question}</strong>{explanation}</p>
+        })
+    }
+}
+
+/// The items of the Export menu.
+#[component]
+fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
+    let download_scenario = move |()| {
+        export::download_text("scenario.lab", "text/plain", &player.text.get_untracked());
+    };
+    let download_trace = move |()| {
+        let trace = player.read(export::trace_json);
+        export::download_text("trace.json", "application/json", &trace);
+    };
+    let drawing = move || export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage));
+    let download_svg = move |()| export::download_svg(drawing().as_ref(), /* title */ "");
+    let download_png = move |()| export::download_png(drawing().as_ref(), /* title */ "");
+    let copy_embed_code = move |()| {
+        let link = url::absolute(&url_state_of(player, /* embed */ true));
+        let code = format!(
+            "<iframe src=\"{link}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>"
+        );
+        notice.set(Some(if export::copy_to_clipboard(&code) {
+            Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
+        } else {
+            let message = format!("The browser blocked copying. Embed code: {code}");
+            Notice::new(NoticeLevel::Info, message)
+        }));
+    };
+    view! {
+        <Button label="Scenario as text" on_press=download_scenario />
+        <Button label="Trace as JSON" on_press=download_trace />
+        <Button label="Image as SVG" on_press=download_svg />
+        <Button label="Image as PNG" on_press=download_png />
+        <Button label="Embed code" on_press=copy_embed_code />
+        <Button label="Print" on_press=move |()| { let _ = window().print(); } />
+    }
+}

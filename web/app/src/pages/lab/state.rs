@@ -1,0 +1,204 @@
+//! The state that the regions of the lab page share, and the actions that affect more than one of
+//! them. The scenario and its playback are not here, but in the `Player`.
+
+use leptos::ev;
+use leptos::prelude::*;
+use leptos_use_event_listener::use_event_listener;
+use wasm_bindgen::JsCast;
+
+use super::url_state_of;
+use crate::lab::branches::SavedBranch;
+use crate::lab::seed_variance::SeedVariance;
+use crate::lab::series::default_series;
+use crate::pages::shortcuts::{self, PageCommand};
+use crate::pages::side_panels::PanelState;
+use shardlab_layout::unit;
+use shardlab_ui::player::{Player, StageMode};
+use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::widgets::media::use_media_query;
+use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
+use shardlab_ui::widgets::splitter::PanelWidth;
+use shardlab_ui::{export, url};
+
+/// Default widths of the side panels, in pixels.
+const SCRIPT_WIDTH: f64 = 360.0;
+const INSPECTOR_WIDTH: f64 = 340.0;
+/// Minimum and maximum widths of the side panels, in pixels.
+const SCRIPT_WIDTHS: (f64, f64) = (240.0, 720.0);
+const INSPECTOR_WIDTHS: (f64, f64) = (260.0, 640.0);
+
+/// Which parts of the lab page are open, and the choices that outlive a closed part.
+#[derive(Clone, Copy)]
+pub(super) struct PageState {
+    pub(super) player: Player,
+    /// The message in the bar below the header.
+    pub(super) notice: RwSignal<Option<Notice>>,
+    /// Whether the list of keyboard shortcuts is shown.
+    pub(super) help_open: RwSignal<bool>,
+    pub(super) script_width: PanelWidth,
+    pub(super) inspector_width: PanelWidth,
+    script: PanelState,
+    pub(super) inspector: PanelState,
+    pub(super) timeline: PanelState,
+    /// While the Build form is open, it takes the script's place in the drawer.
+    pub(super) builder_open: RwSignal<bool>,
+    /// Whether the script is open and not covered by the Build form.
+    pub(super) script_open: Memo<bool>,
+    /// Whether the screen is so narrow that the side panels become tabs.
+    pub(super) has_tabs: Signal<bool>,
+    /// A phone's header has no room for the seed button, which moves under the script.
+    pub(super) is_phone: Signal<bool>,
+    /// The name of the selected tab, which matters only if `has_tabs`.
+    pub(super) tab: RwSignal<&'static str>,
+    /// The branch that is drawn beside the run.
+    pub(super) compared_branch: RwSignal<Option<SavedBranch>>,
+    pub(super) variance: SeedVariance,
+    /// The name of the metric that the timeline plots.
+    pub(super) selected_series: RwSignal<String>,
+}
+
+impl PageState {
+    pub(super) fn new(player: Player, initial_notice: Option<Notice>, opens_builder: bool) -> Self {
+        let script_width = PanelWidth::stored("width.script", SCRIPT_WIDTH, SCRIPT_WIDTHS);
+        let inspector_width =
+            PanelWidth::stored("width.inspector", INSPECTOR_WIDTH, INSPECTOR_WIDTHS);
+        let [script, inspector, timeline] =
+            ["open.script", "open.inspector", "open.timeline"].map(PanelState::stored);
+        inspector.open_on_selection(player);
+        let builder_open = RwSignal::new(opens_builder);
+        let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
+        let initial_tab = if opens_builder {
+            "build"
+        } else if script_open.get_untracked() {
+            "script"
+        } else {
+            "results"
+        };
+        Self {
+            player,
+            notice: RwSignal::new(initial_notice),
+            help_open: RwSignal::new(false),
+            script_width,
+            inspector_width,
+            script,
+            inspector,
+            timeline,
+            builder_open,
+            script_open,
+            has_tabs: use_media_query("(max-width: 800px)"),
+            is_phone: use_media_query("(max-width: 600px)"),
+            tab: RwSignal::new(initial_tab),
+            compared_branch: RwSignal::new(None),
+            variance: SeedVariance::new(player),
+            selected_series: RwSignal::new(
+                player.read(|session| default_series(player.labs, session)),
+            ),
+        }
+    }
+
+    pub(super) fn listen_for_shortcuts(self) {
+        let _ =
+            use_event_listener(window(), ev::keydown, move |event| {
+                match shortcuts::handle_key(self.player, &event) {
+                    Some(PageCommand::ToggleMessages) => self.toggle_mode(StageMode::Messages),
+                    Some(PageCommand::ToggleHistory) => self.toggle_mode(StageMode::History),
+                    Some(PageCommand::ToggleResults) => self.toggle_mode(StageMode::Results),
+                    Some(PageCommand::ToggleHelp) => self.toggle_help(),
+                    Some(PageCommand::Share) => self.share(),
+                    Some(PageCommand::Close) => {
+                        self.help_open.set(false);
+                        self.notice.set(None);
+                    }
+                    Some(PageCommand::FocusEditor) => {
+                        event.prevent_default();
+                        self.focus_editor();
+                    }
+                    None => {}
+                }
+            });
+    }
+
+    pub(super) fn show_inspector_tab_on_selection(self) {
+        Effect::new(move || {
+            if !self.player.selection.with(Vec::is_empty) {
+                self.tab.set("inspect");
+            }
+        });
+    }
+
+    /// Tells the user when "run until" reaches the end of the run without finding its event.
+    pub(super) fn report_unmatched_run_until(self) {
+        Effect::new(move || {
+            if let Some(query) = self.player.unmatched_run_until.get() {
+                self.inform(format!("No later event matches “{query}”; the run has ended."));
+            }
+        });
+    }
+
+    /// Tells the user when a resource limit has ended the run early.
+    pub(super) fn report_truncation(self) {
+        let reason = self
+            .player
+            .watch_whole_run(|session| session.truncation().map(|truncation| truncation.message()));
+        Effect::new(move || {
+            if let Some(reason) = reason.get() {
+                self.inform(format!("{reason} Pending expectations remain undecided."));
+            }
+        });
+    }
+
+    pub(super) fn inform(self, message: impl Into<String>) {
+        self.notice.set(Some(Notice::new(NoticeLevel::Info, message)));
+    }
+
+    /// Opens or closes the script. A script that the Build form covers is only uncovered.
+    pub(super) fn toggle_script(self) {
+        let is_covered = self.builder_open.get_untracked() && self.script.is_open.get_untracked();
+        if !is_covered {
+            self.script.toggle();
+        }
+        self.builder_open.set(false);
+    }
+
+    pub(super) fn toggle_help(self) {
+        self.help_open.update(|open| *open = !*open);
+    }
+
+    /// Switches the stage to `mode`, or back to the nodes if it is already in that mode.
+    fn toggle_mode(self, mode: StageMode) {
+        let current = self.player.stage_mode.get_untracked();
+        self.player.stage_mode.set(mode.toggled(current));
+    }
+
+    /// Copies a link to the current moment, and also puts it in the address bar.
+    pub(super) fn share(self) {
+        let url_state = url_state_of(self.player, /* embed */ false);
+        let link = url::absolute(&url_state);
+        url::replace(&url_state);
+        if export::copy_to_clipboard(&link) {
+            let length = unit::with_commas(link.len() as u64);
+            let message = format!("Link copied to the clipboard ({length} characters).");
+            self.notice.set(Some(Notice::new(NoticeLevel::Success, message)));
+        } else {
+            self.inform("The browser blocked copying. Copy the link from the address bar.");
+        }
+    }
+
+    pub(super) fn show_verdicts(self) {
+        self.inspector.is_open.set(true);
+        self.tab.set("results");
+        // A hidden element cannot take the focus, so wait until the panel has been rendered.
+        request_animation_frame(|| focus("panel-results"));
+    }
+
+    fn focus_editor(self) {
+        self.script.is_open.set(true);
+        self.builder_open.set(false);
+        self.tab.set("script");
+        request_animation_frame(|| {
+            if let Ok(Some(field)) = document().query_selector(".editor-field") {
+                let _ = field.unchecked_into::<web_sys::HtmlElement>().focus();
+            }
+        });
+    }
+}
