@@ -45,7 +45,7 @@ pub(super) fn run(job: CompareJob) {
             views::benchmark_lookups(session.cluster_nodes(cluster), TIMED_LOOKUPS)
         });
         let lookup_ns = elapsed_ms * NANOS_PER_MS / TIMED_LOOKUPS as f64;
-        /// Each cell has a text to display and a number to sort by. The last is the lookup time.
+        // Each cell has a text to display and a number to sort by. The last is the lookup time.
         let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
         let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
         let (cells, values) = columns.chain([lookup]).unzip();

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shardlab::base::{Duration, NodeId};
-use shardlab::client::{NodeEvent, Op, Reply};
+use shardlab::client::{NodeEvent, Op, Reply, Timeouts};
 use shardlab::labs::raft::kv::KvOptions;
 use shardlab::labs::raft::read_mode::ReadMode;
 use shardlab::labs::raft::replica::ReplicaConfig;
@@ -28,8 +28,8 @@ use shardlab::sharding::build::ClusterLayout;
 /// sharded store, possibly controller `MAX_NODES + i`.
 pub(super) const MAX_NODES: u32 = 500;
 
-/// Per-attempt and overall timeouts.
-const CLIENT_TIMEOUTS: (Duration, Duration) = (Duration::millis(250), Duration::millis(900));
+const CLIENT_TIMEOUTS: Timeouts =
+    Timeouts { attempt: Duration::millis(250), deadline: Duration::millis(900) };
 
 type Config<S> = <<S as Service>::Process as Machine>::Config;
 type Request<S> = <<S as Service>::Process as Machine>::Request;
