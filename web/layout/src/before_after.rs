@@ -1,6 +1,16 @@
-//! Compares metrics before and after a point in time.
+//! Builds the table that compares throughput and latency before and after a point in a run, such
+//! as a crash.
+//!
+//! A change is marked as better or worse only if it exceeds a tolerance and both periods have
+//! enough operations. For example, a p99 that doubles is not marked if one period has only 50
+//! operations, because a single slow one would explain it.
 
 use super::unit;
+
+/// A smaller change, relative to the old value, is neither better nor worse.
+const RELATIVE_TOLERANCE: f64 = 0.05;
+/// The tolerance for a percentage is absolute: a tenth of a percentage point.
+const PERCENTAGE_TOLERANCE: f64 = 0.001;
 
 /// Operation statistics for part of a run. Times are in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -13,6 +23,13 @@ pub struct PeriodSummary {
     pub latency_quantiles: Option<[f64; 3]>,
 }
 
+impl PeriodSummary {
+    fn operations(&self) -> f64 {
+        self.succeeded + self.failed
+    }
+}
+
+/// One metric's row of the table, formatted for display. A missing value is a dash.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangeRow {
     pub name: &'static str,
@@ -23,9 +40,12 @@ pub struct ChangeRow {
     pub worse: Option<bool>,
 }
 
+/// Describes how to compute, format and judge one row.
 struct MetricSpec {
     name: &'static str,
+    /// A unit that `unit::format_value` understands.
     unit_name: &'static str,
+    /// Returns `None` if the period has no data for the metric.
     extract: fn(&PeriodSummary) -> Option<f64>,
     /// `None` if neither direction is a regression.
     worse_when: Option<WorseWhen>,
@@ -85,49 +105,65 @@ const METRICS: [MetricSpec; 6] = [
 ];
 
 fn success_rate(period: &PeriodSummary) -> Option<f64> {
-    let total = period.succeeded + period.failed;
+    let total = period.operations();
     (total > 0.0).then(|| period.succeeded / total)
 }
 
+/// Describes a change as a percentage or, from threefold upward, as a factor.
 fn format_change(before: f64, after: f64) -> String {
+    if before <= 0.0 {
+        return "–".to_owned();
+    }
     let ratio = after / before;
-    match () {
-        () if before <= 0.0 => "–".to_owned(),
-        () if ratio >= 3.0 => format!("{} times", unit::significant(ratio)),
-        () if (ratio - 1.0).abs() < 0.001 => "same".to_owned(),
-        () if (ratio - 1.0).abs() < 0.005 => "under 1 %".to_owned(),
-        () if ratio > 1.0 => format!("+{:.0} %", (ratio - 1.0) * 100.0),
-        () => format!("−{:.0} %", (1.0 - ratio) * 100.0),
+    let relative_change = (ratio - 1.0).abs();
+    if ratio >= 3.0 {
+        format!("{} times", unit::significant(ratio))
+    } else if relative_change < 0.001 {
+        "same".to_owned()
+    } else if relative_change < 0.005 {
+        // The change would be rounded to 0 %.
+        "under 1 %".to_owned()
+    } else {
+        let sign = if ratio > 1.0 { '+' } else { '−' };
+        format!("{sign}{:.0} %", relative_change * 100.0)
     }
 }
 
-/// A change counts as better or worse above 5%, or 0.1 percentage points for the success rate.
-#[must_use]
-pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> {
-    let row = |MetricSpec { name, unit_name, extract, worse_when, min_samples }: &MetricSpec| {
-        let (old, new) = (extract(before), extract(after));
-        let format = |amount: Option<f64>| {
-            amount.map_or("–".to_owned(), |it| unit::format_value(it, unit_name))
+impl MetricSpec {
+    /// `None` if the change is within the tolerance, or if neither direction is worse.
+    fn is_regression(&self, old: f64, new: f64) -> Option<bool> {
+        let is_percentage = self.unit_name == "%";
+        let tolerance = if is_percentage { PERCENTAGE_TOLERANCE } else { old * RELATIVE_TOLERANCE };
+        let is_worse = match self.worse_when? {
+            WorseWhen::Higher => new > old,
+            WorseWhen::Lower => new < old,
         };
-        let both = old.zip(new);
-        let too_few_samples =
-            (before.succeeded + before.failed).min(after.succeeded + after.failed) < *min_samples;
-        let is_worse = both.zip(*worse_when).filter(|_| !too_few_samples).and_then(
-            |((old, new), worse_when)| {
-                let tolerance = if *unit_name == "%" { 0.001 } else { old * 0.05 };
-                ((new - old).abs() > tolerance)
-                    .then_some((new > old) == (worse_when == WorseWhen::Higher))
-            },
-        );
+        ((new - old).abs() > tolerance).then_some(is_worse)
+    }
+
+    fn row(&self, before: &PeriodSummary, after: &PeriodSummary) -> ChangeRow {
+        let (old, new) = ((self.extract)(before), (self.extract)(after));
+        let format = |amount: Option<f64>| {
+            amount.map_or("–".to_owned(), |amount| unit::format_value(amount, self.unit_name))
+        };
+        let has_enough_samples = before.operations().min(after.operations()) >= self.min_samples;
         ChangeRow {
-            name,
+            name: self.name,
             before: format(old),
             after: format(new),
-            change: both.map_or("–".to_owned(), |(old, new)| format_change(old, new)),
-            worse: is_worse,
+            change: old.zip(new).map_or("–".to_owned(), |(old, new)| format_change(old, new)),
+            worse: match old.zip(new) {
+                Some((old, new)) if has_enough_samples => self.is_regression(old, new),
+                _ => None,
+            },
         }
-    };
-    METRICS.iter().map(row).collect()
+    }
+}
+
+/// Returns one row for each metric.
+#[must_use]
+pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> {
+    METRICS.iter().map(|metric| metric.row(before, after)).collect()
 }
 
 #[cfg(test)]

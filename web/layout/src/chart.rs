@@ -1,10 +1,16 @@
 //! Chart geometry: axes, line paths, label placement and heat maps.
 //!
+//! A view describes its data as a [`Plot`]. [`Plot::axes`] fits an [`Axis`] to each dimension, with
+//! bounds and ticks at *round* numbers: 1, 2 or 5 times a power of ten. For example, values up to
+//! 17 get a y axis from 0 to 20, with ticks at 0, 5, 10, 15 and 20 if there is room. The other
+//! functions turn data into SVG paths and label positions, which `web/ui` renders.
+//!
 //! Factors close to one, such as `1.000_001`, absorb floating-point rounding in comparisons.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
-use super::point::format_px;
+use super::point::{Point, Size, format_px};
 use super::timeline::round_step;
 use super::unit;
 
@@ -17,6 +23,13 @@ pub struct Axis {
     pub log: bool,
     pub start_px: f64,
     pub end_px: f64,
+}
+
+/// The two axes of a plot, fitted to its data and its size on screen.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Axes {
+    pub x: Axis,
+    pub y: Axis,
 }
 
 /// The largest of 1, 2 or 5 times a power of ten that is not above `value`.
@@ -45,6 +58,7 @@ impl Axis {
         }
     }
 
+    /// The position of `value` along the axis, from 0 at `low` to 1 at `high`.
     fn fraction(self, value: f64) -> f64 {
         if self.log {
             let value = value.max(f64::MIN_POSITIVE);
@@ -64,8 +78,8 @@ impl Axis {
     pub fn to_value(self, pixel: f64) -> f64 {
         let fraction = ((pixel - self.start_px) / (self.end_px - self.start_px)).clamp(0.0, 1.0);
         if self.log {
-            self.low
-                * f64::exp(fraction * f64::log10(self.high / self.low) * core::f64::consts::LN_10)
+            let decades = f64::log10(self.high / self.low);
+            self.low * f64::exp(fraction * decades * core::f64::consts::LN_10)
         } else {
             self.low + fraction * (self.high - self.low)
         }
@@ -75,11 +89,17 @@ impl Axis {
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
         let max_ticks = ((self.end_px - self.start_px).abs() / gap).max(1.0);
-        if !self.log {
-            let step = tick_step((self.high - self.low) / max_ticks);
-            let count = ((self.high - self.low) / step * 1.000_001) as u32;
-            return (0..=count.min(100)).map(|index| self.low + f64::from(index) * step).collect();
-        }
+        if self.log { self.log_ticks(max_ticks) } else { self.linear_ticks(max_ticks) }
+    }
+
+    fn linear_ticks(self, max_ticks: f64) -> Vec<f64> {
+        const MAX_INTERVALS: u32 = 100;
+        let step = tick_step((self.high - self.low) / max_ticks);
+        let intervals = ((self.high - self.low) / step * 1.000_001) as u32;
+        (0..=intervals.min(MAX_INTERVALS)).map(|index| self.low + f64::from(index) * step).collect()
+    }
+
+    fn log_ticks(self, max_ticks: f64) -> Vec<f64> {
         let decades = f64::log10(self.high / self.low);
         // Subdivide decades or skip some, depending on the space.
         let factors: &[f64] = match max_ticks / decades {
@@ -117,6 +137,7 @@ fn tick_step(min: f64) -> f64 {
     if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
 
+/// Describes how an axis is labeled and scaled, independently of the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AxisSpec {
     pub title: &'static str,
@@ -148,11 +169,13 @@ impl AxisSpec {
     }
 }
 
+/// One line of a plot, or one point of a scatter plot.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlotSeries {
     pub name: String,
+    /// Selects the color. Indexes beyond the palette reuse its colors with a dashed line.
     pub palette_index: usize,
-    /// Sorted by x; `None` marks a gap in the data.
+    /// The (x, y) coordinates, sorted by x. A y of `None` marks a gap in the data.
     pub points: Vec<(f64, Option<f64>)>,
 }
 
@@ -161,10 +184,17 @@ impl PlotSeries {
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
         let after = self.points.partition_point(|(point_x, _)| *point_x <= x);
-        self.points.get(after.max(1) - 1).and_then(|(_, y)| *y)
+        self.points.get(after.saturating_sub(1)).and_then(|(_, y)| *y)
+    }
+
+    /// Whether two consecutive points of this series coincide with those of `other`.
+    fn shares_segment_with(&self, other: &Self) -> bool {
+        let mut segments = self.points.windows(2).zip(other.points.windows(2));
+        segments.any(|(own, others)| own == others && own.iter().all(|(_, y)| y.is_some()))
     }
 }
 
+/// The data and labels of a line chart or scatter plot, in the data's own units.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plot {
     pub title: String,
@@ -187,54 +217,56 @@ pub struct ExpectedBand {
 }
 
 impl Plot {
+    /// The text shown above the plot while there is no cursor, such as "latency by time".
     #[must_use]
     pub fn legend(&self) -> String {
         let format_band = |ExpectedBand { series, low, high }: &ExpectedBand| {
             let prefix = series.as_ref().map(|series| format!("{series} "));
             let format = |value: &f64| self.y_axis.format_value(*value);
-            prefix.unwrap_or_default()
-                + &match (*low > 0.0, high.is_finite()) {
-                    (true, true) => format!("{} to {}", format(low), format(high)),
-                    (false, true) => format!("below {}", format(high)),
-                    (_, false) => format!("above {}", format(low)),
-                }
+            let range = if !high.is_finite() {
+                format!("above {}", format(low))
+            } else if *low > 0.0 {
+                format!("{} to {}", format(low), format(high))
+            } else {
+                format!("below {}", format(high))
+            };
+            prefix.unwrap_or_default() + &range
         };
-        let description = format!("{} by {}", self.y_axis.title, self.x_axis.title);
-        let description = if self.shaded_ranges.is_empty() {
-            description
-        } else {
-            format!("{description}, faults shaded")
-        };
-        match self.bands.iter().map(format_band).collect::<Vec<_>>().join(", ") {
-            bands if bands.is_empty() => description,
-            bands => format!("{description}; expected over the whole run: {bands}"),
+        let mut legend = format!("{} by {}", self.y_axis.title, self.x_axis.title);
+        if !self.shaded_ranges.is_empty() {
+            legend += ", faults shaded";
         }
+        if !self.bands.is_empty() {
+            let bands: Vec<String> = self.bands.iter().map(format_band).collect();
+            legend += &format!("; expected over the whole run: {}", bands.join(", "));
+        }
+        legend
     }
 
+    /// Fits both axes to the data, within the given pixel edges.
     #[must_use]
-    pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
+    pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> Axes {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
         // End the x axis at the last point instead of rounding up, but keep it above `low`.
         x_axis.high = points().map(|(x, _)| *x).fold(0.0, f64::max).max(x_axis.low * 2.0);
         x_axis.high = x_axis.high.max(f64::MIN_POSITIVE);
         let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
-        (x_axis, y_axis)
+        Axes { x: x_axis, y: y_axis }
     }
 
+    /// Whether every series is a single point.
     #[must_use]
     pub fn is_scatter(&self) -> bool {
         self.lines.iter().all(|line| line.points.len() == 1)
     }
 
-    /// The last point of each series, in pixels.
+    /// The last point of each series, in pixels, or the bottom right corner if it has no data.
     #[must_use]
-    pub fn last_points(&self, x_axis: Axis, y_axis: Axis) -> Vec<(f64, f64)> {
-        let end = |line: &PlotSeries| {
-            let valid = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
-            valid.map_or((x_axis.end_px, y_axis.start_px), |(x, y)| {
-                (x_axis.to_pixel(x), y_axis.to_pixel(y))
-            })
+    pub fn last_points(&self, x_axis: Axis, y_axis: Axis) -> Vec<Point> {
+        let end = |line: &PlotSeries| match line.points.iter().rfind(|(_, y)| y.is_some()) {
+            Some(&(x, Some(y))) => Point::new(x_axis.to_pixel(x), y_axis.to_pixel(y)),
+            _ => Point::new(x_axis.end_px, y_axis.start_px),
         };
         self.lines.iter().map(end).collect()
     }
@@ -244,13 +276,7 @@ impl Plot {
     #[must_use]
     pub fn overlap_count(&self, index: usize) -> usize {
         let Some(line) = self.lines.get(index) else { return 0 };
-        let covers = |other: &&PlotSeries| {
-            let pairs = line.points.iter().zip(&other.points);
-            let same: Vec<bool> =
-                pairs.map(|(point @ (_, y), other)| y.is_some() && point == other).collect();
-            same.windows(2).any(|pair| pair == [true, true])
-        };
-        self.lines[index + 1..].iter().filter(covers).count()
+        self.lines[index + 1..].iter().filter(|later| line.shares_segment_with(later)).count()
     }
 
     /// Cursor text: every series' value at an x value, or the nearest scatter point.
@@ -259,7 +285,10 @@ impl Plot {
         let format_value =
             |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
         if self.is_scatter() {
-            let distance = |line: &&PlotSeries| (line.points[0].0 - cursor_x).abs();
+            let distance = |line: &&PlotSeries| {
+                let (x, _) = line.points[0];
+                (x - cursor_x).abs()
+            };
             let nearest = self.lines.iter().min_by(|a, b| distance(a).total_cmp(&distance(b)));
             return nearest.map_or_else(String::new, |line| {
                 let (x, y) = line.points[0];
@@ -288,7 +317,8 @@ impl Plot {
         let cell = |y: Option<f64>| y.map_or_else(String::new, |y| y_axis.csv_cell(y));
         if self.is_scatter() {
             let row = |line: &PlotSeries| {
-                vec![line.name.clone(), x_axis.csv_cell(line.points[0].0), cell(line.points[0].1)]
+                let (x, y) = line.points[0];
+                vec![line.name.clone(), x_axis.csv_cell(x), cell(y)]
             };
             let header = vec!["name".to_owned(), x_axis.csv_header(), y_axis.csv_header()];
             return core::iter::once(header).chain(self.lines.iter().map(row)).collect();
@@ -297,6 +327,7 @@ impl Plot {
         header.extend(
             self.lines.iter().map(|line| format!("{}: {}", line.name, y_axis.csv_header())),
         );
+        // The series need not share their x values, so collect the sorted union of them.
         let mut positions: Vec<f64> = Vec::new();
         for line in &self.lines {
             for (x, _) in &line.points {
@@ -346,6 +377,8 @@ pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f6
     let mut order: Vec<usize> = (0..preferred.len()).collect();
     order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
     let mut positions = preferred.to_vec();
+    // Push each label past its predecessor. That may push the last ones beyond `high`, so a second
+    // pass pushes them back in the same way.
     let mut min = low;
     for index in &order {
         positions[*index] = positions[*index].max(min);
@@ -359,39 +392,58 @@ pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f6
     positions
 }
 
-/// Greedily places each label near its point, within the horizontal bounds. Returns the left edge
-/// and vertical center, or `None` if no candidate position is free.
-#[must_use]
-pub fn place_scatter_labels(
-    points: &[(f64, f64)],
-    widths: &[f64],
-    (min_x, max_x): (f64, f64),
-) -> Vec<Option<(f64, f64)>> {
-    const LABEL_HEIGHT: f64 = 13.0;
-    const POINT_SIZE: f64 = 8.0;
-    // Left edge, vertical center and width of each point and each label placed so far.
-    let mut occupied: Vec<(f64, f64, f64)> =
-        points.iter().map(|(x, y)| (x - POINT_SIZE / 2.0, *y, POINT_SIZE)).collect();
-    let position = |((x, y), label_width): (&(f64, f64), &f64)| {
-        // Try 8 px to the right and then to the left, at growing vertical distances.
-        let vertical_offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-        let sides =
-            vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
-        let free = sides.map(|(dx, dy)| (x + dx, y + dy)).find(|(left, middle)| {
-            let is_clear = |(other_left, other_middle, width): &(f64, f64, f64)| {
-                // Labels may overlap vertically by up to 2 px.
-                (middle - other_middle).abs() >= LABEL_HEIGHT - 2.0
-                    || left + label_width <= *other_left
-                    || other_left + width <= *left
-            };
-            *left >= min_x && left + label_width <= max_x && occupied.iter().all(is_clear)
-        })?;
-        occupied.push((free.0, free.1, *label_width));
-        Some(free)
-    };
-    points.iter().zip(widths).map(position).collect()
+/// The room that a scatter point or its label takes. All are one line of text high.
+#[derive(Clone, Copy)]
+struct Footprint {
+    left: f64,
+    middle_y: f64,
+    width: f64,
 }
 
+impl Footprint {
+    fn is_clear_of(self, other: Self) -> bool {
+        /// Slightly less than a label's height, because glyphs do not fill it.
+        const MIN_VERTICAL_DISTANCE: f64 = 11.0;
+        (self.middle_y - other.middle_y).abs() >= MIN_VERTICAL_DISTANCE
+            || self.left + self.width <= other.left
+            || other.left + other.width <= self.left
+    }
+}
+
+/// Greedily places each label near its point, within `x_bounds`, so that it covers no point and no
+/// earlier label. Returns the middle of each label's left edge, or `None` if it found no room.
+#[must_use]
+pub fn place_scatter_labels(
+    points: &[Point],
+    widths: &[f64],
+    x_bounds: Range<f64>,
+) -> Vec<Option<Point>> {
+    const POINT_SIZE: f64 = 8.0;
+    const LABEL_DISTANCE: f64 = 8.0;
+    const VERTICAL_OFFSETS: [f64; 9] = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
+    let point_footprint = |point: &Point| Footprint {
+        left: point.x - POINT_SIZE / 2.0,
+        middle_y: point.y,
+        width: POINT_SIZE,
+    };
+    let mut occupied: Vec<Footprint> = points.iter().map(point_footprint).collect();
+    let place = |(point, &width): (&Point, &f64)| {
+        // Try the right side and then the left, at growing vertical distances.
+        let sides = [LABEL_DISTANCE, -LABEL_DISTANCE - width];
+        let mut candidates = VERTICAL_OFFSETS.into_iter().flat_map(|dy| {
+            sides.map(|dx| Footprint { left: point.x + dx, middle_y: point.y + dy, width })
+        });
+        let free = candidates.find(|label| {
+            let is_in_bounds = label.left >= x_bounds.start && label.left + width <= x_bounds.end;
+            is_in_bounds && occupied.iter().all(|other| label.is_clear_of(*other))
+        })?;
+        occupied.push(free);
+        Some(Point::new(free.left, free.middle_y))
+    };
+    points.iter().zip(widths).map(place).collect()
+}
+
+/// The number of color intensities in a heat map.
 pub const SHADES: usize = 5;
 
 /// One SVG path per shade, lightest first; zero cells are omitted. Each shade covers an equal part
@@ -400,7 +452,7 @@ pub const SHADES: usize = 5;
 pub fn heat_map_paths(
     rows: &[&[u64]],
     columns: usize,
-    (width, height): (f64, f64),
+    Size { width, height }: Size,
     log: bool,
 ) -> [String; SHADES] {
     let max = rows.iter().flat_map(|row| row.iter()).max().copied().unwrap_or(0).max(1);
@@ -408,6 +460,7 @@ pub fn heat_map_paths(
         (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
     let mut paths: [String; SHADES] = Default::default();
     for (row, cells) in rows.iter().enumerate() {
+        // Shades count from 1, and 0 stands for a cell that is not drawn.
         let shade = |cell: u64| match cell {
             0 => 0,
             _ if log => SHADES.saturating_sub((max / cell).ilog2() as usize).max(1),
@@ -515,32 +568,31 @@ mod tests {
 
     #[test]
     fn scatter_labels_stay_in_bounds_or_are_omitted() {
-        let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
-        let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
-        assert_eq!(positions[0], Some((58.0, 50.0)));
+        let points = [Point::new(50.0, 50.0), Point::new(52.0, 52.0), Point::new(90.0, 50.0)];
+        let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], 0.0..100.0);
+        assert_eq!(positions[0], Some(Point::new(58.0, 50.0)));
         assert_eq!(
             positions[2],
-            Some((62.0, 36.0)),
+            Some(Point::new(62.0, 36.0)),
             "a label near the right edge should go left of its point"
         );
-        assert!(positions.iter().flatten().all(|position| position.0 + 20.0 <= 100.0));
-        let coincident = vec![(50.0, 50.0); 40];
-        assert!(place_scatter_labels(&coincident, &[20.0; 40], (0.0, 100.0)).contains(&None));
-        assert!(
-            place_scatter_labels(&coincident, &[20.0; 40], (40.0, 100.0))
-                .iter()
-                .flatten()
-                .all(|it| it.0 >= 40.0)
-        );
+        assert!(positions.iter().flatten().all(|position| position.x + 20.0 <= 100.0));
+        let coincident = [Point::new(50.0, 50.0); 40];
+        assert!(place_scatter_labels(&coincident, &[20.0; 40], 0.0..100.0).contains(&None));
+        let positions = place_scatter_labels(&coincident, &[20.0; 40], 40.0..100.0);
+        assert!(positions.iter().flatten().all(|position| position.x >= 40.0));
     }
 
     #[test]
     fn heat_map_has_one_path_per_shade() {
-        let shades = heat_map_paths(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, (40.0, 20.0), false);
+        let size = Size { width: 40.0, height: 20.0 };
+        let shades =
+            heat_map_paths(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, size, /* log */ false);
         assert_eq!(shades[4], "M10 0h20v9h-20z");
         assert_eq!(shades[0], "M30 0h10v9h-10z");
         assert_eq!(shades[2], "M0 10h10v9h-10z");
-        let shades = heat_map_paths(&[&[1_000, 900, 240, 1]], 4, (40.0, 10.0), true);
+        let size = Size { width: 40.0, height: 10.0 };
+        let shades = heat_map_paths(&[&[1_000, 900, 240, 1]], 4, size, /* log */ true);
         assert_eq!(shades[4], "M0 0h20v9h-20z");
         assert_eq!((&*shades[2], &*shades[0]), ("M20 0h10v9h-10z", "M30 0h10v9h-10z"));
     }

@@ -1,4 +1,5 @@
-//! Geometry of messages and data streams between nodes.
+//! Geometry of messages and data streams between nodes. The cluster drawings move a message's
+//! symbol along a [`Chord`], and draw a stream as a curved one.
 
 use super::point::{Point, format_px};
 
@@ -11,6 +12,8 @@ pub struct Chord {
 }
 
 impl Chord {
+    /// Connects two circles, given by center and radius. The segment is shifted `right_offset`
+    /// pixels to the right of its direction of travel.
     #[must_use]
     pub fn between(
         from: Point,
@@ -20,6 +23,7 @@ impl Chord {
         right_offset: f64,
     ) -> Self {
         let length = from.distance(to);
+        // Coincident centers define no direction.
         if length < 1.0 {
             return Self { start: from, end: to };
         }
@@ -42,6 +46,7 @@ impl Chord {
         self.start.lerp(self.end, t.clamp(0.0, 1.0))
     }
 
+    /// The direction from start to end, as an argument for SVG's `rotate`.
     #[must_use]
     pub fn angle_degrees(self) -> f64 {
         f64::atan2(self.end.y - self.start.y, self.end.x - self.start.x).to_degrees()

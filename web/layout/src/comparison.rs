@@ -1,7 +1,12 @@
-//! Compares metrics across clusters and ranks the best and worst values.
+//! Builds the tables that compare clusters, and marks the best and worst value of each metric.
 //!
-//! A `ComparisonSpec` lists the metrics of the main table, with their column headers. A metric's
-//! base unit is its unprefixed one, such as seconds or bytes.
+//! A run reports dozens of metrics, of which only a few matter to a given comparison. These
+//! *primary* metrics are the ones that the scenario's expectations name, followed by those that
+//! the lab's [`ComparisonSpec`] lists. For example, if three clusters have a median read latency of
+//! 20 ms, 8 ms and 8 ms, the first is marked worst and the other two share the best rank.
+//!
+//! Values are integers in millionths of a metric's *base unit*, which is its unprefixed one, such
+//! as seconds or bytes.
 
 use super::comparison_spec::ComparisonSpec;
 
@@ -10,20 +15,24 @@ use super::comparison_spec::ComparisonSpec;
 pub struct MetricCell {
     /// A dash if the value is absent.
     pub formatted: String,
+    /// `None` for a value between the extremes, or if the metric is not ranked.
     pub rank: Option<Rank>,
     /// The value in thousandths of the largest value among the clusters.
     pub permille_of_max: u32,
     /// In millionths of the base unit.
     pub millionths: i64,
+    /// Whether the cluster reported this metric at all.
     pub is_present: bool,
 }
 
+/// Marks an extreme value of a metric among the clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rank {
     Best,
     Worst,
 }
 
+/// One metric with its value in every cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComparedMetric {
     pub name: String,
@@ -34,6 +43,7 @@ pub struct ComparedMetric {
     pub cells: Vec<MetricCell>,
 }
 
+/// One value that a run reported, as input to [`compare_clusters`].
 #[derive(Clone, Copy, Debug)]
 pub struct Measurement<'m> {
     pub name: &'m str,
@@ -45,80 +55,90 @@ pub struct Measurement<'m> {
     pub description: &'static str,
 }
 
-/// Returns the primary metrics and the rest, with all-zero metrics last. Primary metrics are those
-/// that the scenario's `expect` statements name (`asserted_metrics`), then those in `spec`.
-/// An all-zero metric is primary only if `spec.keeps_zeros` is set.
+/// All metrics of a run, divided by their importance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterComparison {
+    /// The metrics of the main table, with ranks.
+    pub primary: Vec<ComparedMetric>,
+    /// The other metrics, without ranks. Those that are zero in every cluster come last.
+    pub secondary: Vec<ComparedMetric>,
+}
+
+/// The least and greatest value of a metric over runs with different seeds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ValueRange {
+    pub min: f64,
+    pub max: f64,
+}
+
+/// Groups measurements by metric, and selects and ranks the primary ones. `asserted_metrics` are
+/// the metrics that the scenario's expectations name.
 #[must_use]
 pub fn compare_clusters<'m>(
     metrics: impl Iterator<Item = Measurement<'m>>,
     cluster_count: usize,
     spec: &ComparisonSpec,
     asserted_metrics: &[String],
-) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
-    let is_asserted = |name: &str| asserted_metrics.iter().any(|metric| metric == name);
-    let header = |name: &str| {
-        spec.primary_metrics
-            .iter()
-            .find(|(metric, _)| *metric == name)
-            .map_or("", |(_, header)| *header)
-    };
+) -> ClusterComparison {
+    let mut remaining = group_by_metric(metrics, cluster_count, spec);
     let mut primary_names: Vec<&str> = asserted_metrics.iter().map(String::as_str).collect();
-    primary_names.extend(
-        spec.primary_metrics.iter().map(|(name, _)| *name).filter(|name| !is_asserted(name)),
-    );
+    primary_names.extend(spec.primary_metrics.iter().map(|(name, _)| *name));
+    let mut primary = Vec::new();
+    for name in primary_names {
+        // An all-zero metric, such as latency without a workload, is usually uninformative.
+        let qualifies = |metric: &ComparedMetric| {
+            metric.name == name && (spec.keeps_zeros || !metric.is_all_zero())
+        };
+        if let Some(index) = remaining.iter().position(qualifies) {
+            primary.push(remaining.remove(index));
+        }
+    }
+    rank_metrics(&mut primary);
+    let (all_zero, mut secondary): (Vec<_>, Vec<_>) =
+        remaining.into_iter().partition(ComparedMetric::is_all_zero);
+    secondary.extend(all_zero);
+    ClusterComparison { primary, secondary }
+}
+
+/// Returns the metrics in order of first appearance, each with a cell for every cluster.
+fn group_by_metric<'m>(
+    measurements: impl Iterator<Item = Measurement<'m>>,
+    cluster_count: usize,
+    spec: &ComparisonSpec,
+) -> Vec<ComparedMetric> {
+    let absent = MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
     let mut compared: Vec<ComparedMetric> = Vec::new();
-    for Measurement { name, cluster, formatted, millionths, description } in metrics {
-        let index = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
-            let cells = vec![
-                MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
-                cluster_count
-            ];
+    for Measurement { name, cluster, formatted, millionths, description } in measurements {
+        let index =
+            compared.iter().position(|metric| metric.name == name).unwrap_or(compared.len());
+        if index == compared.len() {
+            let listed = spec.primary_metrics.iter().find(|(metric, _)| *metric == name);
             compared.push(ComparedMetric {
                 name: name.to_owned(),
-                header: header(name),
+                header: listed.map_or("", |(_, header)| *header),
                 description,
-                cells,
+                cells: vec![absent.clone(); cluster_count],
             });
-            compared.len() - 1
-        });
+        }
         let formatted = formatted.to_owned();
         compared[index].cells[cluster] =
             MetricCell { formatted, millionths, is_present: true, ..MetricCell::default() };
     }
-    let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.millionths == 0);
-    // All-zero metrics, such as latency without a workload, are uninformative.
-    let priority = |metric: &ComparedMetric| {
-        let position = primary_names.iter().position(|name| *name == metric.name);
-        position.filter(|_| spec.keeps_zeros || !all_zero(metric))
-    };
-    let (mut primary, mut rest) = (Vec::new(), Vec::new());
-    // One pass per primary metric, then one for other nonzero metrics and one for all-zero ones.
-    for position in 0..primary_names.len() + 2 {
-        let remaining = core::mem::take(&mut compared);
-        for metric in remaining {
-            let priority = priority(&metric);
-            if priority.unwrap_or(primary_names.len() + usize::from(all_zero(&metric))) != position
-            {
-                compared.push(metric);
-            } else if priority.is_some() {
-                primary.push(metric);
-            } else {
-                rest.push(metric);
-            }
-        }
-    }
-    for metric in &mut primary {
+    compared
+}
+
+fn rank_metrics(primary: &mut [ComparedMetric]) {
+    for metric in primary.iter_mut() {
         let higher_is_better = metric.name == "throughput";
         rank_cells(&mut metric.cells, higher_is_better);
     }
     // The metric `moved` measures the keys that changed owner. Re-rank it, so that a badly
     // imbalanced cluster cannot win by moving no keys.
-    super::placement_comparison::rank_by_keys_moved(&mut primary);
-    // For metrics that `spec` does not list, it is unknown whether higher or lower is better.
+    super::placement_comparison::rank_by_keys_moved(primary);
+    // For metrics that the spec does not list, it is unknown whether higher or lower is better.
     for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
         metric.cells.iter_mut().for_each(|cell| cell.rank = None);
     }
-    (primary, rest)
 }
 
 /// Empty if there is no such metric.
@@ -136,20 +156,23 @@ impl MetricCell {
 }
 
 impl ComparedMetric {
-    /// A label for use outside the table. The headers of read-only metrics omit the word "read", so
-    /// those use the metric's name instead.
+    fn is_all_zero(&self) -> bool {
+        self.cells.iter().all(|cell| cell.millionths == 0)
+    }
+
+    /// A label for use outside the table. The headers of metrics about reads omit the word "read",
+    /// so those use the metric's name instead.
     #[must_use]
     pub fn title(&self) -> String {
         if let Some(title) = plain_title(&self.name) {
             return title.to_owned();
         }
         // `read-p` matches the read latency percentiles, such as `read-p99`.
-        match self.header.is_empty()
-            || self.name.starts_with("read-p")
-            || self.name.ends_with("-per-read")
-        {
-            true => self.name.replace('-', " ").replace("p999", "p99.9"),
-            false => self.header.to_owned(),
+        let is_about_reads = self.name.starts_with("read-p") || self.name.ends_with("-per-read");
+        if self.header.is_empty() || is_about_reads {
+            self.name.replace('-', " ").replace("p999", "p99.9")
+        } else {
+            self.header.to_owned()
         }
     }
 }
@@ -180,10 +203,14 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
     let (best, worst) = if higher_is_better { (max, min) } else { (min, max) };
     // Values that display identically share a rank.
     let formatted = |expected: i64| {
-        Some(cells.iter().find(|it| it.is_present && it.millionths == expected)?.formatted.clone())
+        let cell = cells.iter().find(|cell| cell.is_present && cell.millionths == expected)?;
+        Some(cell.formatted.clone())
     };
     let (best, worst) = (formatted(best), formatted(worst));
-    for cell in cells.iter_mut().filter(|_| best != worst) {
+    if best == worst {
+        return;
+    }
+    for cell in cells {
         cell.rank = match Some(&cell.formatted) {
             formatted if formatted == best.as_ref() => Some(Rank::Best),
             formatted if formatted == worst.as_ref() => Some(Rank::Worst),
@@ -192,21 +219,29 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
     }
 }
 
-/// Clears ranks that may be noise. `ranges` holds each cluster's (min, max) over runs with other
-/// seeds. A rank stays only if the cluster's range overlaps that of no differently ranked cluster,
-/// and the ranges are ordered as the displayed values are.
-pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
-    let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.millionths)).collect();
+/// Clears ranks that may be noise. `ranges` holds each cluster's range over runs with other seeds.
+/// A rank stays only if the cluster's range overlaps that of no differently ranked cluster, and the
+/// ranges are ordered as the displayed values are.
+pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<ValueRange>]) {
+    // Each rank is judged against the original ranks of the others.
+    let original = cells.to_vec();
     for (cell, range) in cells.iter_mut().zip(ranges) {
-        let is_robust = range.is_some_and(|(min, max)| {
-            let others = original.iter().zip(ranges).filter(|((rank, _), _)| *rank != cell.rank);
-            others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
-                |(value, (other_min, other_max))| {
-                    if cell.millionths < value { max < other_min } else { other_max < min }
-                },
-            )
+        let Some(range) = range else {
+            cell.rank = None;
+            continue;
+        };
+        let is_robust = original.iter().zip(ranges).all(|(other, other_range)| {
+            let Some(other_range) = other_range else { return true };
+            let is_separated = if cell.millionths < other.millionths {
+                range.max < other_range.min
+            } else {
+                other_range.max < range.min
+            };
+            other.rank == cell.rank || is_separated
         });
-        cell.rank = cell.rank.filter(|_| is_robust);
+        if !is_robust {
+            cell.rank = None;
+        }
     }
 }
 
@@ -228,7 +263,8 @@ mod tests {
     fn rank_requires_disjoint_seed_ranges() {
         // Metric 0 is `throughput` and metric 1 is `read-p50`. Ranges are (min, max) per cluster.
         let ranks = |metric_index: usize, ranges: [Option<(f64, f64)>; 3]| {
-            let mut cells = comparison(&READ_COMPARISON).0.swap_remove(metric_index).cells;
+            let mut cells = comparison(&READ_COMPARISON).primary.swap_remove(metric_index).cells;
+            let ranges = ranges.map(|range| range.map(|(min, max)| ValueRange { min, max }));
             retain_robust_ranks(&mut cells, &ranges);
             cells.iter().map(|cell| cell.rank).collect::<Vec<_>>()
         };
@@ -274,30 +310,30 @@ mod tests {
         METRICS.into_iter().map(to_measurement)
     }
 
-    fn comparison(spec: &ComparisonSpec) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+    fn comparison(spec: &ComparisonSpec) -> ClusterComparison {
         compare_clusters(measurements(), 3, spec, &[])
     }
 
     #[test]
     fn primary_metrics_come_first() {
-        let (primary, rest) = comparison(&READ_COMPARISON);
+        let ClusterComparison { primary, secondary } = comparison(&READ_COMPARISON);
         let names = |compared: &[ComparedMetric]| -> Vec<String> {
             compared.iter().map(|metric| metric.name.clone()).collect()
         };
         assert_eq!(names(&primary), ["throughput", "read-p50", "stale-reads"]);
-        assert_eq!(names(&rest), ["keys", "failed"]);
-        assert_eq!(rest[0].cells[1].formatted, "–");
+        assert_eq!(names(&secondary), ["keys", "failed"]);
+        assert_eq!(secondary[0].cells[1].formatted, "–");
         // This spec does not list `read-p50`, and all-zero metrics are never primary in it.
-        assert_eq!(names(&comparison(&REQUEST_COMPARISON).0), ["throughput"]);
+        assert_eq!(names(&comparison(&REQUEST_COMPARISON).primary), ["throughput"]);
         let expected = ["keys".to_owned(), "stale-reads".to_owned()];
-        let (primary, _) = compare_clusters(measurements(), 3, &REQUEST_COMPARISON, &expected);
+        let primary = compare_clusters(measurements(), 3, &REQUEST_COMPARISON, &expected).primary;
         assert_eq!(names(&primary), ["keys", "throughput"]);
     }
 
     #[test]
     fn ranks_extremes_unless_all_equal() {
         use Rank::{Best, Worst};
-        let (primary, _) = comparison(&READ_COMPARISON);
+        let primary = comparison(&READ_COMPARISON).primary;
         let ranks = |index: usize| -> Vec<Option<Rank>> {
             primary[index].cells.iter().map(|cell| cell.rank).collect()
         };

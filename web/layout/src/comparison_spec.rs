@@ -1,7 +1,9 @@
-//! Defines the metrics by which clusters are compared. Labs may supply their own definitions.
+//! Defines the metrics by which the results view compares clusters. A lab may supply its own
+//! [`ComparisonSpec`]; the two here serve the labs that do not.
 
 use super::comparison::ComparedMetric;
 
+/// Chooses the metrics, curves and summary sentence with which a kind of cluster is compared.
 #[derive(Debug)]
 pub struct ComparisonSpec {
     /// Name and column header of each metric in the main table, which should show speed, cost and
@@ -17,6 +19,7 @@ pub struct ComparisonSpec {
     pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
 }
 
+/// Function pointers cannot be compared reliably, so a spec is identified by its metrics.
 impl PartialEq for ComparisonSpec {
     fn eq(&self, other: &Self) -> bool {
         self.primary_metrics == other.primary_metrics
@@ -33,6 +36,7 @@ pub struct CurveSpec {
     pub scale: f64,
 }
 
+/// The facts from which `ComparisonSpec::summarize` writes its sentence.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SummaryInput<'a> {
     /// The values of `ComparisonSpec::primary_metrics` in each cluster.

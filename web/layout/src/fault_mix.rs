@@ -1,5 +1,6 @@
 //! Preset fault combinations for the nemesis, which injects random faults into a run.
 
+/// A set of fault types that the nemesis panel offers as one choice.
 #[derive(Debug)]
 pub struct FaultMix {
     pub name: &'static str,
@@ -15,6 +16,7 @@ pub struct FaultMix {
     pub consensus_faults: &'static str,
 }
 
+/// The presets, in the order in which they are offered.
 pub const FAULT_MIXES: [FaultMix; 8] = [
     FaultMix {
         name: "Crashes",
@@ -77,6 +79,7 @@ pub const FAULT_MIXES: [FaultMix; 8] = [
     },
 ];
 
+/// The keywords to write into the scenario's `nemesis` statement for this preset.
 #[must_use]
 pub fn fault_keywords(mix: &FaultMix, has_consensus_group: bool) -> String {
     let extra_faults = if has_consensus_group { mix.consensus_faults } else { "" };

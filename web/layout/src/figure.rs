@@ -1,16 +1,21 @@
-//! A display list for diagrams without interactive parts. Shapes are styled by CSS class.
+//! A display list for diagrams without interactive parts, such as a B-tree.
+//!
+//! A lab appends shapes to a [`Figure`] in plain Rust, which can be tested without a browser, and
+//! `web/ui` renders them as SVG. Shapes are styled by CSS class.
 
-use crate::point::Rect;
+use crate::point::{Point, Rect};
 
 /// Approximate width of a label's character, in pixels.
 pub const CHAR_WIDTH: f64 = 6.8;
 
+/// One SVG element of a figure.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shape {
     Rect {
         bounds: Rect,
         corner_radius: f64,
     },
+    /// SVG path data.
     Path(String),
     /// Centered on the position, unless the class includes `start` or `end`.
     Text {
@@ -20,12 +25,13 @@ pub enum Shape {
     },
 }
 
+/// A diagram that is ready to render. Its width is that of the area for which it was laid out.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Figure {
     /// Shapes with their classes, back to front.
     pub shapes: Vec<(&'static str, Shape)>,
     pub height: f64,
-    /// The text alternative.
+    /// The text alternative, for screen readers.
     pub description: String,
 }
 
@@ -38,8 +44,8 @@ impl Figure {
         self.shapes.push((class, Shape::Path(path)));
     }
 
-    pub fn line(&mut self, class: &'static str, (x1, y1): (f64, f64), (x2, y2): (f64, f64)) {
-        self.path(class, format!("M{x1:.1} {y1:.1}L{x2:.1} {y2:.1}"));
+    pub fn line(&mut self, class: &'static str, from: Point, to: Point) {
+        self.path(class, format!("M{:.1} {:.1}L{:.1} {:.1}", from.x, from.y, to.x, to.y));
     }
 
     pub fn text(&mut self, class: &'static str, x: f64, y: f64, text: impl Into<String>) {
@@ -47,11 +53,13 @@ impl Figure {
     }
 }
 
+/// Estimates the width of a label without measuring it in the browser.
 #[must_use]
 pub fn text_width(text: &str) -> f64 {
     text.chars().count() as f64 * CHAR_WIDTH
 }
 
+/// A rectangle whose center is at (`x`, `y`).
 #[must_use]
 pub fn centered(x: f64, y: f64, width: f64, height: f64) -> Rect {
     Rect { x: x - width / 2.0, y: y - height / 2.0, width, height }

@@ -1,12 +1,22 @@
-//! Layout of an operation history: one bar per operation, grouped by client, with linearization
-//! points.
+//! Layout of an operation history, as in a textbook diagram of linearizability.
 //!
-//! Each client has a row, made of as many *lanes* as its overlapping operations need.
+//! Each operation is a bar from its call to its return. A dot on the bar marks its *linearization
+//! point*, the instant at which the checker's order lets it take effect:
+//!
+//! ```text
+//! c1   [--o---- put 1 --------]
+//! c2         [-o- get: 1 --]      [-o- get: 1 --]
+//! ```
+//!
+//! Each client has a row, made of as many *lanes* as its overlapping operations need. A bar goes
+//! into the first lane that is free at its call. The checker reports only an order, so each point
+//! is then put at the earliest time that lies within its bar and not before the previous point.
 
 use serde::{Deserialize, Serialize};
 
 use super::timeline::TimeScale;
 
+/// One operation of a history, as the checker's worker sends it to the page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationBar {
     pub client: String,
@@ -59,7 +69,8 @@ pub struct HistoryReport {
     pub bars: Vec<OperationBar>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// The position of one bar and its label. `x` and `y` locate the bar's top left corner.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct BarLayout {
     pub x: f64,
     pub width: f64,
@@ -72,6 +83,7 @@ pub struct BarLayout {
     pub linearization_x: Option<f64>,
 }
 
+/// The vertical position of one client's lanes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClientRow {
     pub client: String,
@@ -80,6 +92,7 @@ pub struct ClientRow {
     pub top: f64,
 }
 
+/// The positions of everything in the diagram.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HistoryLayout {
     pub scale: TimeScale,
@@ -105,114 +118,147 @@ const RESERVED_LABEL_CHARS: usize = 12;
 /// Lays out `bars`, which are in call order, below `top` pixels reserved for the axis.
 #[must_use]
 pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
-    let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
-    let last =
-        bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(start + 1);
-    // Pad the time axis by about 4% on each side.
-    let margin = ((last - start) / 24).max(1);
-    let scale = TimeScale::new(start.saturating_sub(margin), last + margin, width);
-    let edges = |bar: &OperationBar| {
-        // Keep bars at the right edge fully visible.
-        let x = scale.x(bar.from).min(scale.width - MIN_BAR_WIDTH - 2.0).max(0.0);
-        let end = bar.returned_at.map_or(scale.width, |to| scale.x(to));
-        (x, end.max(x + MIN_BAR_WIDTH))
-    };
+    let scale = time_scale(bars, width);
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
-    clients.sort_by_key(|name| natural_sort_key(name));
+    clients.sort_by_key(|name| NaturalOrder::of(name));
     clients.dedup();
-    let mut positions = vec![
-        BarLayout {
-            x: 0.0,
-            width: 0.0,
-            y: 0.0,
-            max_chars: 0,
-            align_end: false,
-            linearization_x: None
-        };
-        bars.len()
-    ];
+    let mut positions = vec![BarLayout::default(); bars.len()];
     let mut rows = Vec::new();
     let mut lane_count = 0;
     for client in clients {
-        // End time and index of each lane's last bar. A call that never returned overlaps later
-        // ones.
-        let mut lane_ends: Vec<(u64, usize)> = Vec::new();
         let row_top = top + lane_count as f64 * LANE_HEIGHT;
-        rows.push(ClientRow {
+        let row = ClientRow {
             client: client.to_owned(),
             y: row_top + LABEL_HEIGHT + BAR_HEIGHT / 2.0,
             top: row_top,
-        });
-        for (index, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == client) {
-            let (mut x, mut end) = edges(bar);
-            // Compare times, not pixels, or widened short operations would look concurrent.
-            let free_lane = lane_ends.iter().position(|(lane_end, _)| *lane_end <= bar.from);
-            let until = bar.returned_at.unwrap_or(u64::MAX);
-            let lane = free_lane.unwrap_or(lane_ends.len());
-            match free_lane {
-                Some(lane) => {
-                    // Clip the previous bar and its label.
-                    let (_, previous_index) = lane_ends[lane];
-                    let previous: &mut BarLayout = &mut positions[previous_index];
-                    x = x.max(previous.x + MIN_BAR_OFFSET);
-                    end = end.max(x + MIN_BAR_OFFSET);
-                    previous.width = previous.width.min(x - previous.x - 1.0);
-                    previous.max_chars = ((x - previous.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
-                    lane_ends[lane] = (until, index);
-                }
-                None => lane_ends.push((until, index)),
-            }
-            let y = row_top + lane as f64 * LANE_HEIGHT + LABEL_HEIGHT;
-            let chars_to_right = ((scale.width - x) / CHAR_WIDTH) as usize;
-            // A right-aligned label may extend back to the previous bar.
-            let previous_end_x = positions
-                .iter()
-                .zip(bars)
-                .filter(|(position, other)| other.client == *client && position.y == y)
-                .map(|(position, _)| {
-                    position.x
-                        + position.width
-                        + position.max_chars.min(RESERVED_LABEL_CHARS) as f64 * CHAR_WIDTH
-                })
-                .fold(0.0, f64::max);
-            let chars_to_left = ((end - previous_end_x).max(0.0) / BOLD_CHAR_WIDTH) as usize;
-            // Two extra characters allow for the "✗ " before an unlinearizable operation's label.
-            let needed = bar.label.chars().count() + 2;
-            let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
-            let max_chars = if align_end { chars_to_left } else { chars_to_right };
-            positions[index] =
-                BarLayout { x, width: end - x, y, max_chars, align_end, linearization_x: None };
-        }
-        lane_count += lane_ends.len();
+        };
+        lane_count += place_row(bars, &row, scale, &mut positions);
+        rows.push(row);
     }
+    place_linearization_points(bars, scale, &mut positions);
+    separate_linearization_points(&mut positions, top, lane_count);
+    HistoryLayout { scale, rows, positions, height: top + lane_count as f64 * LANE_HEIGHT + 8.0 }
+}
+
+/// A scale that covers all calls and returns, padded by about 4 % on each side.
+fn time_scale(bars: &[OperationBar], width: f64) -> TimeScale {
+    let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
+    let last =
+        bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(start + 1);
+    let margin = ((last - start) / 24).max(1);
+    TimeScale::new(start.saturating_sub(margin), last + margin, width)
+}
+
+/// The last bar placed in a lane.
+#[derive(Clone, Copy)]
+struct LaneEnd {
+    /// `u64::MAX` for a call that never returned, which overlaps all later ones.
+    returned_at: u64,
+    bar_index: usize,
+}
+
+/// Positions the bars of one client, and returns the number of lanes that they need.
+fn place_row(
+    bars: &[OperationBar],
+    row: &ClientRow,
+    scale: TimeScale,
+    positions: &mut [BarLayout],
+) -> usize {
+    let mut lanes: Vec<LaneEnd> = Vec::new();
+    for (bar_index, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == row.client) {
+        // Widen a short bar, and keep one at the right edge fully visible.
+        let mut x = scale.x(bar.from).min(scale.width - MIN_BAR_WIDTH - 2.0).max(0.0);
+        let return_x = bar.returned_at.map_or(scale.width, |time| scale.x(time));
+        let mut end = return_x.max(x + MIN_BAR_WIDTH);
+
+        // Compare times, not pixels, or widened short operations would look concurrent.
+        let free_lane = lanes.iter().position(|lane| lane.returned_at <= bar.from);
+        let lane = free_lane.unwrap_or(lanes.len());
+        let lane_end = LaneEnd { returned_at: bar.returned_at.unwrap_or(u64::MAX), bar_index };
+        if free_lane.is_some() {
+            // Clip the previous bar and its label.
+            let previous = &mut positions[lanes[lane].bar_index];
+            x = x.max(previous.x + MIN_BAR_OFFSET);
+            end = end.max(x + MIN_BAR_OFFSET);
+            previous.width = previous.width.min(x - previous.x - 1.0);
+            previous.max_chars = ((x - previous.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
+            lanes[lane] = lane_end;
+        } else {
+            lanes.push(lane_end);
+        }
+        let y = row.top + lane as f64 * LANE_HEIGHT + LABEL_HEIGHT;
+
+        // A label that would run off the right edge is right-aligned, if that gives it more room.
+        let chars_to_right = ((scale.width - x) / CHAR_WIDTH) as usize;
+        let room_to_left = (end - occupied_until(positions, y)).max(0.0);
+        let chars_to_left = (room_to_left / BOLD_CHAR_WIDTH) as usize;
+        // Two extra characters allow for the "✗ " before an unlinearizable operation's label.
+        let needed = bar.label.chars().count() + 2;
+        let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
+        let max_chars = if align_end { chars_to_left } else { chars_to_right };
+        positions[bar_index] =
+            BarLayout { x, width: end - x, y, max_chars, align_end, linearization_x: None };
+    }
+    lanes.len()
+}
+
+/// The x up to which the bars already placed in the lane at `y`, and their labels, need room.
+fn occupied_until(positions: &[BarLayout], y: f64) -> f64 {
+    let right_edge = |position: &BarLayout| {
+        let label_width = position.max_chars.min(RESERVED_LABEL_CHARS) as f64 * CHAR_WIDTH;
+        position.x + position.width + label_width
+    };
+    positions.iter().filter(|position| position.y == y).map(right_edge).fold(0.0, f64::max)
+}
+
+/// Gives each linearized operation the earliest point that the order allows.
+fn place_linearization_points(
+    bars: &[OperationBar],
+    scale: TimeScale,
+    positions: &mut [BarLayout],
+) {
     let mut ordered: Vec<usize> =
         (0..bars.len()).filter(|index| bars[*index].linearization_position.is_some()).collect();
     ordered.sort_by_key(|index| bars[*index].linearization_position);
     let mut time = 0;
     for index in ordered {
-        // Use the earliest linearization point that the order allows; it is never after the return.
         time = bars[index].from.max(time).min(bars[index].returned_at.unwrap_or(u64::MAX));
         let position = &mut positions[index];
+        // Keep the whole dot inside the bar if the bar is wide enough.
         let inset = (position.width / 2.0).min(POINT_RADIUS);
         position.linearization_x =
             Some(scale.x(time).clamp(position.x + inset, position.x + position.width - inset));
     }
-    // Shift overlapping points left, and hide those that no longer touch their bar.
-    let mut next_point_x = vec![f64::INFINITY; lane_count];
-    for position in positions.iter_mut().rev() {
-        let next_point_x = &mut next_point_x[((position.y - top) / LANE_HEIGHT) as usize];
-        let point =
-            position.linearization_x.map(|point| point.min(*next_point_x - 2.0 * POINT_RADIUS));
-        position.linearization_x = point.filter(|point| point + POINT_RADIUS > position.x);
-        *next_point_x = position.linearization_x.unwrap_or(*next_point_x);
-    }
-    HistoryLayout { scale, rows, positions, height: top + lane_count as f64 * LANE_HEIGHT + 8.0 }
 }
 
-/// Sorts `c2` before `c10`.
-fn natural_sort_key(name: &str) -> (String, u64) {
-    let prefix = name.trim_end_matches(|ch: char| ch.is_ascii_digit());
-    (prefix.to_owned(), name[prefix.len()..].parse().unwrap_or(0))
+/// Going from right to left, shifts each point clear of the next one in its lane. A point that then
+/// no longer touches its bar is hidden.
+fn separate_linearization_points(positions: &mut [BarLayout], top: f64, lane_count: usize) {
+    let mut next_point_x = vec![f64::INFINITY; lane_count];
+    for position in positions.iter_mut().rev() {
+        let Some(preferred_x) = position.linearization_x else { continue };
+        let lane = ((position.y - top) / LANE_HEIGHT) as usize;
+        let x = preferred_x.min(next_point_x[lane] - 2.0 * POINT_RADIUS);
+        let touches_bar = x + POINT_RADIUS > position.x;
+        position.linearization_x = touches_bar.then_some(x);
+        if touches_bar {
+            next_point_x[lane] = x;
+        }
+    }
+}
+
+/// A sort key that puts `c2` before `c10`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NaturalOrder {
+    prefix: String,
+    number: u64,
+}
+
+impl NaturalOrder {
+    fn of(name: &str) -> Self {
+        let prefix = name.trim_end_matches(|ch: char| ch.is_ascii_digit());
+        Self { prefix: prefix.to_owned(), number: name[prefix.len()..].parse().unwrap_or(0) }
+    }
 }
 
 /// Truncates with an ellipsis, or to nothing if fewer than three characters fit.
@@ -323,7 +369,7 @@ mod tests {
             let points: Vec<f64> = lay_out(&bars, 600.0, 28.0)
                 .positions
                 .iter()
-                .filter_map(|it| it.linearization_x)
+                .filter_map(|position| position.linearization_x)
                 .collect();
             assert!(
                 points.windows(2).all(|pair| pair[1] - pair[0] > 2.0 * POINT_RADIUS - 0.01),

@@ -1,6 +1,23 @@
 //! Geometry and text formatting for the web UI.
 //!
 //! The functions are pure and independent of the DOM and the runtime, so they are tested natively.
+//! The Leptos components in `web/ui`, `web/app` and `web/labs` call them and render the results.
+//!
+//! # Terms
+//!
+//! - A *scenario* is the text that declares clusters, workloads and faults. Simulating it produces
+//!   a *run*. A *lab* is one kind of simulated system, such as Raft.
+//! - An *expectation* is an `expect` statement, which asserts something about a metric or an
+//!   invariant. Its result is a *verdict*.
+//! - A *sweep* runs one scenario many times, with different seeds or values of a parameter.
+//! - The *stage* is the page's main drawing area, and a *frame* is one cluster's rectangle in it.
+//! - A *thumbnail* is a small, non-interactive preview of a drawing.
+//!
+//! # Units
+//!
+//! Unless stated otherwise, lengths are in pixels with y pointing down, times are in simulated
+//! microseconds, and angles are in radians clockwise from twelve o'clock. Unnamed factors and
+//! offsets in geometry code were chosen by eye and affect only the appearance.
 
 pub mod before_after;
 pub mod buckets;

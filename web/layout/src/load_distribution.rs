@@ -1,7 +1,12 @@
-//! Plots sorted node loads to show how balanced a placement is.
+//! Plots sorted node loads to show how balanced a placement (an assignment of keys to nodes) is.
+//!
+//! Each placement's key counts are divided by their mean and sorted in descending order, so a
+//! perfect balance is a horizontal line at 1. For example, nodes with 10, 60 and 20 keys give a
+//! line through 2, 0.67 and 0.33.
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 
+/// The number of keys that one placement assigns to each node.
 pub struct PlacementLoad {
     pub name: String,
     /// Key count per node.
@@ -13,16 +18,17 @@ pub struct PlacementLoad {
 /// Added to a palette index to get the same color, dashed.
 const DASHED_COLOR_OFFSET: usize = 8;
 
+/// The size of the chart's palette. Further placements would repeat a color.
 const MAX_PLACEMENTS: usize = 8;
 
 /// One descending line per placement, and a horizontal one at its `node_capacity`, if any. `None`
 /// with fewer than three nodes, no keys or too many placements.
 #[must_use]
 pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
-    let max_nodes = placements.iter().map(|it| it.key_counts.len()).max()?;
+    let max_nodes = placements.iter().map(|placement| placement.key_counts.len()).max()?;
     if max_nodes < 3
         || placements.len() > MAX_PLACEMENTS
-        || placements.iter().all(|it| total_keys(it) == 0.0)
+        || placements.iter().all(|placement| total_keys(placement) == 0.0)
     {
         return None;
     }

@@ -1,5 +1,13 @@
-//! Chooses a playback speed for each part of a run: fast through set-up and idle time, slow while
-//! messages travel, and slower after a key moment.
+//! Chooses a playback speed for each part of a run.
+//!
+//! No constant speed suits a run in which ten seconds of silence surround a commit that takes five
+//! milliseconds: either the silence is tedious or the commit is invisible. A [`Schedule`] therefore
+//! scans the run for *active* periods, in which messages travel, and gives each kind of period a
+//! budget of wall-clock time. In this example, each silence passes in about a second, while the
+//! commit is stretched to almost two.
+//!
+//! The scenario's set-up, such as creating tables, is skipped faster still. Playback also slows
+//! down just after a *key moment*, such as a crash or an election.
 //!
 //! Times are simulated microseconds. A speed is simulated time per wall-clock time.
 
@@ -11,7 +19,9 @@ const IDLE_DURATION: f64 = 1.2e6;
 const ACTIVE_DURATION: f64 = 18e6;
 /// A message with a latency of 1 ms is visible for a third of a second.
 const MIN_SPEED: f64 = 0.003;
+/// Divides the speed when playback overtakes the scan during an idle period.
 const UNSCANNED_SLOWDOWN: f64 = 20.0;
+/// Divides the speed for one window after a key moment.
 const KEY_MOMENT_SLOWDOWN: f64 = 5.0;
 /// The run is scanned in this many windows. A pause shorter than a window is not idle time.
 const WINDOWS: u64 = 100;
@@ -56,6 +66,7 @@ impl Schedule {
                 return;
             }
             self.scanned_until = window.end;
+            // Merge periods that are less than a window apart.
             match (activity(window), self.active.last_mut()) {
                 (Some(period), Some(last)) if period.start < last.end + width => {
                     last.end = period.end;
@@ -68,16 +79,18 @@ impl Schedule {
     /// `base` is the speed of a steadily busy run. `key_moments` must be sorted.
     #[must_use]
     pub fn pace(&self, now: u64, base: f64, key_moments: &[u64]) -> Pace {
-        let (past, future) = key_moments.split_at(key_moments.partition_point(|at| *at <= now));
+        let (past, future) = key_moments.split_at(key_moments.partition_point(|time| *time <= now));
         let mut pace = self.pace_of_period(now, base);
         pace.until = pace.until.min(future.first().copied().unwrap_or(u64::MAX));
-        if past.last().is_some_and(|at| now < at + self.window_width()) {
+        if past.last().is_some_and(|moment| now < moment + self.window_width()) {
             pace.speed = pace.speed.min(base / KEY_MOMENT_SLOWDOWN);
         }
         pace
     }
 
+    /// The pace that the period containing `now` calls for, regardless of key moments.
     fn pace_of_period(&self, now: u64, base: f64) -> Pace {
+        // Crosses `period` in the wall-clock `duration`, or sooner if the base speed does.
         let skip = |period: Range<u64>, duration: f64| Pace {
             speed: base.max((period.end - period.start) as f64 / duration),
             until: period.end,
@@ -85,31 +98,36 @@ impl Schedule {
         if now < self.run.start {
             return skip(0..self.run.start, SETUP_DURATION);
         }
+        let scan_ended_idle = self
+            .active
+            .last()
+            .is_none_or(|period| period.end + self.window_width() < self.scanned_until);
         // A burst may lie just ahead, so let the scan catch up.
-        if now >= self.scanned_until
-            && self.active.last().is_none_or(|it| it.end + self.window_width() < self.scanned_until)
-        {
+        if now >= self.scanned_until && scan_ended_idle {
             return Pace { speed: base / UNSCANNED_SLOWDOWN, until: u64::MAX };
         }
         // Some labs send no messages, which does not make them idle.
         if now >= self.scanned_until || self.active.is_empty() {
             return Pace { speed: base, until: u64::MAX };
         }
-        let (past, rest) = self.active.split_at(self.active.partition_point(|it| it.end <= now));
+        let (past, rest) =
+            self.active.split_at(self.active.partition_point(|period| period.end <= now));
         match rest.first() {
             Some(period) if period.start <= now => {
                 Pace { speed: self.active_speed().min(base), until: period.end }
             }
             next => {
-                let start = past.last().map_or(self.run.start, |it| it.end);
-                skip(start..next.map_or(self.scanned_until, |it| it.start), IDLE_DURATION)
+                let start = past.last().map_or(self.run.start, |period| period.end);
+                let end = next.map_or(self.scanned_until, |period| period.start);
+                skip(start..end, IDLE_DURATION)
             }
         }
     }
 
-    /// Assumes that the rest of the run is as busy as the scanned part.
+    /// The speed at which all active periods together take `ACTIVE_DURATION`, assuming that the
+    /// rest of the run is as busy as the scanned part.
     fn active_speed(&self) -> f64 {
-        let active: u64 = self.active.iter().map(|it| it.end - it.start).sum();
+        let active: u64 = self.active.iter().map(|period| period.end - period.start).sum();
         let scanned_share =
             (self.scanned_until - self.run.start) as f64 / (self.run.end - self.run.start) as f64;
         (active as f64 / scanned_share / ACTIVE_DURATION).max(MIN_SPEED)
@@ -145,6 +163,6 @@ mod tests {
         schedule.scan(5 * SECOND, Some);
         let pace = |now| schedule.pace(now, 0.5, &[SECOND]);
         assert_eq!(pace(0), Pace { speed: 0.5, until: SECOND });
-        assert_eq!([1, 2, 7].map(|at| pace(at * SECOND).speed), [0.1, 0.5, 0.5]);
+        assert_eq!([1, 2, 7].map(|seconds| pace(seconds * SECOND).speed), [0.1, 0.5, 0.5]);
     }
 }

@@ -3,15 +3,18 @@
 //! Placement analysis computes which node owns each key, without simulating the nodes. Lengths are
 //! in pixels, and angles in radians clockwise from twelve o'clock.
 
+use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
-use super::point::{Point, Rect, format_px};
+use super::point::{Circle, Point, Rect, format_px};
 
 /// Most cells in a partition grid, which shows one cell per partition. Larger maps are sampled.
 pub const MAX_CELLS: usize = 4_096;
 
+/// A magnification of part of a hash ring, which separates tokens that lie close together.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RingZoom {
+    /// The factor by which the ring's radius grows.
     pub zoom: f64,
     /// The angle of the *focus*, the point on the ring that is being magnified.
     pub angle: f64,
@@ -32,24 +35,21 @@ impl RingZoom {
         if zoom < 1.01 { Self::default() } else { Self { zoom, angle } }
     }
 
-    /// The center and radius of the zoomed ring.
+    /// Where a ring with this center and radius lies after zooming.
     #[must_use]
-    pub fn apply(self, center: Point, radius: f64) -> (Point, f64) {
+    pub fn apply(self, center: Point, radius: f64) -> Circle {
+        if self.zoom <= 1.0 {
+            return Circle { center, radius };
+        }
         let zoomed_radius = radius * self.zoom;
         // On screen, the focus moves toward `center` as the zoom grows. The enlarged ring is then
         // positioned so that it passes through the focus.
-        let focus = center.polar(self.angle, radius / self.zoom.max(1.0));
-        let focus_offset_from_ring_center = Point::default().polar(self.angle, zoomed_radius);
-        if self.zoom <= 1.0 {
-            return (center, radius);
+        let focus = center.polar(self.angle, radius / self.zoom);
+        let center_to_focus = Point::default().polar(self.angle, zoomed_radius);
+        Circle {
+            center: Point::new(focus.x - center_to_focus.x, focus.y - center_to_focus.y),
+            radius: zoomed_radius,
         }
-        (
-            Point::new(
-                focus.x - focus_offset_from_ring_center.x,
-                focus.y - focus_offset_from_ring_center.y,
-            ),
-            zoomed_radius,
-        )
     }
 }
 
@@ -93,13 +93,18 @@ pub fn cells_path(owners: &[usize], owner: usize, columns: usize, frame: Rect) -
     path
 }
 
+/// The index of the cell that contains `point`, in a grid of `count` cells that fills `frame`.
 #[must_use]
 pub fn cell_at(point: Point, count: usize, columns: usize, frame: Rect) -> Option<usize> {
     let rows = count.div_ceil(columns.max(1)).max(1);
     let column = ((point.x - frame.x) / frame.width * columns as f64).floor();
     let row = ((point.y - frame.y) / frame.height * rows as f64).floor();
     let inside = column >= 0.0 && row >= 0.0 && column < columns as f64 && row < rows as f64;
-    let index = if inside { row as usize * columns + column as usize } else { usize::MAX };
+    if !inside {
+        return None;
+    }
+    // The last row may be incomplete.
+    let index = row as usize * columns + column as usize;
     (index < count).then_some(index)
 }
 
@@ -127,22 +132,8 @@ pub fn bars(values: &[u32], frame: Rect) -> Vec<Rect> {
 /// The angle of `point` as a fraction of a full circle, clockwise from twelve o'clock.
 #[must_use]
 pub fn circle_fraction(point: Point, center: Point) -> f64 {
-    let (x, y) = (point.x - center.x, point.y - center.y);
-    // Bisect within the half circle that contains the point. `low` and `high` are fractions of that
-    // half, and 40 halvings are far more precise than a pixel.
-    let (mut low, mut high) = (0.0, 1.0);
-    let half_start = if x >= 0.0 { 0.0 } else { 0.5 };
-    for _ in 0..40 {
-        let middle = (low + high) / 2.0;
-        let ray = Point::default().polar((half_start + middle / 2.0) * std::f64::consts::TAU, 1.0);
-        // The cross product is positive until the ray passes the point.
-        if ray.x * y - ray.y * x > 0.0 {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    half_start + low / 2.0
+    let (right, up) = (point.x - center.x, center.y - point.y);
+    f64::atan2(right, up).rem_euclid(TAU) / TAU
 }
 
 /// Index of the nearest position on the 64-bit ring. The input need not be sorted.
@@ -164,10 +155,10 @@ mod tests {
         assert_eq!(zoom, RingZoom { zoom: 4.0, angle: 1.0 });
         assert_eq!(zoom.zoom_by(0.01, 2.0), RingZoom::default());
         let center = Point::new(50.0, 50.0);
-        assert_eq!(RingZoom::default().apply(center, 30.0), (center, 30.0));
-        let (zoomed_center, zoomed_radius) = zoom.apply(center, 30.0);
-        let point_on_ring = zoomed_center.polar(1.0, zoomed_radius);
-        assert_eq!(zoomed_radius, 120.0);
+        assert_eq!(RingZoom::default().apply(center, 30.0), Circle { center, radius: 30.0 });
+        let zoomed = zoom.apply(center, 30.0);
+        let point_on_ring = zoomed.center.polar(1.0, zoomed.radius);
+        assert_eq!(zoomed.radius, 120.0);
         assert!(
             point_on_ring.distance(center) < 8.0,
             "the focused point should move toward the center"

@@ -1,15 +1,20 @@
 //! Compares placement strategies by load balance and data movement.
 //!
-//! `primary` holds the metrics of the main comparison table, with one cell per cluster. The metric
-//! `balance` is max/mean load, so lower is better, and `load-cv` is the load's coefficient of
-//! variation. A *curve* plots a metric against the parameter that a scenario varies. Cell values
-//! are in millionths; `in_base_units` divides them by a million.
+//! A good strategy spreads keys evenly and moves few of them when the membership changes. The
+//! metric `balance` is the maximum load divided by the mean, `load-cv` is the load's coefficient of
+//! variation, and `moved` is the share of keys that changed owner. Lower is better in all three.
+//!
+//! The goals conflict, so movement cannot be ranked alone. For example, a strategy that leaves all
+//! keys on one of nine nodes moves none, but it must not beat a ring that moves 11 %.
+//!
+//! `primary` holds the metrics of the main table, as [`super::comparison`] describes.
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
 use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON, SummaryInput};
 use super::summary::{join_names, summarize_metrics_in_expectations};
 
+/// Compares clusters that differ in how they assign keys to nodes.
 pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
     // Each metric's name and its heading.
     primary_metrics: &[
@@ -39,6 +44,7 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
+/// The curve that a sweep of [`VNODES_PARAMETER`] compares with theory.
 pub const VARIATION_CURVE: CurveSpec =
     CurveSpec { metric: "load-cv", title: "coefficient of variation", unit: "", scale: 1.0 };
 /// Virtual nodes per node. In theory, `load-cv` is inversely proportional to its square root.
@@ -64,15 +70,20 @@ const MAX_RANKED_IMBALANCE: i64 = 2_000_000;
 /// node moves none.
 pub(super) fn rank_by_keys_moved(primary: &mut [ComparedMetric]) {
     let balance = find_cells(primary, "balance").to_vec();
-    let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
+    if balance.is_empty() {
+        return;
+    }
+    let moved = primary.iter_mut().find(|metric| metric.name == "moved");
     let Some(ComparedMetric { cells, .. }) = moved else { return };
+    // Rank a copy of the cells in which the imbalanced placements are absent.
     let exclude_imbalanced = |(cell, balance): (&MetricCell, &MetricCell)| {
         let is_present = cell.is_present && balance.millionths <= MAX_RANKED_IMBALANCE;
         MetricCell { rank: None, is_present, ..cell.clone() }
     };
     let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(exclude_imbalanced).collect();
     rank_cells(&mut ranked, /* higher_is_better */ false);
-    let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.millionths);
+    // Let everything near the minimum tie for best, unless that is every placement.
+    let values = || ranked.iter().filter(|cell| cell.is_present).map(|cell| cell.millionths);
     let min = values().min().unwrap_or(0);
     let is_near_min = |value: i64| value <= min + min / TIE_DIVISOR;
     let has_clear_difference = !values().all(is_near_min);
@@ -103,20 +114,21 @@ fn summarize_hot_key(input: &SummaryInput<'_>) -> Option<String> {
 
 /// Names the best clusters by balance and by movement, omitting a metric if more than three tie.
 fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String {
-    let best = primary.iter().filter_map(|metric| {
-        let best_cells =
-            metric.cells.iter().zip(names).filter(|(cell, _)| cell.rank == Some(Rank::Best));
-        let (cells, best): (Vec<_>, Vec<&str>) =
-            best_cells.map(|(cell, name)| (cell, name.as_str())).unzip();
-        let formatted = &cells.first()?.formatted;
+    const MAX_TIED: usize = 3;
+    let sentence = |metric: &ComparedMetric| {
         let label = match metric.name.as_str() {
             "balance" => "The most even load",
             "moved" => "The fewest keys moved",
             _ => return None,
         };
-        (best.len() <= 3).then(|| format!("{label}: {} with {formatted}.", join_names(&best)))
-    });
-    best.take(2).collect::<Vec<_>>().join(" ")
+        let best =
+            || metric.cells.iter().zip(names).filter(|(cell, _)| cell.rank == Some(Rank::Best));
+        let (first_cell, _) = best().next()?;
+        let winners: Vec<&str> = best().map(|(_, name)| name.as_str()).collect();
+        (winners.len() <= MAX_TIED)
+            .then(|| format!("{label}: {} with {}.", join_names(&winners), first_cell.formatted))
+    };
+    primary.iter().filter_map(sentence).collect::<Vec<_>>().join(" ")
 }
 
 /// Scatter plot of keys moved against balance; `None` unless both are in `primary`.
@@ -124,18 +136,17 @@ fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String 
 pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plot> {
     let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);
     let (moved, balance) = (find("moved")?, find("balance")?);
-    let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
-    let single_point_series =
-        |(palette_index, ((name, moved), balance)): (usize, ((&String, _), _))| {
-            let point =
-                (MetricCell::in_base_units(moved), Some(MetricCell::in_base_units(balance)));
-            PlotSeries { name: name.clone(), palette_index, points: vec![point] }
-        };
+    let coordinates = moved.cells.iter().zip(&balance.cells);
+    let mut lines = Vec::new();
+    for (palette_index, (name, (x, y))) in names.iter().zip(coordinates).enumerate() {
+        let points = vec![(x.in_base_units(), Some(y.in_base_units()))];
+        lines.push(PlotSeries { name: name.clone(), palette_index, points });
+    }
     Some(Plot {
         title: "Keys moved vs. load imbalance (lower left is best)".to_owned(),
         x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
         y_axis: AxisSpec { title: "max/mean load", unit: "", log: false },
-        lines: cells.map(single_point_series).collect(),
+        lines,
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
     })
@@ -147,7 +158,7 @@ mod tests {
     use crate::comparison::{Measurement, compare_clusters};
 
     fn ranks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Rank>> {
-        let formatted = moved.map(|it| it.to_string());
+        let formatted = moved.map(|value| value.to_string());
         let metrics = (0..3).flat_map(|cluster| {
             let formatted = &formatted[cluster];
             [("moved", moved[cluster]), ("balance", balance[cluster])].map(
@@ -160,13 +171,13 @@ mod tests {
                 },
             )
         });
-        let (primary, _) = compare_clusters(
+        let comparison = compare_clusters(
             metrics,
             /* cluster_count */ 3,
             &PLACEMENT_COMPARISON,
             /* asserted_metrics */ &[],
         );
-        find_cells(&primary, "moved").iter().map(|it| it.rank).collect()
+        find_cells(&comparison.primary, "moved").iter().map(|cell| cell.rank).collect()
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! Points, rectangles and coordinate formatting.
+//! Points, sizes, rectangles and circles, and the formatting of coordinates for SVG attributes.
 
 use std::f64::consts::{FRAC_PI_2, TAU};
 
-/// In pixels, with y pointing down.
+/// A position in pixels, with y pointing down.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Point {
     pub x: f64,
@@ -23,6 +23,7 @@ impl Point {
         Self::new(self.x + rotated.cos() * radius, self.y + rotated.sin() * radius)
     }
 
+    /// Interpolates linearly, from this point at `t = 0` to `other` at `t = 1`.
     #[must_use]
     pub fn lerp(self, other: Self, t: f64) -> Self {
         Self::new(self.x + (other.x - self.x) * t, self.y + (other.y - self.y) * t)
@@ -35,6 +36,21 @@ impl Point {
     }
 }
 
+/// The extent of an element or area, in pixels.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Size {
+    pub width: f64,
+    pub height: f64,
+}
+
+/// A circle in pixels, such as the outline of a node's symbol.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Circle {
+    pub center: Point,
+    pub radius: f64,
+}
+
+/// An axis-aligned rectangle whose top left corner is at (`x`, `y`).
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Rect {
     pub x: f64,
@@ -56,18 +72,15 @@ pub fn split_grid(width: f64, height: f64, count: usize) -> Vec<Rect> {
     if count == 0 {
         return Vec::new();
     }
-    let columns = (1..=count)
-        .max_by(|&a, &b| {
-            min_cell_side(width, height, count, a)
-                .total_cmp(&min_cell_side(width, height, count, b))
-        })
-        .unwrap_or(1);
+    let side = |columns: &usize| min_cell_side(width, height, count, *columns);
+    let columns = (1..=count).max_by(|a, b| side(a).total_cmp(&side(b))).unwrap_or(1);
     let rows = count.div_ceil(columns);
     let (cell_width, cell_height) = (width / columns as f64, height / rows as f64);
     (0..count)
         .map(|index| {
             let (row, column) = (index / columns, index % columns);
             let in_row = if row + 1 == rows { count - row * columns } else { columns };
+            // An incomplete last row is centered.
             let indent = (columns - in_row) as f64 * cell_width / 2.0;
             Rect {
                 x: indent + column as f64 * cell_width,
@@ -123,9 +136,12 @@ pub fn format_fixed(value: f64, decimals: u32) -> String {
 pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     let scaled = (value * 10_i64.pow(decimals) as f64).round() as i64;
     let (mut remaining, mut decimals) = (scaled.unsigned_abs(), decimals as usize);
+    // Drop the trailing zeros of the fraction.
     while decimals > 0 && remaining % 10 == 0 {
         (remaining, decimals) = (remaining / 10, decimals - 1);
     }
+    // Extract the digits, least significant first, with at least one before the decimal point.
+    // A `u64` has at most 20.
     let (mut digits, mut count) = ([0; 20], 0);
     while remaining > 0 || count <= decimals {
         digits[count] = b'0' + (remaining % 10) as u8;
@@ -148,8 +164,8 @@ mod tests {
 
     #[test]
     fn trims_trailing_zeros() {
-        let text =
-            [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN].map(|it| format_fixed(it, 2));
+        let text = [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN]
+            .map(|value| format_fixed(value, 2));
         assert_eq!(text, ["0", "0", "0.05", "-0.5", "12", "100.1", "3.26", "0"]);
         assert_eq!(format_fixed(f64::NEG_INFINITY, 0), i64::MIN.to_string());
     }

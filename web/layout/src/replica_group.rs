@@ -1,9 +1,12 @@
-//! Layout of a replica group: nodes on an ellipse (the "ring"), clients to the left, logs below.
+//! Layout of a Raft group: nodes on an ellipse (the "ring"), clients to the left, logs below.
 //!
-//! The logs are a table with one row per replica's Raft log. A *thumbnail* is a small preview, laid
-//! out with `with_labels` false. Lengths are in pixels.
+//! [`split_frame`] divides a cluster's frame between the ring and the logs, which are a table with
+//! one row per replica. [`fit`] then places the nodes in the ring's area. The remaining functions
+//! draw the details that the Raft lab adds: election timers, membership outlines and the visible
+//! part of the logs.
 
 use std::f64::consts::TAU;
+use std::ops::RangeInclusive;
 
 use super::point::{Point, Rect, format_px};
 use super::ring_layout::{NodePosition, RingGeometry, labels_overlap};
@@ -18,28 +21,57 @@ const MIN_RING_HEIGHT: f64 = 130.0;
 /// Space in a thumbnail for the crown icon that marks the leader.
 const CROWN_HEIGHT: f64 = 8.0;
 
-/// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
-/// get zero height if they do not fit.
+/// A frame at least this wide can hold the logs beside the ring.
+const MIN_SIDE_BY_SIDE_WIDTH: f64 = 600.0;
+/// In a narrower frame, as on a phone, the logs' legend wraps to a second line.
+const MIN_ONE_LINE_LEGEND_WIDTH: f64 = 480.0;
+
+/// The two parts of a Raft group's frame.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct FrameAreas {
+    pub ring: Rect,
+    /// Has zero height if the logs do not fit.
+    pub logs: Rect,
+}
+
+/// An axis-aligned ellipse.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Ellipse {
+    pub center: Point,
+    pub radius_x: f64,
+    pub radius_y: f64,
+}
+
+impl Ellipse {
+    fn point_at(self, angle: f64) -> Point {
+        let unit = Point::default().polar(angle, 1.0);
+        Point::new(self.center.x + unit.x * self.radius_x, self.center.y + unit.y * self.radius_y)
+    }
+}
+
+/// Puts the logs below the ring, or beside it in a wide and short frame.
 #[must_use]
-pub fn split_frame(frame: Rect, log_rows: usize) -> (Rect, Rect) {
+pub fn split_frame(frame: Rect, log_rows: usize) -> FrameAreas {
     let preferred_log_height = log_rows as f64 * LOG_ROW_HEIGHT + LOG_CHROME_HEIGHT;
-    if frame.width >= 600.0 && frame.height < preferred_log_height + PREFERRED_RING_HEIGHT {
+    let is_too_short_to_stack = frame.height < preferred_log_height + PREFERRED_RING_HEIGHT;
+    if frame.width >= MIN_SIDE_BY_SIDE_WIDTH && is_too_short_to_stack {
         let left = frame.width * 0.5;
         let log_height = preferred_log_height.min(frame.height);
         let y = frame.y + ((frame.height - log_height) / 2.0).min(40.0);
         let logs = Rect { x: frame.x + left, y, width: frame.width - left, height: log_height };
-        return (Rect { width: left, ..frame }, logs);
+        return FrameAreas { ring: Rect { width: left, ..frame }, logs };
     }
-    // On a phone the legend wraps to a second line.
-    let log_height = match frame.width < 480.0 {
-        true => (preferred_log_height + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
-        false => preferred_log_height.min(frame.height * 0.5),
+    // The logs get at most half of the height, or on a phone all that the ring can spare.
+    let log_height = if frame.width < MIN_ONE_LINE_LEGEND_WIDTH {
+        (preferred_log_height + 16.0).min((frame.height * 0.5).max(frame.height - 190.0))
+    } else {
+        preferred_log_height.min(frame.height * 0.5)
     };
     let log_height =
         if log_rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
     let ring_height = frame.height - log_height;
     let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
-    (Rect { height: ring_height, ..frame }, logs)
+    FrameAreas { ring: Rect { height: ring_height, ..frame }, logs }
 }
 
 /// Evenly spaced, clockwise from twelve o'clock.
@@ -60,18 +92,14 @@ pub fn fit(
     with_labels: bool,
     has_clients: bool,
 ) -> RingGeometry {
-    let client_margin = match has_clients {
-        true if with_labels && frame.width < 520.0 => 44.0_f64.min(frame.width * 0.3),
-        true if with_labels => 60.0,
-        true => client_inset(frame) + 12.0,
-        _ => 0.0,
-    };
+    let client_margin = if has_clients { client_column_width(frame, with_labels) } else { 0.0 };
     let frame = Rect { x: frame.x + client_margin, width: frame.width - client_margin, ..frame };
     // A thumbnail has no title but still needs space for the crown.
     let title_height = if with_labels { title_height } else { title_height + CROWN_HEIGHT };
     let (width, height) = (frame.width, (frame.height - title_height).max(60.0));
     let step = TAU / count.max(1) as f64;
-    let show_labels = with_labels && (width >= 520.0 || count <= 3 && width >= 300.0);
+    let min_width_for_labels = if count <= 3 { 300.0 } else { 520.0 };
+    let show_labels = with_labels && width >= min_width_for_labels;
     let label_margin = if show_labels { 92.0 } else { 8.0 };
     let preferred_node_radius =
         (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
@@ -80,23 +108,20 @@ pub fn fit(
     let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
         .max(18.0)
         .min((radius_y * 1.5).max(120.0));
+    // A single node sits in the center.
     let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
+    let ellipse = Ellipse { center, radius_x, radius_y };
     let angles = angles(count);
     // Size nodes by the closest pair, so that their timer arcs do not touch.
-    let spacing = angles.windows(2).map(|pair| {
-        let (a, b) = (
-            ellipse_point(center, (radius_x, radius_y), pair[0]),
-            ellipse_point(center, (radius_x, radius_y), pair[1]),
-        );
-        a.distance(b)
-    });
-    let spacing = spacing.fold(radius_x.max(18.0) * step, f64::min);
+    let distances =
+        angles.windows(2).map(|pair| ellipse.point_at(pair[0]).distance(ellipse.point_at(pair[1])));
+    let spacing = distances.fold(radius_x.max(18.0) * step, f64::min);
     let node_radius = preferred_node_radius.min((spacing * 0.36).max(5.0));
     let nodes: Vec<NodePosition> = angles
         .into_iter()
         .map(|angle| {
-            let center = ellipse_point(center, (radius_x, radius_y), angle);
+            let center = ellipse.point_at(angle);
             // The tolerance puts the labels of the top and bottom nodes on the right.
             let is_on_right = angle.sin() > -0.01;
             let offset = if is_on_right { node_radius + 13.0 } else { -(node_radius + 13.0) };
@@ -122,11 +147,18 @@ fn client_inset(frame: Rect) -> f64 {
     (frame.width * 0.1).clamp(12.0, 30.0)
 }
 
-fn ellipse_point(center: Point, (radius_x, radius_y): (f64, f64), angle: f64) -> Point {
-    let unit = Point::default().polar(angle, 1.0);
-    Point::new(center.x + unit.x * radius_x, center.y + unit.y * radius_y)
+/// The room left of the ring that the clients and their labels need.
+fn client_column_width(frame: Rect, with_labels: bool) -> f64 {
+    if !with_labels {
+        client_inset(frame) + 12.0
+    } else if frame.width < 520.0 {
+        44.0_f64.min(frame.width * 0.3)
+    } else {
+        60.0
+    }
 }
 
+/// Spreads `count` clients evenly down the left edge of the frame.
 #[must_use]
 pub fn client_positions(frame: Rect, title_height: f64, count: usize) -> Vec<Point> {
     let height = frame.height - title_height;
@@ -138,7 +170,7 @@ pub fn client_positions(frame: Rect, title_height: f64, count: usize) -> Vec<Poi
         .collect()
 }
 
-/// A fraction of a circle around the origin, starting at twelve o'clock.
+/// An SVG path for a fraction of a circle around the origin, starting at twelve o'clock.
 #[must_use]
 pub fn arc_path(radius: f64, fraction: f64) -> String {
     // SVG draws nothing for an arc whose ends coincide, so stop just short of a full circle.
@@ -160,19 +192,18 @@ pub fn arc_path(radius: f64, fraction: f64) -> String {
 
 /// An SVG path along the ellipse through each node `i` with `members[i]`, joining adjacent ones.
 #[must_use]
-pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> String {
+pub fn membership_path(ellipse: Ellipse, members: &[bool]) -> String {
     let step = TAU / members.len().max(1) as f64;
     let mut path = String::new();
-    let (radius_x, radius_y) = radii;
-    let (radius_x, radius_y) = (radius_x.max(6.0), radius_y.max(6.0));
-    let radii = (radius_x, radius_y);
+    let (radius_x, radius_y) = (ellipse.radius_x.max(6.0), ellipse.radius_y.max(6.0));
+    let ellipse = Ellipse { radius_x, radius_y, ..ellipse };
     for (index, _) in members.iter().enumerate().filter(|(_, is_member)| **is_member) {
         let next_is_member = members[(index + 1) % members.len()];
         let middle = step * index as f64;
-        let start = ellipse_point(center, radii, middle - step * 0.3);
+        let start = ellipse.point_at(middle - step * 0.3);
         // An arc spans 0.3 steps to each side of its node, so 0.7 reaches the next member's arc.
         let offset = if next_is_member && members.len() > 1 { 0.7 } else { 0.3 };
-        let end = ellipse_point(center, radii, middle + step * offset);
+        let end = ellipse.point_at(middle + step * offset);
         let large_arc = u8::from(step * (0.3 + offset) > TAU / 2.0);
         path.push_str(&format!(
             "M{} {}A{} {} 0 {large_arc} 1 {} {}",
@@ -190,19 +221,19 @@ pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> St
 /// The inclusive index range of the log tail to display: up to `max_entries` entries that end at
 /// `last` and start no earlier than `min_index`. Log indexes start at 1.
 #[must_use]
-pub fn log_window(min_index: u64, last: u64, max_entries: u64) -> (u64, u64) {
+pub fn log_window(min_index: u64, last: u64, max_entries: u64) -> RangeInclusive<u64> {
     let last = last.max(1);
     let first = last.saturating_sub(max_entries - 1).max(min_index.min(last)).max(1);
-    (first, last)
+    first..=last
 }
 
-/// Empty if all entries are visible.
+/// Tells which log entries are displayed; empty if all are.
 #[must_use]
 pub fn window_caption(first: u64, last: u64, longest_log_len: u64) -> String {
-    match first == 1 && longest_log_len <= last {
-        true => String::new(),
-        false => format!("Entries {first} to {last} of {longest_log_len}."),
+    if first == 1 && longest_log_len <= last {
+        return String::new();
     }
+    format!("Entries {first} to {last} of {longest_log_len}.")
 }
 
 #[cfg(test)]
@@ -211,7 +242,7 @@ mod tests {
 
     #[test]
     fn caption_is_empty_for_empty_log() {
-        let (first, last) = log_window(0, 0, 12);
+        let (first, last) = log_window(0, 0, 12).into_inner();
         assert_eq!(window_caption(first, last, 0), "");
         assert_eq!(window_caption(9, 20, 20), "Entries 9 to 20 of 20.");
     }
@@ -220,13 +251,14 @@ mod tests {
 
     #[test]
     fn frame_splits_between_ring_and_logs_and_nodes_fit() {
-        let (above, below) = split_frame(FRAME, 5);
+        let FrameAreas { ring: above, logs: below } = split_frame(FRAME, 5);
         assert_eq!(above.height + below.height, FRAME.height);
         assert_eq!(below.y, above.y + above.height);
-        let (left, right) = split_frame(Rect { height: 300.0, ..FRAME }, 5);
+        let FrameAreas { ring: left, logs: right } =
+            split_frame(Rect { height: 300.0, ..FRAME }, 5);
         assert_eq!((left.height, right.x), (300.0, left.x + left.width));
         let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
-        let (ring, logs) = split_frame(short_frame, 3);
+        let FrameAreas { ring, logs } = split_frame(short_frame, 3);
         assert_eq!((ring, logs.height), (short_frame, 0.0));
         let geometry =
             fit(above, 46.0, 5, /* with_labels */ true, /* has_clients */ true);
@@ -270,18 +302,18 @@ mod tests {
 
     #[test]
     fn membership_path_has_one_arc_per_member() {
-        let path =
-            membership_path(Point::default(), (50.0, 50.0), &[true, true, false, true, false]);
+        let ellipse = Ellipse { center: Point::default(), radius_x: 50.0, radius_y: 50.0 };
+        let path = membership_path(ellipse, &[true, true, false, true, false]);
         assert_eq!(path.matches('M').count(), 3);
-        assert!(membership_path(Point::default(), (50.0, 50.0), &[false; 3]).is_empty());
-        assert!(membership_path(Point::default(), (50.0, 50.0), &[]).is_empty());
+        assert!(membership_path(ellipse, &[false; 3]).is_empty());
+        assert!(membership_path(ellipse, &[]).is_empty());
     }
 
     #[test]
     fn log_window_shows_the_tail() {
-        assert_eq!(log_window(1, 80, 32), (49, 80));
-        assert_eq!(log_window(1, 5, 32), (1, 5));
-        assert_eq!(log_window(60, 80, 32), (60, 80));
-        assert_eq!(log_window(1, 0, 32), (1, 1));
+        assert_eq!(log_window(1, 80, 32), 49..=80);
+        assert_eq!(log_window(1, 5, 32), 1..=5);
+        assert_eq!(log_window(60, 80, 32), 60..=80);
+        assert_eq!(log_window(1, 0, 32), 1..=1);
     }
 }

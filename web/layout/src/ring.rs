@@ -1,7 +1,11 @@
 //! Hash ring geometry: ownership slices, node angles and SVG paths.
 //!
-//! An *owner* is a node index, and a *position* is a 64-bit hash. Angles run clockwise from twelve
-//! o'clock.
+//! Ownership is drawn as a colored *band* around a circle, divided into *slices* with one owner
+//! each. Under consistent hashing, the slices follow from the nodes' tokens: with tokens at three
+//! and six o'clock, the second owns the quarter between them and the first owns the rest. Other
+//! strategies have no positions on a ring, so their slices only show each node's share.
+//!
+//! An *owner* is a node index, and a *position* is a 64-bit hash.
 
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
@@ -16,17 +20,32 @@ pub struct RingSlice {
     pub owner: usize,
 }
 
-/// `tokens` are (position, owner), sorted by position. Each token owns the arc that ends at it.
-/// Adjacent arcs with the same owner are merged.
+/// One of a node's positions on a consistent hashing ring. It owns the arc that ends at it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Token {
+    pub position: u64,
+    pub owner: usize,
+}
+
+/// Consecutive partitions of the key space that have the same owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartitionRun {
+    pub owner: usize,
+    pub length: u32,
+}
+
+/// The arcs that `tokens` own, which must be sorted by position. Adjacent arcs with the same owner
+/// are merged.
 #[must_use]
-pub fn token_slices(tokens: &[(u64, usize)]) -> Vec<RingSlice> {
-    let Some(&(last, _)) = tokens.last() else { return Vec::new() };
+pub fn token_slices(tokens: &[Token]) -> Vec<RingSlice> {
+    let Some(last) = tokens.last() else { return Vec::new() };
     if tokens.len() == 1 {
-        return vec![RingSlice { start: 0.0, end: TAU, owner: tokens[0].1 }];
+        return vec![RingSlice { start: 0.0, end: TAU, owner: last.owner }];
     }
     let mut result: Vec<RingSlice> = Vec::with_capacity(tokens.len());
-    let mut previous = ring_angle(last) - TAU;
-    for &(position, owner) in tokens {
+    // The first arc wraps around from the last token.
+    let mut previous = ring_angle(last.position) - TAU;
+    for &Token { position, owner } in tokens {
         let end = ring_angle(position);
         match result.last_mut() {
             Some(slice) if slice.owner == owner => slice.end = end,
@@ -40,22 +59,22 @@ pub fn token_slices(tokens: &[(u64, usize)]) -> Vec<RingSlice> {
 /// One slice per owner, proportional to its share.
 #[must_use]
 pub fn weighted_slices(shares: &[u32]) -> Vec<RingSlice> {
-    let partitions: Vec<(usize, u32)> = shares.iter().copied().enumerate().collect();
-    partition_slices(&partitions)
+    let runs = shares.iter().enumerate().map(|(owner, &length)| PartitionRun { owner, length });
+    partition_slices(&runs.collect::<Vec<_>>())
 }
 
-/// Consecutive slices from (owner, width) pairs.
+/// Divides the circle among the runs in order, in proportion to their lengths.
 #[must_use]
-pub fn partition_slices(partitions: &[(usize, u32)]) -> Vec<RingSlice> {
-    let total: u64 = partitions.iter().map(|(_, width)| u64::from(*width)).sum();
+pub fn partition_slices(runs: &[PartitionRun]) -> Vec<RingSlice> {
+    let total: u64 = runs.iter().map(|run| u64::from(run.length)).sum();
     let step = TAU / total.max(1) as f64;
     let mut end = 0.0;
-    let owned = partitions.iter().filter(|(_, width)| *width > 0);
-    owned
-        .map(|(owner, width)| {
+    let nonempty = runs.iter().filter(|run| run.length > 0);
+    nonempty
+        .map(|run| {
             let start = end;
-            end += step * f64::from(*width);
-            RingSlice { start, end, owner: *owner }
+            end += step * f64::from(run.length);
+            RingSlice { start, end, owner: run.owner }
         })
         .collect()
 }
@@ -77,6 +96,7 @@ pub fn angle_within(slices: &[RingSlice], owner: usize, fraction: f64) -> f64 {
     owned().next_back().map_or(0.0, |slice| slice.end)
 }
 
+/// The share of the circle that `owner`'s slices cover.
 #[must_use]
 pub fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
     slices
@@ -87,7 +107,7 @@ pub fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
         / TAU
 }
 
-/// An SVG path of `owner`'s sectors of the band, the annulus that shows ownership.
+/// An SVG path of `owner`'s sectors of the band.
 #[must_use]
 pub fn band_path(
     slices: &[RingSlice],
@@ -120,23 +140,26 @@ pub fn push_sector(
     // Draw the outer arc clockwise and the inner arc back. The syntax of an SVG arc is
     // `A rx ry rotation large-arc sweep x y`, and the rotation is always 0.
     let rotation_and_large_arc = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
-    for (command, radius, from, sweep, to) in
-        [("M", outer_radius, start, "1 ", end), ("L", inner_radius, end, "0 ", start)]
-    {
+    let mut push_arc = |command: &str, radius: f64, from: f64, to: f64| {
+        let sweep = if from < to { "1 " } else { "0 " };
         let (from, to) = (center.polar(from, radius), center.polar(to, radius));
-        for (prefix, value, decimals) in
-            [(command, from.x, 2), (" ", from.y, 2), ("A", radius, 1), (" ", radius, 1)]
-        {
-            path.push_str(prefix);
-            push_fixed(path, value, decimals);
-        }
+        push_number(path, command, from.x, 2);
+        push_number(path, " ", from.y, 2);
+        push_number(path, "A", radius, 1);
+        push_number(path, " ", radius, 1);
         path.push_str(rotation_and_large_arc);
-        for (prefix, value) in [(sweep, to.x), (" ", to.y)] {
-            path.push_str(prefix);
-            push_fixed(path, value, 2);
-        }
-    }
+        push_number(path, sweep, to.x, 2);
+        push_number(path, " ", to.y, 2);
+    };
+    push_arc("M", outer_radius, start, end);
+    push_arc("L", inner_radius, end, start);
     path.push('Z');
+}
+
+/// Appends `prefix` and `value` without allocating, because a ring may have thousands of sectors.
+fn push_number(path: &mut String, prefix: &str, value: f64, decimals: u32) {
+    path.push_str(prefix);
+    push_fixed(path, value, decimals);
 }
 
 /// An SVG path with one radial tick mark per position.
@@ -163,15 +186,9 @@ pub fn push_spoke(
     inner_radius: f64,
     outer_radius: f64,
 ) {
-    let (a, b) = (center.polar(angle, inner_radius), center.polar(angle, outer_radius));
-    let _ = write!(
-        path,
-        "M{} {}L{} {}",
-        format_px(a.x),
-        format_px(a.y),
-        format_px(b.x),
-        format_px(b.y)
-    );
+    let (from, to) = (center.polar(angle, inner_radius), center.polar(angle, outer_radius));
+    let [x1, y1, x2, y2] = [from.x, from.y, to.x, to.y].map(format_px);
+    let _ = write!(path, "M{x1} {y1}L{x2} {y2}");
 }
 
 /// Size of the node color palette.
@@ -222,15 +239,7 @@ pub fn density_path(
         }
         let bin_angle = step * (index as f64 + 0.5);
         let length = (depth * (weight / max_weight).min(1.0)).max(1.0);
-        let (a, b) = (center.polar(bin_angle, radius), center.polar(bin_angle, radius - length));
-        let _ = write!(
-            path,
-            "M{} {}L{} {}",
-            format_px(a.x),
-            format_px(a.y),
-            format_px(b.x),
-            format_px(b.y)
-        );
+        push_spoke(&mut path, center, bin_angle, radius, radius - length);
     }
     path
 }
@@ -253,6 +262,8 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     }
     let mut angles: Vec<f64> =
         order.iter().map(|&index| preferred[index].rem_euclid(TAU)).collect();
+    // Push each crowded pair apart equally. That can crowd their other neighbors, so repeat until
+    // nothing moves.
     for _ in 0..MAX_ITERATIONS {
         let mut moved = false;
         for left in 0..count {
@@ -277,7 +288,7 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     result
 }
 
-/// Starts half a step clockwise from twelve o'clock.
+/// Evenly spaced angles, starting half a step clockwise from twelve o'clock.
 #[must_use]
 pub fn even_angles(count: usize) -> Vec<f64> {
     let step = TAU / count.max(1) as f64;
@@ -288,10 +299,15 @@ pub fn even_angles(count: usize) -> Vec<f64> {
 mod tests {
     use super::*;
 
+    fn token(position: u64, owner: usize) -> Token {
+        Token { position, owner }
+    }
+
     #[test]
     fn slices_keep_order_and_contain_their_owners_angles() {
-        // (owner, width): owner 0 has two separate slices, and owner 2 an empty one.
-        let slices = partition_slices(&[(0, 1), (1, 2), (0, 1), (2, 0)]);
+        // Owner 0 has two separate slices, and owner 2 an empty one.
+        let run = |owner, length| PartitionRun { owner, length };
+        let slices = partition_slices(&[run(0, 1), run(1, 2), run(0, 1), run(2, 0)]);
         let owners: Vec<usize> = slices.iter().map(|slice| slice.owner).collect();
         assert_eq!(owners, [0, 1, 0]);
         assert!((owned_fraction(&slices, 0) - 0.5).abs() < 1e-9);
@@ -303,7 +319,7 @@ mod tests {
 
     #[test]
     fn slices_cover_the_circle_once() {
-        let tokens = [(1 << 62, 0), (1 << 63, 1), (3 << 62, 0), (u64::MAX, 2)];
+        let tokens = [token(1 << 62, 0), token(1 << 63, 1), token(3 << 62, 0), token(u64::MAX, 2)];
         let slices = token_slices(&tokens);
         let sum: f64 = slices.iter().map(|slice| slice.end - slice.start).sum();
         assert!((sum - TAU).abs() < 1e-9);
@@ -312,14 +328,17 @@ mod tests {
 
     #[test]
     fn ownership_with_one_token_no_tokens_and_equal_weights() {
-        assert!((owned_fraction(&token_slices(&[(42, 0)]), 0) - 1.0).abs() < 1e-9);
+        assert!((owned_fraction(&token_slices(&[token(42, 0)]), 0) - 1.0).abs() < 1e-9);
         assert!(token_slices(&[]).is_empty());
         assert!((owned_fraction(&weighted_slices(&[7; 5]), 3) - 0.2).abs() < 1e-9);
     }
 
     #[test]
     fn merges_adjacent_slices_of_the_same_owner() {
-        assert_eq!(token_slices(&[(1 << 60, 0), (1 << 61, 0), (1 << 62, 1)]).len(), 2);
+        assert_eq!(
+            token_slices(&[token(1 << 60, 0), token(1 << 61, 0), token(1 << 62, 1)]).len(),
+            2
+        );
     }
 
     #[test]

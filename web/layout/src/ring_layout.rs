@@ -1,15 +1,20 @@
 //! Fits a hash ring, its nodes and their labels into a rectangle.
 //!
 //! The ring is drawn as a band that shows key ownership, with the nodes on a larger circle around
-//! it, called the *orbit*. Lengths are in pixels, and angles in radians clockwise from twelve
-//! o'clock. A node's *name* is drawn inside its circle, and its two-line *label* outside. A label
-//! is *stacked* if it is above or below its node. Unnamed factors and offsets are purely visual.
+//! it, called the *orbit*. A node's *name* is drawn inside its circle, and its two-line *label*
+//! outside. Labels compete with the ring for room, so [`fit`] tries both of their placements and
+//! falls back to none. For example, a wide frame has spare room for labels beside the nodes, while
+//! on a phone they go above and below.
+//!
+//! Unnamed factors and offsets are purely visual.
 
 use std::f64::consts::TAU;
 
-use super::point::{Point, Rect};
+use super::point::{Point, Rect, Size};
 use super::ring;
 
+/// The size of a ring and the positions of its nodes. The drawings of modulo buckets and of Raft
+/// groups reuse this type, so that they can share the components that draw nodes and messages.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RingGeometry {
     pub center: Point,
@@ -28,6 +33,18 @@ pub struct RingGeometry {
 }
 
 impl RingGeometry {
+    /// The distance from the center to the band's inner edge.
+    #[must_use]
+    pub fn inner_radius(&self) -> f64 {
+        self.radius - self.band_width / 2.0
+    }
+
+    /// The distance from the center to the band's outer edge.
+    #[must_use]
+    pub fn outer_radius(&self) -> f64 {
+        self.radius + self.band_width / 2.0
+    }
+
     /// The font size for a node's name; `None` if the name would overlap its neighbor's.
     #[must_use]
     pub fn name_font_size(&self, name: &str) -> Option<f64> {
@@ -37,17 +54,29 @@ impl RingGeometry {
     }
 }
 
+/// The place of one node and its label.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct NodePosition {
     pub center: Point,
+    /// The direction from the ring's center to the node.
     pub angle: f64,
+    /// The point on the label's first baseline to which `anchor` refers.
     pub label: Point,
     /// The label's SVG `text-anchor`.
     pub anchor: &'static str,
 }
 
-/// Width and height of a two-line node label.
-const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LabelPlacement {
+    Hidden,
+    /// To the left or right of each node.
+    Beside,
+    /// Above or below each node.
+    Stacked,
+}
+
+/// The size of a two-line node label.
+const LABEL_SIZE: Size = Size { width: 68.0, height: 27.0 };
 /// Distance from a label's upper edge to the baseline of its first line.
 const LABEL_ASCENT: f64 = 10.0;
 const MIN_FRAME_SIDE_FOR_LABELS: f64 = 300.0;
@@ -62,23 +91,24 @@ const MIN_STACKED_RADIUS_GAIN: f64 = 6.0;
 pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
     let side = frame.width.min(frame.height - title_height);
     if side >= MIN_FRAME_SIDE_FOR_LABELS && angles.len() <= MAX_LABELED_NODES {
-        let [beside, stacked] =
-            [false, true].map(|stacked| lay_out(frame, title_height, angles, Some(stacked)));
+        let [beside, stacked] = [LabelPlacement::Beside, LabelPlacement::Stacked]
+            .map(|labels| lay_out(frame, title_height, angles, labels));
         let prefers_stacked = stacked.radius > beside.radius + MIN_STACKED_RADIUS_GAIN;
         let candidates = if prefers_stacked { [stacked, beside] } else { [beside, stacked] };
-        if let Some(geometry) =
-            candidates.into_iter().find(|it| !labels_overlap(&it.nodes, it.node_radius))
+        if let Some(geometry) = candidates
+            .into_iter()
+            .find(|geometry| !labels_overlap(&geometry.nodes, geometry.node_radius))
         {
             return geometry;
         }
     }
-    lay_out(frame, title_height, angles, None)
+    lay_out(frame, title_height, angles, LabelPlacement::Hidden)
 }
 
 /// Whether any label overlaps another label or node.
 #[must_use]
 pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
-    let (width, height) = LABEL_SIZE;
+    let Size { width, height } = LABEL_SIZE;
     let label_top_left = |node: &NodePosition| {
         let anchor_offset = match node.anchor {
             "start" => 0.0,
@@ -105,23 +135,24 @@ pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
     })
 }
 
-/// `stacked` is `Some(true)` for labels above and below the nodes, `Some(false)` for labels beside
-/// them, and `None` for no labels.
-fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>) -> RingGeometry {
+/// Makes the ring as large as the frame allows with this placement of labels.
+fn lay_out(frame: Rect, title_height: f64, angles: &[f64], labels: LabelPlacement) -> RingGeometry {
     let count = angles.len().max(1) as f64;
     let (width, height) = (frame.width, (frame.height - title_height).max(80.0));
     let side = width.min(height);
-    let show_labels = stacked.is_some();
+    let show_labels = labels != LabelPlacement::Hidden;
+    let is_stacked = labels == LabelPlacement::Stacked;
+    // The orbit depends on the node radius, so size the nodes from an estimate of the orbit.
     let preferred_node_radius = (side * 0.052).clamp(9.0, 24.0);
     let estimated_orbit_radius = side * 0.36;
     let estimated_arc_per_node = estimated_orbit_radius * TAU / count;
     // A radius below half of the arc leaves a gap between neighbors.
     let node_radius = preferred_node_radius.min(estimated_arc_per_node * 0.38).max(5.0);
     // The margins separate the node centers from the frame's edge, leaving room for the labels.
-    let margin_x = match stacked {
-        Some(true) => node_radius.max(44.0) + 2.0,
-        Some(false) => node_radius + 90.0,
-        None => node_radius + 8.0,
+    let margin_x = match labels {
+        LabelPlacement::Stacked => node_radius.max(44.0) + 2.0,
+        LabelPlacement::Beside => node_radius + 90.0,
+        LabelPlacement::Hidden => node_radius + 8.0,
     };
     let margin_y = if show_labels { node_radius + 44.0 } else { node_radius + 8.0 };
     let orbit_radius = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
@@ -131,39 +162,32 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
     let orbit_radius = orbit_radius.max(radius + band_width);
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
     // Only stacked labels need space between neighbors.
-    let label_gap = if stacked == Some(true) { 44.0 } else { 8.0 };
+    let label_gap = if is_stacked { 44.0 } else { 8.0 };
     let min_angle_gap = (node_radius * 2.0 + label_gap) / orbit_radius;
     let extent = orbit_radius + node_radius + if show_labels { 36.0 } else { 8.0 };
     let top = (center.y - extent).max(frame.y + title_height);
     let nodes = ring::spread_angles(angles, min_angle_gap)
         .into_iter()
         .map(|angle| {
-            let node_center = center.polar(angle, orbit_radius);
-            let (label, anchor) =
-                label_position(node_center, angle, node_radius, stacked == Some(true));
-            NodePosition { center: node_center, angle, label, anchor }
+            node_position(center.polar(angle, orbit_radius), angle, node_radius, is_stacked)
         })
         .collect();
     let spacing = min_angle_gap.min(TAU / count) * orbit_radius;
     RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
 }
 
-/// Returns a label's position and `text-anchor`. Labels go outside the ring: beside the node, or
-/// above or below it if `stacked` or if the node is near the top or bottom of the ring.
-fn label_position(
-    node_center: Point,
-    angle: f64,
-    node_radius: f64,
-    stacked: bool,
-) -> (Point, &'static str) {
-    let (sin, cos) = (angle.sin(), angle.cos());
-    if stacked || sin.abs() < 0.3 {
-        let offset_y = if cos > 0.05 { -(node_radius + 24.0) } else { node_radius + 22.0 };
-        return (Point::new(node_center.x, node_center.y + offset_y), "middle");
+/// Adds a label to the node at `center`. Labels go outside the ring: beside the node, or above or
+/// below it if `is_stacked` or if the node is near the top or bottom of the ring.
+fn node_position(center: Point, angle: f64, node_radius: f64, is_stacked: bool) -> NodePosition {
+    let (rightward, upward) = (angle.sin(), angle.cos());
+    if is_stacked || rightward.abs() < 0.3 {
+        let offset_y = if upward > 0.05 { -(node_radius + 24.0) } else { node_radius + 22.0 };
+        let label = Point::new(center.x, center.y + offset_y);
+        return NodePosition { center, angle, label, anchor: "middle" };
     }
-    let extent = node_radius + 15.0;
-    let anchor = if sin > 0.0 { "start" } else { "end" };
-    (Point::new(node_center.x + extent * sin.signum(), node_center.y - cos * 2.0 - 3.0), anchor)
+    let offset_x = (node_radius + 15.0) * rightward.signum();
+    let label = Point::new(center.x + offset_x, center.y - upward * 2.0 - 3.0);
+    NodePosition { center, angle, label, anchor: if rightward > 0.0 { "start" } else { "end" } }
 }
 
 /// Positions for clients and controllers: the center for one, a small circle for more.

@@ -1,11 +1,28 @@
-//! Fits Gunther's Universal Scalability Law (USL) to (N, throughput) samples.
+//! Fits Gunther's Universal Scalability Law (USL) to the throughputs measured in a sweep.
 //!
-//! The model is X(N) = λN / (1 + σ(N − 1) + κN(N − 1)). N / X is linear in 1, N − 1 and N(N − 1),
-//! so linear least squares yields the coefficients.
-//! As in the formula, `x` in this module is a throughput, not a horizontal coordinate.
+//! Throughput X rarely grows in proportion to the number N of nodes or clients. The USL attributes
+//! the shortfall to contention (σ), which makes it level off, and to coherency traffic between
+//! pairs (κ), which makes it peak and decline:
+//!
+//! ```text
+//! X(N) = λN / (1 + σ(N − 1) + κN(N − 1))
+//! ```
+//!
+//! N / X is linear in 1, N − 1 and N(N − 1), so linear least squares yields the coefficients. A
+//! negative cost is meaningless, so [`fit`] also tries the models that lack σ or κ, and keeps the
+//! best valid one. For example, σ = 0.05 and κ = 0.002 predict a peak at √((1 − σ) / κ), or about
+//! 22 nodes.
 
 use super::unit;
 
+/// The throughput measured with `n` nodes or clients.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Sample {
+    pub n: f64,
+    pub throughput: f64,
+}
+
+/// The coefficients of the Universal Scalability Law.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct UslModel {
     /// Throughput at N = 1.
@@ -16,7 +33,8 @@ pub struct UslModel {
     pub kappa: f64,
 }
 
-/// Gauss-Jordan elimination with partial pivoting; `None` if the system is singular.
+/// Solves three linear equations, given as an augmented matrix, by Gauss-Jordan elimination with
+/// partial pivoting. Returns `None` if the system is singular.
 fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
     for i in 0..3 {
         let pivot = (i..3).max_by(|a, b| rows[*a][i].abs().total_cmp(&rows[*b][i].abs()))?;
@@ -46,33 +64,57 @@ const ROUGH_FIT_ERROR: f64 = 0.1;
 /// A model this accurate may peak within the measured range even if no decline was observed.
 const CLOSE_FIT_ERROR: f64 = 0.01;
 
-fn is_flat(points: &[(f64, f64)]) -> bool {
-    points.iter().all(|&(_, x)| points.iter().all(|&(_, other_x)| x <= other_x * FLAT_RATIO))
+/// Fewer samples cannot determine three coefficients.
+const MIN_SAMPLES: usize = 3;
+
+/// Selects which of the model's two costs may be nonzero.
+#[derive(Clone, Copy)]
+struct Costs {
+    contention: bool,
+    coherency: bool,
+}
+
+/// The models to try, simplest first.
+const CANDIDATES: [Costs; 4] = [
+    Costs { contention: false, coherency: false },
+    Costs { contention: true, coherency: false },
+    Costs { contention: false, coherency: true },
+    Costs { contention: true, coherency: true },
+];
+
+/// Whether any sample's throughput is clearly above that of `sample`.
+fn is_exceeded(sample: &Sample, samples: &[Sample]) -> bool {
+    samples.iter().any(|other| other.throughput > sample.throughput * FLAT_RATIO)
+}
+
+fn is_flat(samples: &[Sample]) -> bool {
+    !samples.iter().any(|sample| is_exceeded(sample, samples))
 }
 
 /// Whether throughput at the largest N is clearly below the maximum.
-fn declines(points: &[(f64, f64)]) -> bool {
-    let last = points.iter().max_by(|(n, _), (other_n, _)| n.total_cmp(other_n));
-    last.is_some_and(|&(_, last_x)| points.iter().any(|&(_, x)| x > last_x * FLAT_RATIO))
+fn declines(samples: &[Sample]) -> bool {
+    let last = samples.iter().max_by(|a, b| a.n.total_cmp(&b.n));
+    last.is_some_and(|last| is_exceeded(last, samples))
 }
 
 /// The smallest N from which throughput is flat over at least two samples.
-fn plateau_start(points: &[(f64, f64)]) -> Option<f64> {
+fn plateau_start(samples: &[Sample]) -> Option<f64> {
     let is_plateau = |from: &f64| {
-        let rest: Vec<_> = points.iter().copied().filter(|&(n, _)| n >= *from).collect();
+        let rest: Vec<_> = samples.iter().copied().filter(|sample| sample.n >= *from).collect();
         rest.len() > 1 && is_flat(&rest)
     };
-    points.iter().map(|&(n, _)| n).filter(is_plateau).reduce(f64::min)
+    samples.iter().map(|sample| sample.n).filter(is_plateau).reduce(f64::min)
 }
 
-/// Fits N / X = base + contention · (N − 1) + coherency · N(N − 1), using only the `enabled` ones
-/// of these three terms; `None` if a coefficient is negative.
-fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
+/// Fits N / X = base + contention · (N − 1) + coherency · N(N − 1), using only the selected
+/// `costs`; `None` if a coefficient is negative.
+fn fit_terms(samples: &[Sample], costs: Costs) -> Option<UslModel> {
+    let enabled = [true, costs.contention, costs.coherency];
     // The normal equations, as an augmented matrix.
     let mut rows = [[0.0; 4]; 3];
-    for (n, x) in samples {
+    for &Sample { n, throughput } in samples {
         // Dividing the equation by N / X makes the error relative and the target value 1.
-        let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
+        let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * throughput / n);
         for i in (0..3).filter(|i| enabled[*i]) {
             for j in (0..3).filter(|j| enabled[*j]) {
                 rows[i][j] += terms[i] * terms[j];
@@ -89,17 +131,16 @@ fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
 
 /// The best model; `None` for fewer than three samples, flat throughput or a poor fit.
 #[must_use]
-pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
-    let samples: Vec<_> = points.iter().copied().filter(|(n, x)| *n > 0.0 && *x > 0.0).collect();
-    if samples.len() < 3 || is_flat(&samples) {
+pub fn fit(samples: &[Sample]) -> Option<UslModel> {
+    let is_valid = |sample: &Sample| sample.n > 0.0 && sample.throughput > 0.0;
+    let samples: Vec<Sample> = samples.iter().copied().filter(is_valid).collect();
+    if samples.len() < MIN_SAMPLES || is_flat(&samples) {
         return None;
     }
     let error = |model: &UslModel| model.max_error(&samples);
-    // Try linear scaling, contention only, coherency only, and both.
-    let enabled = [[true, false, false], [true, true, false], [true, false, true], [true; 3]];
-    let models = enabled.into_iter().filter_map(|enabled| fit_terms(&samples, enabled));
+    let models = CANDIDATES.into_iter().filter_map(|costs| fit_terms(&samples, costs));
     // Accept a peak within the measured range only if a decline was observed or the fit is close.
-    let is_within = |peak: f64| samples.iter().any(|&(n, _)| n >= peak);
+    let is_within = |peak: f64| samples.iter().any(|sample| sample.n >= peak);
     let models = models.filter(|model| {
         declines(&samples)
             || error(model) <= CLOSE_FIT_ERROR
@@ -113,9 +154,12 @@ pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
 
 /// Summarizes how throughput scales with `parameter`, such as "nodes"; `None` below three samples.
 #[must_use]
-pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
-    let best = points.iter().copied().max_by(|(_, x), (_, other_x)| x.total_cmp(other_x));
-    let (n_at_max, max_throughput) = best.filter(|&(_, x)| points.len() >= 3 && x > 0.0)?;
+pub fn describe(points: &[Sample], parameter: &str) -> Option<String> {
+    let best = points.iter().max_by(|a, b| a.throughput.total_cmp(&b.throughput))?;
+    let Sample { n: n_at_max, throughput: max_throughput } = *best;
+    if points.len() < MIN_SAMPLES || max_throughput <= 0.0 {
+        return None;
+    }
     if is_flat(points) {
         let rate = unit::format_value(max_throughput, "/s");
         let limit = if parameter == "clients" { "a saturated node" } else { "the offered load" };
@@ -138,18 +182,18 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
     let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
     else {
         let best_n = unit::count(n_at_max);
-        return Some(match points.iter().all(|&(n, _)| n_at_max <= n) {
-            true => format!("Adding {parameter} reduces throughput: it is highest with {best_n}."),
-            false => {
-                format!(
-                    "Throughput is highest with {best_n} {parameter} and does not fit the \
+        let is_best_at_smallest_n = points.iter().all(|sample| n_at_max <= sample.n);
+        return Some(if is_best_at_smallest_n {
+            format!("Adding {parameter} reduces throughput: it is highest with {best_n}.")
+        } else {
+            format!(
+                "Throughput is highest with {best_n} {parameter} and does not fit the \
                  Universal Scalability Law."
-                )
-            }
+            )
         });
     };
     let peak_text = match model.optimal_n().map(|peak| peak.round().max(1.0)) {
-        Some(peak) if points.iter().all(|&(n, _)| n < peak) => {
+        Some(peak) if points.iter().all(|sample| sample.n < peak) => {
             format!("the extrapolated peak is at {} {parameter}", unit::count(peak))
         }
         Some(peak) => format!("throughput peaks at {} {parameter}", unit::count(peak)),
@@ -160,9 +204,9 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
 
 impl UslModel {
     /// The largest relative error.
-    fn max_error(self, points: &[(f64, f64)]) -> f64 {
-        let samples = points.iter().filter(|(_, x)| *x > 0.0);
-        samples.map(|(n, x)| (self.throughput(*n) / x - 1.0).abs()).fold(0.0, f64::max)
+    fn max_error(self, samples: &[Sample]) -> f64 {
+        let error = |sample: &Sample| (self.throughput(sample.n) / sample.throughput - 1.0).abs();
+        samples.iter().filter(|sample| sample.throughput > 0.0).map(error).fold(0.0, f64::max)
     }
 
     fn describe(self) -> String {
@@ -171,7 +215,7 @@ impl UslModel {
     }
 
     /// Ends the sentence begun by `describe`, noting a rough fit.
-    fn fit_caveat(self, points: &[(f64, f64)]) -> String {
+    fn fit_caveat(self, points: &[Sample]) -> String {
         match self.max_error(points) {
             error if error > ROUGH_FIT_ERROR => {
                 format!(". That is a rough fit, off by up to {}.", unit::percent(error))
@@ -194,7 +238,20 @@ impl UslModel {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{Sample, UslModel};
+
+    /// The tests write each sample as a point (N, throughput).
+    fn samples(points: &[(f64, f64)]) -> Vec<Sample> {
+        points.iter().map(|&(n, throughput)| Sample { n, throughput }).collect()
+    }
+
+    fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
+        super::fit(&samples(points))
+    }
+
+    fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
+        super::describe(&samples(points), parameter)
+    }
 
     #[test]
     fn recovers_known_coefficients() {
@@ -239,7 +296,9 @@ mod tests {
             );
         }
         let peaked = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
-        assert!(describe(&peaked, "nodes").is_some_and(|it| it.contains("throughput peaks at")));
+        assert!(
+            describe(&peaked, "nodes").is_some_and(|text| text.contains("throughput peaks at"))
+        );
     }
 
     #[test]

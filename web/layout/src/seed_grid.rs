@@ -1,9 +1,11 @@
 //! The result grid of a seed sweep, which runs one scenario under many seeds: one cell per seed.
 
+/// The number of seeds that get a cell whatever their outcome. It bounds the size of the DOM.
 pub const MAX_CELLS: usize = 1_000;
 /// Failing seeds shown beyond the first `MAX_CELLS`.
 pub const MAX_EXTRA_FAILURES: usize = 200;
 
+/// The outcome of one seed's run, over all expectations of the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeedStatus {
     Passed,
@@ -12,23 +14,35 @@ pub enum SeedStatus {
     Unknown,
     /// Nothing failed, but some invariant was never exercised.
     Untested,
+    /// The seed has not run yet.
     Pending,
 }
 
 impl SeedStatus {
-    /// The CSS class and symbol of the seed's grid cell.
+    /// The CSS class that colors the seed's cell.
     #[must_use]
-    pub fn class_and_symbol(self) -> (&'static str, &'static str) {
+    pub fn class(self) -> &'static str {
         match self {
-            Self::Passed => ("good", ""),
-            Self::Failed => ("fault", "×"),
-            Self::Unknown => ("waiting", "?"),
-            Self::Untested => ("waiting", "–"),
-            Self::Pending => ("upcoming", ""),
+            Self::Passed => "good",
+            Self::Failed => "fault",
+            Self::Unknown | Self::Untested => "waiting",
+            Self::Pending => "upcoming",
+        }
+    }
+
+    /// The text in the seed's cell, which tells problems apart without relying on color.
+    #[must_use]
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Self::Passed | Self::Pending => "",
+            Self::Failed => "×",
+            Self::Unknown => "?",
+            Self::Untested => "–",
         }
     }
 }
 
+/// The indexes of the seeds that get a cell: the first ones, and then only failures.
 #[must_use]
 pub fn visible_indices(statuses: &[SeedStatus]) -> Vec<usize> {
     let failing = |index: &usize| statuses[*index] == SeedStatus::Failed;

@@ -1,4 +1,9 @@
-//! SVG step and area paths for time series. A point is `(time, value)`.
+//! SVG step and area paths for the small time series charts beside a running simulation.
+//!
+//! A series is a list of `(time, value)` entries, sorted by time, and each value holds until the
+//! next entry. A series may have far more entries than the chart has pixels. Those in one pixel
+//! column are therefore drawn as a single vertical stroke over their range, which keeps the path
+//! short without hiding a spike.
 
 use std::fmt::Write as _;
 
@@ -50,17 +55,14 @@ pub fn nice_upper_bound(value: f64) -> f64 {
 #[must_use]
 pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
-    let mut index = 0;
-    while index < points.len() {
-        let x = scale.x(points[index].0);
-        let column = x.floor();
-        let (mut low, mut high, mut last) = (f64::INFINITY, f64::NEG_INFINITY, points[index].1);
-        while index < points.len() && scale.x(points[index].0).floor() <= column {
-            last = points[index].1;
-            low = low.min(last);
-            high = high.max(last);
-            index += 1;
-        }
+    let column_of = |time: u64| scale.x(time).floor();
+    for column in points.chunk_by(|(a, _), (b, _)| column_of(*a) == column_of(*b)) {
+        let (first_time, _) = column[0];
+        let (_, last) = column[column.len() - 1];
+        let values = || column.iter().map(|(_, value)| *value);
+        let low = values().fold(f64::INFINITY, f64::min);
+        let high = values().fold(f64::NEG_INFINITY, f64::max);
+        let x = scale.x(first_time);
         if x < -1.0 || x > scale.width + 1.0 || !last.is_finite() {
             continue;
         }
@@ -81,20 +83,22 @@ pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -
 #[must_use]
 pub fn area_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
     let line = step_path(points, scale, y_scale);
-    let (Some(first), Some(last)) = (points.first(), points.last()) else { return String::new() };
+    let (Some(&(first_time, _)), Some(&(last_time, _))) = (points.first(), points.last()) else {
+        return String::new();
+    };
     if line.is_empty() {
         return line;
     }
     let base = y_scale.y(0.0);
-    let (left, right) = (scale.x(first.0).max(0.0), scale.x(last.0).min(scale.width));
+    let (left, right) = (scale.x(first_time).max(0.0), scale.x(last_time).min(scale.width));
     format!("{line}H{}V{}H{}Z", format_px(right), format_px(base), format_px(left))
 }
 
 /// The value of the last point at or before `time`.
 #[must_use]
 pub fn value_at(points: &[(u64, f64)], time: u64) -> Option<f64> {
-    let after = points.partition_point(|point| point.0 <= time);
-    after.checked_sub(1).map(|index| points[index].1)
+    let after = points.partition_point(|(point_time, _)| *point_time <= time);
+    points[..after].last().map(|(_, value)| *value)
 }
 
 #[cfg(test)]
@@ -106,7 +110,7 @@ mod tests {
     #[test]
     fn step_path_does_not_interpolate() {
         let scale = TimeScale::new(0, 1000, 100.0);
-        let y_scale = ValueScale::fit(POINTS.iter().map(|point| point.1), 50.0);
+        let y_scale = ValueScale::fit(POINTS.iter().map(|(_, value)| *value), 50.0);
         assert_eq!(y_scale.high, 10.0);
         assert_eq!(step_path(&POINTS, scale, y_scale), "M0 50V50H50V0H100V25");
         assert!(area_path(&POINTS, scale, y_scale).ends_with('Z'));

@@ -1,8 +1,16 @@
-//! Space-time diagram geometry: a lifeline per node and a segment per message.
+//! Geometry of the space-time (Lamport) diagram. Time runs to the right along one horizontal
+//! *lifeline* per node, and each message is a segment from its sender's lifeline to its receiver's.
 
 use super::timeline::TimeScale;
 
-/// Runs from the send to the delivery or loss.
+/// The sending or arrival of a message: its time, and the y of the node's lifeline.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Endpoint {
+    pub time: u64,
+    pub y: f64,
+}
+
+/// A message's line in pixels, from the send to the delivery or loss.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MessageSegment {
     pub x1: f64,
@@ -11,6 +19,7 @@ pub struct MessageSegment {
     pub y2: f64,
 }
 
+/// The y of lifeline `index`, when `count` of them share `height` evenly.
 #[must_use]
 pub fn lifeline_y(index: usize, count: usize, height: f64) -> f64 {
     (index as f64 + 0.5) * height / count.max(1) as f64
@@ -21,17 +30,17 @@ pub fn lifeline_y(index: usize, count: usize, height: f64) -> f64 {
 #[must_use]
 pub fn message_segment(
     scale: TimeScale,
-    (sent_at, sender_y): (u64, f64),
-    (arrived_at, receiver_y): (u64, f64),
+    send: Endpoint,
+    arrival: Endpoint,
     shortfall: f64,
 ) -> MessageSegment {
-    let (x1, x2) = (scale.x(sent_at), scale.x(arrived_at));
-    let fraction = shortfall / (receiver_y - sender_y).abs().max(1.0);
+    let (x1, x2) = (scale.x(send.time), scale.x(arrival.time));
+    let omitted_fraction = shortfall / (arrival.y - send.y).abs().max(1.0);
     MessageSegment {
         x1,
-        y1: sender_y,
-        x2: x2 - (x2 - x1) * fraction,
-        y2: receiver_y - (receiver_y - sender_y) * fraction,
+        y1: send.y,
+        x2: x2 - (x2 - x1) * omitted_fraction,
+        y2: arrival.y - (arrival.y - send.y) * omitted_fraction,
     }
 }
 
@@ -48,7 +57,8 @@ mod tests {
     #[test]
     fn a_lost_message_ends_short_of_its_receiver() {
         let scale = TimeScale::new(/* start */ 0, /* end */ 100, /* width */ 100.0);
-        let segment = message_segment(scale, (0, 10.0), (100, 50.0), 10.0);
+        let (send, arrival) = (Endpoint { time: 0, y: 10.0 }, Endpoint { time: 100, y: 50.0 });
+        let segment = message_segment(scale, send, arrival, /* shortfall */ 10.0);
         assert_eq!((segment.x2, segment.y2), (75.0, 40.0));
     }
 }

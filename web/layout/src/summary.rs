@@ -1,6 +1,10 @@
-//! Short prose summaries of a run's results.
+//! Writes the sentences that open the results view, so that a reader gets the outcome of a run
+//! before its tables.
 //!
-//! An *expectation* is an assertion in the scenario, on a metric or an invariant.
+//! [`summarize_requests`] reports latency and failures: "1,000 requests completed with a p99
+//! latency of 20 ms and a median of 1 ms." [`summarize_metrics_in_expectations`] reports how the
+//! clusters differ in what the scenario's author asserted: "Keys moved: from 9 % with a to 89 %
+//! with c." [`describe_knee`] reports the load at which latency takes off in a sweep.
 
 use super::comparison::{ComparedMetric, MetricCell, Rank};
 use super::unit;
@@ -36,13 +40,30 @@ pub fn join_names(names: &[&str]) -> String {
     }
 }
 
+impl RequestStats {
+    /// Whether more than about 1 % of requests failed. The latency of the rest would then mislead.
+    fn has_many_failures(&self) -> bool {
+        self.failed * 100 > self.succeeded
+    }
+}
+
+/// Describes latency, followed by any timeouts, stale reads and failures.
 #[must_use]
 pub fn summarize_requests(clusters: &[RequestStats]) -> String {
     let responsive: Vec<&RequestStats> =
         clusters.iter().filter(|cluster| cluster.succeeded > 0).collect();
-    // Above 1% failures, lead with them: the latency of the rest would mislead.
-    let many_failed = |cluster: &RequestStats| cluster.failed * 100 > cluster.succeeded;
-    let mut text = match responsive.as_slice() {
+    let mut text = opening_sentence(clusters, &responsive);
+    text += &summarize_timeouts(&responsive);
+    text += &summarize_stale_reads(clusters);
+    if !responsive.is_empty() {
+        text += &summarize_failures(clusters);
+    }
+    text
+}
+
+/// `responsive` holds the clusters that completed at least one request.
+fn opening_sentence(clusters: &[RequestStats], responsive: &[&RequestStats]) -> String {
+    match responsive {
         [] if clusters.iter().any(|cluster| cluster.failed > 0) => {
             "No request completed.".to_owned()
         }
@@ -55,7 +76,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
                 unit::time(cluster.p99)
             )
         }
-        [cluster] if clusters.len() == 1 && many_failed(cluster) => {
+        [cluster] if clusters.len() == 1 && cluster.has_many_failures() => {
             let total = cluster.succeeded + cluster.failed;
             format!(
                 "{} % of {} requests failed; the rest had a p99 latency of {} and a median of {}.",
@@ -72,33 +93,46 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
             unit::time(cluster.p50),
         ),
         many => compare_latency(many),
-    };
-    text += &summarize_timeouts(&responsive);
-    let names_with = |count_of: fn(&RequestStats) -> u64| {
-        let affected = clusters.iter().filter(move |cluster| count_of(cluster) > 0);
-        affected.map(|cluster| cluster.name.as_str()).collect::<Vec<_>>()
-    };
-    let stale_reads = names_with(|cluster| cluster.stale_reads);
-    if let ([_], [cluster]) = (&stale_reads[..], clusters) {
-        let noun = if cluster.stale_reads == 1 { "read" } else { "reads" };
-        text += &format!(" {} {noun} returned stale data.", unit::with_commas(cluster.stale_reads));
-    } else if !stale_reads.is_empty() {
-        text += &format!(" Stale reads came from {}.", join_names(&stale_reads));
     }
-    let failed: u64 = clusters.iter().map(|cluster| cluster.failed).sum();
-    let already_reported = matches!(clusters, [cluster] if cluster.succeeded >= MIN_QUANTILE_SAMPLES && many_failed(cluster));
-    if failed > 0 && !responsive.is_empty() && !already_reported {
-        let attribution = if clusters.len() > 1 {
-            format!(" on {}", join_names(&names_with(|it| it.failed)))
-        } else {
-            String::new()
-        };
-        let noun = if failed == 1 { "request" } else { "requests" };
-        text += &format!(" {} {noun} failed{attribution}.", unit::with_commas(failed));
-    }
-    text
 }
 
+/// The joined names of the clusters that are `affected`.
+fn names_where(clusters: &[RequestStats], affected: fn(&RequestStats) -> bool) -> String {
+    let clusters = clusters.iter().filter(|cluster| affected(cluster));
+    join_names(&clusters.map(|cluster| cluster.name.as_str()).collect::<Vec<_>>())
+}
+
+/// Like the other follow-up sentences, this one is empty or starts with a space.
+fn summarize_stale_reads(clusters: &[RequestStats]) -> String {
+    if clusters.iter().all(|cluster| cluster.stale_reads == 0) {
+        return String::new();
+    }
+    if let [cluster] = clusters {
+        let noun = if cluster.stale_reads == 1 { "read" } else { "reads" };
+        return format!(" {} {noun} returned stale data.", unit::with_commas(cluster.stale_reads));
+    }
+    format!(" Stale reads came from {}.", names_where(clusters, |cluster| cluster.stale_reads > 0))
+}
+
+fn summarize_failures(clusters: &[RequestStats]) -> String {
+    let failed: u64 = clusters.iter().map(|cluster| cluster.failed).sum();
+    let is_in_opening_sentence = match clusters {
+        [cluster] => cluster.succeeded >= MIN_QUANTILE_SAMPLES && cluster.has_many_failures(),
+        _ => false,
+    };
+    if failed == 0 || is_in_opening_sentence {
+        return String::new();
+    }
+    let attribution = if clusters.len() > 1 {
+        format!(" on {}", names_where(clusters, |cluster| cluster.failed > 0))
+    } else {
+        String::new()
+    };
+    let noun = if failed == 1 { "request" } else { "requests" };
+    format!(" {} {noun} failed{attribution}.", unit::with_commas(failed))
+}
+
+/// Points out a p99 that measures the client's timeout rather than the cluster's speed.
 fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
     let well_sampled =
         responsive.iter().filter(|cluster| cluster.succeeded >= MIN_QUANTILE_SAMPLES);
@@ -118,20 +152,20 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
 /// Compares the fastest cluster without stale reads to the slowest.
 /// If all clusters have stale reads, the fastest overall is used.
 fn compare_latency(responsive: &[&RequestStats]) -> String {
-    let consistent: Vec<&&RequestStats> =
-        responsive.iter().filter(|cluster| cluster.stale_reads == 0).collect();
-    let by_p99 = |a: &&&RequestStats, b: &&&RequestStats| a.p99.total_cmp(&b.p99);
-    let fastest = consistent.iter().copied().min_by(by_p99).or(responsive.iter().min_by(by_p99));
-    let slowest = responsive.iter().max_by(by_p99);
+    let all = || responsive.iter().copied();
+    let consistent: Vec<&RequestStats> = all().filter(|cluster| cluster.stale_reads == 0).collect();
+    let by_p99 = |a: &&RequestStats, b: &&RequestStats| a.p99.total_cmp(&b.p99);
+    let fastest = consistent.iter().copied().min_by(by_p99).or(all().min_by(by_p99));
+    let slowest = all().max_by(by_p99);
     let (Some(fastest), Some(slowest)) = (fastest, slowest) else { return String::new() };
     let ratio = slowest.p99 / fastest.p99.max(1.0);
     if slowest.p99 == 0.0 {
         return "Latencies are similar: p99 is zero.".to_owned();
     }
-    let by_median = |a: &&&RequestStats, b: &&&RequestStats| a.p50.total_cmp(&b.p50);
+    // If the tails are similar, the medians may still differ.
+    let by_median = |a: &&RequestStats, b: &&RequestStats| a.p50.total_cmp(&b.p50);
     if ratio < SIMILAR_RATIO
-        && let (Some(low), Some(high)) =
-            (responsive.iter().min_by(by_median), responsive.iter().max_by(by_median))
+        && let (Some(low), Some(high)) = (all().min_by(by_median), all().max_by(by_median))
         && high.p50 > low.p50 * SIMILAR_RATIO
     {
         return format!(
@@ -146,6 +180,7 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     if ratio < SIMILAR_RATIO {
         return format!("Latencies are similar: p99 is at most {}.", unit::time(slowest.p99));
     }
+    // Closed-loop clients understate latency, so such a cluster is not really the faster one.
     if fastest.closed_loop && !slowest.closed_loop {
         return format!(
             "Coordinated omission: {} reports a p99 latency of {} because its closed-loop \
@@ -171,25 +206,32 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     )
 }
 
+/// The latency measured at one step of a parameter sweep.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SweepLatency {
+    /// The parameter's value as written, such as `8` or `200/s`.
+    pub value: String,
+    pub p99_micros: f64,
+}
+
 /// Describes where latency first exceeds three times its minimum in a sweep of `parameter`, such as
-/// the request rate. `latencies` pairs each parameter value with its p99 in microseconds.
+/// the request rate. Returns `None` if it never does, or already does at the first step.
 #[must_use]
-pub fn describe_knee(latencies: &[(String, f64)], parameter: &str) -> Option<String> {
+pub fn describe_knee(latencies: &[SweepLatency], parameter: &str) -> Option<String> {
     const KNEE_FACTOR: f64 = 3.0;
-    let min = latencies.iter().map(|(_, p99)| *p99).fold(f64::MAX, f64::min);
-    let knee = latencies.iter().position(|(_, p99)| *p99 > min * KNEE_FACTOR)?;
-    let (value, time) = &latencies[knee];
-    let (previous_value, previous_p99) = knee.checked_sub(1).map(|before| &latencies[before])?;
+    let min = latencies.iter().map(|step| step.p99_micros).fold(f64::MAX, f64::min);
+    let index = latencies.iter().position(|step| step.p99_micros > min * KNEE_FACTOR)?;
+    let (previous, knee) = (&latencies[index.checked_sub(1)?], &latencies[index]);
     let with_unit = |value: &str| match value.parse::<f64>() {
         Ok(_) => format!("{value} {parameter}"),
         Err(_) => value.to_owned(),
     };
     Some(format!(
         "The p99 latency stays within {} up to {}; at {} it rises to {}.",
-        unit::time(*previous_p99),
-        with_unit(previous_value),
-        with_unit(value),
-        unit::time(*time),
+        unit::time(previous.p99_micros),
+        with_unit(&previous.value),
+        with_unit(&knee.value),
+        unit::time(knee.p99_micros),
     ))
 }
 
@@ -201,64 +243,76 @@ pub fn summarize_metrics_in_expectations(
     cluster_names: &[String],
     asserted_metrics: &[String],
 ) -> String {
-    const MAX_LISTED_CLUSTERS: usize = 3;
+    let asserted = || primary.iter().filter(|metric| asserted_metrics.contains(&metric.name));
     // If the first such metric is latency or throughput, `summarize_requests` says enough.
     let is_performance =
         |name: &str| matches!(name, "p50" | "p99" | "p999" | "latency" | "throughput");
-    if primary
-        .iter()
-        .find(|metric| asserted_metrics.contains(&metric.name))
-        .is_some_and(|it| is_performance(&it.name))
-    {
+    if asserted().next().is_some_and(|metric| is_performance(&metric.name)) {
         return String::new();
     }
-    let relevant = primary.iter().filter(|metric| asserted_metrics.contains(&metric.name));
-    let sentence = |metric: &ComparedMetric| {
-        let cells: Vec<(&MetricCell, &String)> =
-            metric.cells.iter().zip(cluster_names).filter(|(cell, _)| cell.is_present).collect();
-        // If the table marks a best and a worst cell, use those rather than the raw extremes, which
-        // can mislead: a placement strategy that leaves all keys on one node also moves the fewest.
-        let has_rank = |rank| cells.iter().any(|(cell, _)| cell.rank == Some(rank));
-        let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
-        let candidates = || cells.iter().filter(|(cell, _)| !is_ranked || cell.rank.is_some());
-        // `min` and `max` each pair a cell with the name of its cluster. `millionths` is the cell's
-        // numeric value, in fixed point.
-        let min = candidates().min_by_key(|(cell, _)| cell.millionths)?;
-        let max = candidates().max_by_key(|(cell, _)| cell.millionths)?;
-        if min.0.formatted == max.0.formatted {
-            return None;
-        }
-        let title = metric.title();
-        let with_cluster =
-            |(cell, name): &(&MetricCell, &String)| format!("{} with {name}", cell.formatted);
-        let text = if cells.len() > MAX_LISTED_CLUSTERS {
-            let other_cells_equal_to = |extreme: &MetricCell| {
-                cells.iter().filter(|it| it.0.formatted == extreme.formatted).count() - 1
-            };
-            let describe_extreme =
-                |extreme: &(&MetricCell, &String)| match other_cells_equal_to(extreme.0) {
-                    0 => with_cluster(extreme),
-                    more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
-                };
-            // One extreme is an outlier if all remaining clusters tie with the opposite extreme,
-            // `rest`. The 2 counts the two extremes themselves.
-            let is_outlier = |(_, rest): &(_, &(&MetricCell, &String))| {
-                other_cells_equal_to(rest.0) + 2 == cells.len()
-            };
-            match [(min, max), (max, min)].into_iter().find(is_outlier) {
-                Some((outlier, rest)) => {
-                    format!("{}, {} with all others", with_cluster(outlier), rest.0.formatted)
-                }
-                None => format!("from {} to {}", describe_extreme(min), describe_extreme(max)),
-            }
-        } else {
-            let phrases: Vec<String> = cells.iter().map(with_cluster).collect();
-            join_names(&phrases.iter().map(String::as_str).collect::<Vec<_>>())
-        };
-        let (first, rest) = title.split_at(title.chars().next().map_or(0, char::len_utf8));
-        Some(format!("{}{rest}: {text}.", first.to_uppercase()))
+    let sentences = asserted().filter_map(|metric| describe_metric(metric, cluster_names));
+    sentences.take(2).collect::<Vec<_>>().join(" ")
+}
+
+/// A metric's value together with the name of its cluster.
+#[derive(Clone, Copy)]
+struct NamedValue<'a> {
+    cell: &'a MetricCell,
+    cluster: &'a str,
+}
+
+impl NamedValue<'_> {
+    fn phrase(&self) -> String {
+        format!("{} with {}", self.cell.formatted, self.cluster)
+    }
+}
+
+/// `None` if the clusters do not visibly differ in the metric.
+fn describe_metric(metric: &ComparedMetric, cluster_names: &[String]) -> Option<String> {
+    const MAX_LISTED_CLUSTERS: usize = 3;
+    let present = metric.cells.iter().zip(cluster_names).filter(|(cell, _)| cell.is_present);
+    let values: Vec<NamedValue<'_>> =
+        present.map(|(cell, name)| NamedValue { cell, cluster: name.as_str() }).collect();
+    // If the table marks a best and a worst cell, use those rather than the raw extremes, which can
+    // mislead: a placement strategy that leaves all keys on one node also moves the fewest.
+    let has_rank = |rank| values.iter().any(|value| value.cell.rank == Some(rank));
+    let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
+    let candidates = || values.iter().filter(|value| !is_ranked || value.cell.rank.is_some());
+    let min = *candidates().min_by_key(|value| value.cell.millionths)?;
+    let max = *candidates().max_by_key(|value| value.cell.millionths)?;
+    if min.cell.formatted == max.cell.formatted {
+        return None;
+    }
+    let text = if values.len() > MAX_LISTED_CLUSTERS {
+        describe_extremes(&values, min, max)
+    } else {
+        let phrases: Vec<String> = values.iter().map(NamedValue::phrase).collect();
+        join_names(&phrases.iter().map(String::as_str).collect::<Vec<_>>())
     };
-    relevant.filter_map(sentence).take(2).collect::<Vec<_>>().join(" ")
+    let title = metric.title();
+    let (initial, rest) = title.split_at(title.chars().next().map_or(0, char::len_utf8));
+    Some(format!("{}{rest}: {text}.", initial.to_uppercase()))
+}
+
+/// Sums up many values by the one that differs from all others, or else by their range.
+fn describe_extremes<'a>(
+    values: &[NamedValue<'a>],
+    min: NamedValue<'a>,
+    max: NamedValue<'a>,
+) -> String {
+    let count_equal_to = |extreme: NamedValue<'a>| {
+        values.iter().filter(|value| value.cell.formatted == extreme.cell.formatted).count()
+    };
+    for (outlier, common) in [(min, max), (max, min)] {
+        if count_equal_to(common) == values.len() - 1 {
+            return format!("{}, {} with all others", outlier.phrase(), common.cell.formatted);
+        }
+    }
+    let describe = |extreme: NamedValue<'a>| match count_equal_to(extreme) - 1 {
+        0 => extreme.phrase(),
+        more => format!("{} ({} and {more} more)", extreme.cell.formatted, extreme.cluster),
+    };
+    format!("from {} to {}", describe(min), describe(max))
 }
 
 #[cfg(test)]
@@ -357,7 +411,7 @@ mod tests {
     #[test]
     fn finds_latency_knee() {
         let times = [("100/s", 4e3), ("200/s", 5e3), ("400/s", 90e3)]
-            .map(|(rate, time)| (rate.to_owned(), time));
+            .map(|(rate, p99_micros)| SweepLatency { value: rate.to_owned(), p99_micros });
         let expected = "The p99 latency stays within 5 ms up to 200/s; at 400/s it rises to 90 ms.";
         assert_eq!(describe_knee(&times, "rate").as_deref(), Some(expected));
         assert_eq!(describe_knee(&times[..2], "rate"), None);
@@ -397,7 +451,7 @@ mod tests {
                 ComparedMetric { cells: values.map(cell).into(), ..metric("moved", Vec::new()) };
             summarize_metrics_in_expectations(&[moved], &names, &expected)
         };
-        let summarize_unranked = |values: [i64; 4]| summarize(values.map(|it| (it, None)));
+        let summarize_unranked = |values: [i64; 4]| summarize(values.map(|value| (value, None)));
         assert_eq!(summarize_unranked([1, 0, 1, 1]), "Keys moved: 0 with b, 1 with all others.");
         assert_eq!(summarize_unranked([0, 0, 0, 1]), "Keys moved: 1 with d, 0 with all others.");
         assert_eq!(

@@ -1,6 +1,9 @@
-//! The time axis: pixel mapping, ticks and grouping of dense marks.
+//! The time axis that the playback timeline and the diagrams share: its mapping to pixels, its
+//! ticks, and the grouping of marks that are too dense to draw separately.
 //!
 //! A *mark* is an event drawn on the axis. Times are in microseconds.
+
+use std::ops::Range;
 
 use super::{point, unit};
 
@@ -29,7 +32,7 @@ impl TimeScale {
         (time as f64 - self.start) / (self.end - self.start) * self.width
     }
 
-    /// Clamps to the scale's range.
+    /// The time at pixel `x`, clamped to the scale's range.
     #[must_use]
     pub fn time(self, x: f64) -> u64 {
         let fraction = (x / self.width).clamp(0.0, 1.0);
@@ -43,15 +46,17 @@ impl TimeScale {
 
     /// The time range after zooming by `factor` around pixel `x`, kept within `0..=limit`.
     #[must_use]
-    pub fn zoom(self, x: f64, factor: f64, limit: u64) -> (u64, u64) {
+    pub fn zoom(self, x: f64, factor: f64, limit: u64) -> Range<u64> {
         let limit = limit.max(1) as f64;
+        // The time under the pointer stays there, unless the range would leave the run.
         let anchor = self.start + (x / self.width).clamp(0.0, 1.0) * (self.end - self.start);
         let span = ((self.end - self.start) / factor).clamp(MIN_SPAN_MICROS.min(limit), limit);
         let start = (anchor - (x / self.width) * span).clamp(0.0, (limit - span).max(0.0));
-        (start.round() as u64, (start + span).round() as u64)
+        start.round() as u64..(start + span).round() as u64
     }
 }
 
+/// A labeled position on the time axis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tick {
     pub x: f64,
@@ -164,10 +169,10 @@ mod tests {
     #[test]
     fn zoom_keeps_time_under_pointer() {
         let scale = TimeScale::new(0, 1_000_000, 100.0);
-        let (start, end) = scale.zoom(50.0, 2.0, 1_000_000);
-        assert_eq!((start, end), (250_000, 750_000));
-        let (start, end) = TimeScale::new(start, end, 100.0).zoom(0.0, 0.01, 1_000_000);
-        assert_eq!((start, end), (0, 1_000_000));
+        let zoomed = scale.zoom(50.0, 2.0, 1_000_000);
+        assert_eq!(zoomed, 250_000..750_000);
+        let zoomed_out = TimeScale::new(zoomed.start, zoomed.end, 100.0).zoom(0.0, 0.01, 1_000_000);
+        assert_eq!(zoomed_out, 0..1_000_000);
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Human-readable formatting of numbers, durations and sizes.
+//! Human-readable formatting of numbers, durations and sizes. Every view formats its values here,
+//! so that a quantity looks the same throughout the page.
 
 use super::point::format_fixed;
 
@@ -9,19 +10,15 @@ pub fn significant(value: f64) -> String {
     if !value.is_finite() {
         return "–".to_owned();
     }
-    let magnitude = value.abs();
-    format_fixed(
-        value,
-        if magnitude >= 100.0 {
-            0
-        } else if magnitude >= 10.0 {
-            1
-        } else {
-            2
-        },
-    )
+    let decimals = match value.abs() {
+        100.0.. => 0,
+        10.0.. => 1,
+        _ => 2,
+    };
+    format_fixed(value, decimals)
 }
 
+/// Groups the digits in thousands: `1,234,567`.
 #[must_use]
 pub fn with_commas(value: u64) -> String {
     let plain = value.to_string();
@@ -108,7 +105,8 @@ pub fn bytes(value: f64) -> String {
     format!("{} B", significant(value))
 }
 
-/// Never rounds up to 100%.
+/// Formats a fraction of 1 as a percentage. It never rounds up to 100 %, which would hide a rare
+/// failure.
 #[must_use]
 pub fn percent(fraction: f64) -> String {
     let value = fraction * 100.0;
@@ -157,7 +155,8 @@ pub fn time_literal(micros: u64) -> String {
     format!("{micros}us")
 }
 
-/// The ellipsis counts toward `max_chars`.
+/// Shortens `text` to `max_chars`, including an ellipsis. The limit is a float because callers
+/// divide a width by a character's width.
 #[must_use]
 pub fn truncate(text: String, max_chars: f64) -> String {
     let max = max_chars.max(0.0) as usize;

@@ -1,4 +1,9 @@
 //! File downloads, SVG and PNG export, and clipboard access.
+//!
+//! A drawing on the page gets its appearance from the style sheet, which an exported file lacks.
+//! [`SvgImage::capture`] therefore clones the SVG element, copies each descendant's computed style
+//! into it, and adds a background, a title and a link that replays the run. A PNG is that same
+//! image painted on a canvas.
 
 pub mod overlay;
 pub mod tables;
@@ -36,6 +41,7 @@ const INLINED_STYLES: [&str; 18] = [
     "transform",
 ];
 
+/// Makes the browser save `content` as a file called `name`.
 pub fn download_text(name: &str, mime_type: &str, content: &str) {
     let parts = js_sys::Array::of1(&JsValue::from_str(content));
     if let Some(url) = blob_url(&parts, mime_type) {
@@ -66,6 +72,7 @@ fn download_url(name: &str, url: &str) {
     );
 }
 
+/// Matches every kind of drawing that the lab page can export.
 const DRAWING_SELECTOR: &str = ".lab .stage:not(.small) .stage-drawing, .lab .spacetime svg, .lab .history-bars svg, .lab .chart-drawing svg";
 
 /// A self-contained SVG document.
@@ -76,6 +83,7 @@ pub struct SvgImage {
     height: f64,
 }
 
+/// The text above and below an exported image.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Captions<'a> {
     pub title: &'a str,
@@ -99,25 +107,27 @@ const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
     let chart = source.closest(".chart").ok()?;
-    let heading = chart.as_ref().and_then(|it| it.query_selector("h3").ok()??.text_content());
+    let heading = chart.as_ref().and_then(|chart| chart.query_selector("h3").ok()??.text_content());
     let (page_title, link) = (document().title(), window().location().href().ok()?);
+    // A chart has its own heading. Other drawings are titled by the page and the playback time.
     let title = heading.or_else(|| {
         let clock = document().query_selector(".lab [data-role=clock]").ok()??;
         let micros = clock.get_attribute("data-at")?.parse().ok()?;
         Some(format!("{page_title}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
-    let legend_height = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
+    let legend_height = legend.as_ref().map_or(0.0, |legend| f64::from(legend.scroll_height()));
     let mut image = SvgImage::capture(
         &source,
         Captions { title: &title, footer: &page_title, link: &link },
-        (legend_height, /* note */ ""),
+        legend_height,
+        /* note */ "",
     )?;
     // Overlays and the legend are HTML outside the SVG element.
     let mut overlays =
-        source.closest(".stage").ok()?.map_or_else(String::new, |it| overlay_svg(&it));
+        source.closest(".stage").ok()?.map_or_else(String::new, |stage| overlay_svg(&stage));
     let legend_top = source.get_bounding_client_rect().height();
-    overlays.extend(legend.map(|it| overlay::legend(&it, legend_top)));
+    overlays.extend(legend.map(|legend| overlay::legend(&legend, legend_top)));
     image.text.insert_str(image.text.rfind("</svg>")?, &overlays);
     Some(image)
 }
@@ -129,7 +139,8 @@ impl SvgImage {
     pub fn capture(
         source: &Element,
         captions: Captions<'_>,
-        (extra_height, note): (f64, &str),
+        extra_height: f64,
+        note: &str,
     ) -> Option<Self> {
         let copy: Element = source.clone_node_with_deep(true).ok()?.unchecked_into();
         inline_styles(source, &copy);
@@ -137,6 +148,7 @@ impl SvgImage {
         let (width, mut height) = (bounds.width(), bounds.height() + extra_height);
         // The title lies at negative y, so that the drawing keeps its coordinates.
         let title_height = CAPTION_HEIGHT;
+        // Use the colors of the current theme.
         let background = document().create_element_ns(Some(SVG_NAMESPACE), "rect").ok()?;
         let root = document().body()?.parent_element()?;
         let colors = window().get_computed_style(&root).ok()??;
@@ -155,17 +167,10 @@ impl SvgImage {
             line.set_attribute("y", &format!("{}", y as i64)).ok()?;
             Some(line.into())
         };
-        let mut rest = note;
-        while !rest.is_empty() {
-            let fitting_prefix =
-                rest.char_indices().nth((width / CHAR_WIDTH) as usize).map(|(at, _)| &rest[..at]);
-            let line_end = fitting_prefix.map_or(rest.len(), |fitting_prefix| {
-                fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
-            });
+        // Add the note, the footer and the title.
+        for line in wrap(note, (width / CHAR_WIDTH) as usize) {
             height += LINE_HEIGHT;
-            copy.append_child(&text_line(&rest[..line_end], height - 4.0, NORMAL_FONT_WEIGHT)?)
-                .ok()?;
-            rest = &rest[line_end..];
+            copy.append_child(&text_line(line, height - 4.0, NORMAL_FONT_WEIGHT)?).ok()?;
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
@@ -187,17 +192,32 @@ impl SvgImage {
     }
 }
 
+/// Breaks `text` after the last space within `max_chars`. If a line has no such space, it takes all
+/// the remaining text.
+fn wrap(text: &str, max_chars: usize) -> Vec<&str> {
+    let mut lines = Vec::new();
+    let mut rest = text;
+    while !rest.is_empty() {
+        let overflow = rest.char_indices().nth(max_chars).map(|(offset, _)| offset);
+        let last_space = overflow.and_then(|offset| rest[..offset].rfind(' '));
+        let (line, remainder) = rest.split_at(last_space.map_or(rest.len(), |offset| offset + 1));
+        lines.push(line);
+        rest = remainder;
+    }
+    lines
+}
+
+/// Copies the computed styles of `source` and its descendants to their clones under `copy`.
 fn inline_styles(source: &Element, copy: &Element) {
     if let Ok(Some(style)) = window().get_computed_style(source) {
-        let css: String = INLINED_STYLES
-            .iter()
-            .filter_map(|name| {
-                let value = style.get_property_value(name).ok()?;
-                // Keep `none` for paints, which would otherwise be inherited or default to black.
-                (!value.is_empty() && value != "none" || *name == "fill" || *name == "stroke")
-                    .then(|| format!("{name}:{value};"))
-            })
-            .collect();
+        let declaration = |name: &&str| {
+            let value = style.get_property_value(name).ok()?;
+            let is_set = !value.is_empty() && value != "none";
+            // Keep `none` for paints, which would otherwise be inherited or default to black.
+            let is_paint = matches!(*name, "fill" | "stroke");
+            (is_set || is_paint).then(|| format!("{name}:{value};"))
+        };
+        let css: String = INLINED_STYLES.iter().filter_map(declaration).collect();
         // The Content Security Policy blocks the `style` attribute, but allows this API.
         copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&css);
     }
@@ -209,12 +229,14 @@ fn inline_styles(source: &Element, copy: &Element) {
     }
 }
 
+/// A file name without extension, from the first six words of a title: `shardlab-keys-moved`.
 #[must_use]
 pub fn file_stem(title: &str) -> String {
-    let words = title.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+    let words = title.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     words.take(6).fold("shardlab".to_owned(), |name, word| name + "-" + &word.to_ascii_lowercase())
 }
 
+/// Does nothing without an image, so that callers can pass on the result of a capture.
 pub fn download_svg(image: Option<&SvgImage>, title: &str) {
     if let Some(image) = image {
         download_text(&(file_stem(title) + ".svg"), "image/svg+xml", &image.text);
@@ -229,19 +251,14 @@ pub fn download_png(image: Option<&SvgImage>, title: &str) {
     let Some(url) = blob_url(&parts, "image/svg+xml;charset=utf-8") else { return };
     let Ok(image) = HtmlImageElement::new() else { return };
     let loaded_image = image.clone();
+    // The browser decodes the SVG asynchronously, and it can be painted only afterward.
     let on_load = Closure::once_into_js(move || {
         let Some(canvas) = document().create_element("canvas").ok() else { return };
         let canvas: HtmlCanvasElement = canvas.unchecked_into();
         canvas.set_width((width * 2.0) as u32);
         canvas.set_height((height * 2.0) as u32);
-        let Some(context) = canvas
-            .get_context("2d")
-            .ok()
-            .flatten()
-            .and_then(|context| context.dyn_into::<web_sys::CanvasRenderingContext2d>().ok())
-        else {
-            return;
-        };
+        let Ok(Some(context)) = canvas.get_context("2d") else { return };
+        let Ok(context) = context.dyn_into::<web_sys::CanvasRenderingContext2d>() else { return };
         let _ = context.draw_image_with_html_image_element_and_dw_and_dh(
             &loaded_image,
             0.0,

@@ -1,8 +1,8 @@
 //! The interface between the application and the views of a lab: stage layers, panels and legend.
 //!
-//! A *lab* is one kind of simulated system, such as Raft. The *stage* is the central area of the
-//! page, in which the clusters are drawn, and the *inspector* shows details of the selected item.
-//! A `Session` is a scenario and its run; a `Player` is the reactive handle that plays it back.
+//! The application depends on no lab. Each lab's view crate instead exports a static [`LabUi`],
+//! which overrides some fields of [`LabUi::DEFAULT`], and the entry point lists them in [`Labs`].
+//! The application calls on the labs that the open scenario uses. The crate root defines the terms.
 
 use crate::player::session::{MessageClass, NodeSnapshot, Session, Time};
 use crate::player::{Player, SelectedItem};
@@ -101,6 +101,7 @@ pub struct LabUi {
 }
 
 impl LabUi {
+    /// A lab that contributes nothing.
     pub const DEFAULT: Self = Self {
         clusters: |_| Vec::new(),
         stage: |_| StageLayers::default(),
@@ -138,12 +139,19 @@ impl LabUi {
 /// Lab-specific additions to the node inspector.
 #[derive(Clone, PartialEq)]
 pub struct NodeDetails {
-    /// CSS class and label of the node's status badge.
-    pub status_badge: (&'static str, &'static str),
+    pub status_badge: StatusBadge,
     /// Offered in addition to the generic node actions.
     pub actions: Vec<ScenarioAction>,
 }
 
+/// A node's status in a word or two, with the CSS class that colors it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StatusBadge {
+    pub class: &'static str,
+    pub label: &'static str,
+}
+
+/// A row that a lab adds to the playback timeline, such as Raft's leader terms.
 #[derive(Clone, Copy)]
 pub struct TimelineLane {
     pub title: &'static str,
@@ -162,6 +170,7 @@ pub struct Panel {
     pub view: fn(Player, RwSignal<Option<Notice>>) -> AnyView,
 }
 
+/// The input from which a lab draws its clusters on the stage.
 #[derive(Clone, Copy)]
 pub struct StageContext {
     pub player: Player,
@@ -184,8 +193,11 @@ impl StageContext {
 
 /// A lab's contribution to the stage, back to front.
 pub struct StageLayers {
+    /// HTML behind the stage's SVG element, such as a canvas.
     pub background: AnyView,
+    /// The contents of the SVG element.
     pub drawing: AnyView,
+    /// HTML in front of it, such as Raft's log table.
     pub overlay: AnyView,
 }
 
@@ -195,4 +207,5 @@ impl Default for StageLayers {
     }
 }
 
+/// The most clusters that the stage shows together if [`LabUi::compares_designs`] is set.
 pub const MAX_STACKED_DESIGNS: usize = 2;

@@ -1,11 +1,13 @@
 //! Application state in the URL fragment: scenario, time, selection and stage mode.
 //!
-//! The stage is the page's main drawing area; its mode selects the diagram that it shows.
+//! The page has no server, so a link carries everything needed to reproduce a view. For example,
+//! `#gallery=one-order&at=1200000&sel=n3` opens a bundled scenario at 1.2 s with `n3` selected.
 
 use leptos::prelude::window;
 
 use crate::player::{SelectedItem, StageMode};
 
+/// The state that a link reproduces.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UrlState {
     /// The encoded scenario, `gallery=NAME` or a page's route; empty for the start page.
@@ -23,6 +25,7 @@ pub struct UrlState {
 }
 
 impl UrlState {
+    /// Reads the URL's fragment (`hash`) and query string. Invalid parameters are ignored.
     #[must_use]
     pub fn parse(hash: &str, query: &str) -> Self {
         let mut state = Self { embed: query.contains("embed=1"), ..Self::default() };
@@ -48,8 +51,8 @@ impl UrlState {
     #[must_use]
     pub fn to_fragment(&self) -> String {
         let mut text = format!("#{}", self.encoded_scenario);
-        if let Some(at) = self.time_micros.filter(|at| *at > 0) {
-            text.push_str(&format!("&at={at}"));
+        if let Some(micros) = self.time_micros.filter(|micros| *micros > 0) {
+            text.push_str(&format!("&at={micros}"));
         }
         if !self.selection.is_empty() {
             let names: Vec<String> = self.selection.iter().map(SelectedItem::encode).collect();
@@ -86,11 +89,13 @@ pub fn gallery_fragment(name: &str) -> String {
     format!("#{GALLERY_PREFIX}{name}")
 }
 
+/// The example's name, if `link` (a fragment without its `#`) refers to one.
 #[must_use]
 pub fn gallery_name(link: &str) -> Option<&str> {
     link.strip_prefix(GALLERY_PREFIX)
 }
 
+/// The state in the browser's address bar.
 #[must_use]
 pub fn current() -> UrlState {
     let location = window().location();
@@ -119,6 +124,7 @@ pub fn push(state: &UrlState) {
     }
 }
 
+/// A complete URL for sharing.
 #[must_use]
 pub fn absolute(state: &UrlState) -> String {
     let location = window().location();

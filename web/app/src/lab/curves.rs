@@ -21,8 +21,8 @@ use shardlab_layout::comparison_spec::CurveSpec;
 use shardlab_layout::placement_comparison::{
     PLACEMENT_COMPARISON, VARIATION_CURVE, VNODES_PARAMETER,
 };
-use shardlab_layout::scaling::{describe, fit};
-use shardlab_layout::summary::describe_knee;
+use shardlab_layout::scaling::{self, describe, fit};
+use shardlab_layout::summary::{SweepLatency, describe_knee};
 use shardlab_ui::player::{Player, encode_link};
 use shardlab_ui::views::chart::{Chart, Tables};
 use shardlab_ui::views::sort::TableSort;
@@ -139,7 +139,11 @@ fn usl_line(
     x_range: &RangeInclusive<f64>,
     has_multiple_clusters: bool,
 ) -> Option<PlotSeries> {
-    let known: Vec<_> = measured.points.iter().filter_map(|(x, y)| y.map(|y| (*x, y))).collect();
+    let known: Vec<_> = measured
+        .points
+        .iter()
+        .filter_map(|(x, y)| y.map(|throughput| scaling::Sample { n: *x, throughput }))
+        .collect();
     let model = fit(&known)?;
     let (low, high) = (*x_range.start(), *x_range.end());
     let point = |step: u32| {
@@ -199,7 +203,8 @@ fn scaling_summary(
     }
     let ("clients" | "nodes") = parameter else { return None };
     let point = |variant: &VariantResult| {
-        Some((variant.numeric_value?, variant.metric("throughput", cluster_name)?.value))
+        let throughput = variant.metric("throughput", cluster_name)?.value;
+        Some(scaling::Sample { n: variant.numeric_value?, throughput })
     };
     describe(&variants.iter().filter_map(point).collect::<Vec<_>>(), parameter)
 }
@@ -209,10 +214,11 @@ fn summarize(variants: &[VariantResult], cluster_names: &[String], parameter: &s
     let mut summaries = Vec::new();
     for name in cluster_names {
         // Time metrics are in seconds.
-        let p99_micros = |variant: &VariantResult| {
-            Some((variant.value.clone(), variant.metric("p99", name)?.value * 1e6))
+        let latency = |variant: &VariantResult| {
+            let p99_micros = variant.metric("p99", name)?.value * 1e6;
+            Some(SweepLatency { value: variant.value.clone(), p99_micros })
         };
-        let latencies: Vec<_> = variants.iter().filter_map(p99_micros).collect();
+        let latencies: Vec<_> = variants.iter().filter_map(latency).collect();
         let knee = describe_knee(&latencies, parameter);
         let scaling = scaling_summary(variants, name, parameter);
         let text = Vec::from_iter(knee.into_iter().chain(scaling)).join(" ");

@@ -99,9 +99,9 @@ pub fn compare_metrics(
             description: metric.description,
         })
     });
-    let (primary, others) =
+    let comparison =
         compare_clusters(measurements, cluster_names.len(), profile, metrics_in_expectations);
-    MetricGroups { primary, others }
+    MetricGroups { primary: comparison.primary, others: comparison.secondary }
 }
 
 /// The index in `names` of the metric's cluster.

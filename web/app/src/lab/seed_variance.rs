@@ -9,7 +9,7 @@ use leptos::prelude::*;
 
 use super::variants::VariantRuns;
 use crate::panels::worker_boundary::WorkerBoundary;
-use shardlab_layout::comparison::{ComparedMetric, retain_robust_ranks};
+use shardlab_layout::comparison::{ComparedMetric, ValueRange, retain_robust_ranks};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::parameter_sweep::{VariantResult, Variants};
@@ -70,7 +70,10 @@ impl SeedVariance {
         for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
             let ranges: Vec<_> = self.runs.results.with(|results| {
                 let runs = if results.len() < SEED_COUNT as usize { &[] } else { &results[..] };
-                let bounds = |range: SeedRange<'_>| (range.min.value, range.max.value);
+                let bounds = |range: SeedRange<'_>| ValueRange {
+                    min: range.min.value,
+                    max: range.max.value,
+                };
                 let ranges = seed_ranges(metric, cluster_names, runs);
                 ranges.into_iter().map(|range| range.map(bounds)).collect()
             });

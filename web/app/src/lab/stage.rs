@@ -9,7 +9,7 @@ use leptos::prelude::*;
 
 use super::sheet::{SheetMargins, Sheets};
 use crate::panels::empty_stage::EmptyStage;
-use shardlab_layout::point::{Rect, area_beside_sheets, format_px, split_grid};
+use shardlab_layout::point::{Rect, Size, area_beside_sheets, format_px, split_grid};
 use shardlab_ui::lab::{LabUi, StageContext};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::use_element_size;
@@ -26,13 +26,12 @@ struct StageLayout {
 }
 
 impl StageLayout {
-    /// `size` is the stage's width and height in pixels.
-    fn watch(player: Player, size: Memo<(f64, f64)>, thumbnail: bool) -> Self {
+    fn watch(player: Player, size: Memo<Size>, thumbnail: bool) -> Self {
         let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
         // Height reserved under the drawings for a lab's own controls.
         let footer_height = Memo::new(move |_| {
             player.text.track();
-            let (width, _) = size.get();
+            let width = size.get().width;
             player.read(|session| {
                 let lab_uis = player.labs.used_by(session).filter(|_| !thumbnail);
                 lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
@@ -55,7 +54,7 @@ impl StageLayout {
             has_sheets && !drawn_clusters.with(Vec::is_empty)
         });
         let drawing_area = Memo::new(move |_| {
-            let (width, height) = size.get();
+            let Size { width, height } = size.get();
             let height = height - footer_height.get();
             if is_divided.get() {
                 area_beside_sheets(width, height, thumbnail)
@@ -67,7 +66,7 @@ impl StageLayout {
             let (area, bottom) = (drawing_area.get(), footer_height.get());
             if !is_divided.get() {
                 SheetMargins::default()
-            } else if area.width < size.get().0 {
+            } else if area.width < size.get().width {
                 // The drawings are on the left, and the sheets beside them.
                 SheetMargins { top: 0.0, bottom, left: area.width }
             } else {
@@ -127,7 +126,7 @@ pub fn Stage(
         drawing.push(layer.drawing);
         overlays.push(layer.overlay);
     }
-    let (width, height) = (move || size.get().0, move || size.get().1);
+    let (width, height) = (move || size.get().width, move || size.get().height);
     view! {
         <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
             {backgrounds}

@@ -20,7 +20,7 @@ use shardlab_ui::player::session::{
 };
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::measure::use_element_size;
-use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber};
+use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber, ScrubberTimes};
 
 /// The height of the operations lane. This and all other lengths here are in pixels.
 const BARS_HEIGHT: f64 = 26.0;
@@ -87,14 +87,15 @@ pub fn Timeline(
     let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
         let (start, range_end) = zoom_range.get().unwrap_or((0, end.get()));
-        let (width, _) = size.get();
-        TimeScale::new(start, range_end, width)
+        TimeScale::new(start, range_end, size.get().width)
     });
     let playhead_fraction =
         Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
     let time_label = Memo::new(move |_| unit::precise_timestamp(player.render_time()));
-    let now_and_end_ms =
-        Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
+    let scrubber_times = Memo::new(move |_| ScrubberTimes {
+        now_ms: player.render_time() as f64 / 1e3,
+        end_ms: end.get() as f64 / 1e3,
+    });
     let scrub = move |action: ScrubAction| {
         let scale = scale.get_untracked();
         let now = player.clock.get_untracked() as f64;
@@ -119,10 +120,9 @@ pub fn Timeline(
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
         let run_end = end.get_untracked();
-        let (start, range_end) =
-            current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
-        let shows_whole_run = start == 0 && range_end >= run_end;
-        zoom_range.set((!shows_whole_run).then_some((start, range_end)));
+        let zoomed = current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
+        let shows_whole_run = zoomed.start == 0 && zoomed.end >= run_end;
+        zoom_range.set((!shows_whole_run).then_some((zoomed.start, zoomed.end)));
     };
     let lane_clusters = player.watch_text(move |session| {
         let lanes = cluster_lanes(player.labs, session);
@@ -149,7 +149,7 @@ pub fn Timeline(
             <LaneNames player />
             <SeriesPicker player selected_series />
             <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
-                <Scrubber fraction=playhead_fraction time_label=time_label times_ms=now_and_end_ms
+                <Scrubber fraction=playhead_fraction time_label=time_label times=scrubber_times
                     on_scrub=scrub>
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=faults />

@@ -10,7 +10,7 @@ use leptos::html;
 use leptos::prelude::*;
 
 use shardlab_layout::point::format_px;
-use shardlab_layout::space_time::{MessageSegment, lifeline_y, message_segment};
+use shardlab_layout::space_time::{Endpoint, MessageSegment, lifeline_y, message_segment};
 use shardlab_layout::timeline::{TimeScale, ticks};
 use shardlab_ui::player::session::{
     EventCategory, EventView, NodeId, Role, Session, Snapshot, TimelineLane,
@@ -214,7 +214,7 @@ fn select(player: Player, item: SelectedItem) {
 pub fn SpaceTime(player: Player) -> impl IntoView {
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
-    let (width, height) = (move || size.get().0, move || size.get().1);
+    let (width, height) = (move || size.get().width, move || size.get().height);
     let diagram = Memo::new(move |_| {
         // Rebuild a few times per second during playback, not on every frame.
         player.coarse_revision.track();
@@ -324,8 +324,8 @@ fn draw_messages(
             if message.lost { lifeline_y(0, diagram.lifelines.len(), height) } else { 0.0 };
         let line = message_segment(
             scale,
-            (message.sent_micros, node_y(diagram, message.sender, height)),
-            (message.arrival_micros, node_y(diagram, message.receiver, height)),
+            Endpoint { time: message.sent_micros, y: node_y(diagram, message.sender, height) },
+            Endpoint { time: message.arrival_micros, y: node_y(diagram, message.receiver, height) },
             shortfall,
         );
         let selected = player.is_selected(&SelectedItem::Event(message.seq));

@@ -233,7 +233,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         })
     });
     let cell_view = move |(index, outcome): (usize, SeedStatus)| {
-        let (class, symbol) = outcome.class_and_symbol();
+        let (class, symbol) = (outcome.class(), outcome.symbol());
         let report = sweep.reports.with_untracked(|seeds| seeds.get(index).cloned());
         match report {
             None => {

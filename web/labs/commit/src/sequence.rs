@@ -5,7 +5,7 @@ use shardlab_lab_commit::sequence::{
     Delivery, LockChange, RowKind, SequenceRow, SequenceView, Tone,
 };
 use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered, text_width};
-use shardlab_layout::point::Rect;
+use shardlab_layout::point::{Point, Rect};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::views::display::short_name;
@@ -73,7 +73,7 @@ impl Diagram<'_> {
 
     fn lifeline(&mut self, node: NodeId, name: &str) {
         let (x, width) = (self.x(node), (self.column_width - 2.0).min(112.0));
-        self.figure.line("guide", (x, HEADER_HEIGHT), (x, self.figure.height));
+        self.figure.line("guide", Point::new(x, HEADER_HEIGHT), Point::new(x, self.figure.height));
         self.figure.rect("box", centered(x, 14.0, width, HEADER_HEIGHT), 4.0);
         let class = if width < 96.0 { "small" } else { "strong" };
         self.figure.text(

@@ -20,7 +20,7 @@ use super::geometry::{DiagramKind, Geometry, index_of, node_color};
 use super::{StageState, Touch, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::chord::Chord;
-use shardlab_layout::point::{Point, Rect, format_px, ring_angle};
+use shardlab_layout::point::{Circle, Point, Rect, format_px, ring_angle};
 use shardlab_layout::{placement_analysis as placement_layout, ring, unit};
 use shardlab_ui::player::session::NodeId;
 
@@ -90,12 +90,14 @@ fn ring_diagram(
     ring_geometry: &RingGeometry,
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
-    let (center, radius) = geometry.ring;
+    let Circle { center, radius } = geometry.ring;
     let band_width = ring_geometry.band_width;
-    let tokens: Vec<(u64, usize)> = placement
+    let tokens: Vec<ring::Token> = placement
         .ring_tokens
         .iter()
-        .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
+        .filter_map(|(position, node)| {
+            Some(ring::Token { position: *position, owner: index_of(placement, *node)? })
+        })
         .collect();
     // One path per node, or per hue if there are many nodes.
     let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
@@ -258,7 +260,7 @@ fn token_labels(
     geometry: &Geometry,
     radius: f64,
 ) -> impl IntoView + use<> {
-    let (center, _) = geometry.ring;
+    let center = geometry.ring.center;
     let visible: Vec<_> = placement
         .ring_tokens
         .iter()
@@ -284,7 +286,7 @@ fn key_flows(
     geometry: &Geometry,
     center: Point,
 ) -> impl IntoView + use<> {
-    let (_, ring_radius) = geometry.ring;
+    let ring_radius = geometry.ring.radius;
     let max = placement.moves.iter().map(|(_, _, count)| *count).max().unwrap_or(0).max(1);
     let node_center = |name: &str| {
         let index = placement.nodes.iter().position(|node| node.name == name)?;

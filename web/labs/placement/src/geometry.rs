@@ -6,7 +6,7 @@
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::buckets::CAPTION_HEIGHT;
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
-use shardlab_layout::point::{Point, Rect, ring_angle};
+use shardlab_layout::point::{Circle, Point, Rect, ring_angle};
 use shardlab_layout::ring;
 use shardlab_layout::ring_layout::{self, RingGeometry};
 use shardlab_ui::player::session::NodeId;
@@ -52,7 +52,7 @@ pub struct Geometry {
     /// The panel is too small for labels but has room for its title and one metric.
     pub compact: bool,
     /// Center and radius of the ring after zooming.
-    pub ring: (Point, f64),
+    pub ring: Circle,
     pub zoom: f64,
 }
 
@@ -85,7 +85,7 @@ impl Geometry {
             baseline: inner.y + inner.height,
             has_labels,
             compact,
-            ring: (Point::default(), 0.0),
+            ring: Circle::default(),
             zoom: 1.0,
         };
         if !placement.ring_tokens.is_empty() {
@@ -162,7 +162,7 @@ impl Geometry {
     /// The point for a hash position, `inset` pixels inside the ring.
     #[must_use]
     pub fn ring_point(&self, position: u64, inset: f64) -> Point {
-        let (center, radius) = self.ring;
+        let Circle { center, radius } = self.ring;
         center.polar(ring_angle(position), radius - inset)
     }
 

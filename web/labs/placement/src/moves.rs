@@ -3,15 +3,19 @@
 use leptos::prelude::*;
 
 use shardlab_lab_placement::view_model;
-use shardlab_layout::matrix::TransferMatrix;
 use shardlab_ui::player::Player;
-use shardlab_ui::views::matrix::{self, matrices};
+use shardlab_ui::views::matrix::{self, TitledMatrix, TransferCount, matrices};
 
 /// A titled matrix for each placement (a cluster's assignment of keys) that has moved keys.
-fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
+fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<TitledMatrix>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
-        matrix::titled_matrix(&moves.label, &moves.moves, &node_order)
+        let counts = moves.moves.iter().map(|(source, destination, count)| TransferCount {
+            source,
+            destination,
+            count: *count,
+        });
+        matrix::titled_matrix(&moves.label, &counts.collect::<Vec<_>>(), &node_order)
     };
     Memo::new(move |_| moves.read().iter().filter_map(to_matrix).collect())
 }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use shardlab_lab_quorum::view_model::{self, HintView};
 use shardlab_layout::chord::Chord;
-use shardlab_layout::point::{Point, format_px, ring_angle};
+use shardlab_layout::point::{Circle, Point, format_px, ring_angle};
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 
@@ -38,9 +38,10 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     let hint_lines = Memo::new(move |_| {
         layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
-                // Each node is drawn as a circle, given as (center, radius).
-                let (from, from_radius) = *layout.node_circles.get(&hint.holder.0)?;
-                let (to, to_radius) = *layout.node_circles.get(&hint.target.0)?;
+                let Circle { center: from, radius: from_radius } =
+                    *layout.node_circles.get(&hint.holder.0)?;
+                let Circle { center: to, radius: to_radius } =
+                    *layout.node_circles.get(&hint.target.0)?;
                 let path =
                     Chord::between(from, from_radius, to, to_radius, /* right_offset */ 0.0);
                 // A negative bend curves the line toward the ring's center.
@@ -70,7 +71,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             let key_position =
                 layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
             let line = |(rank, node): (usize, u32)| {
-                let (node_center, radius) = *layout.node_circles.get(&node)?;
+                let Circle { center: node_center, radius } = *layout.node_circles.get(&node)?;
                 let (key_radius, right_offset, outward_bend) = (4.0, 0.0, 0.2);
                 let path =
                     Chord::between(key_position, key_radius, node_center, radius, right_offset)

@@ -20,14 +20,13 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
         layout.with(|layout| {
             let mut lines: Vec<(String, bool)> = clients.with(|clients| {
                 let links = clients.iter().filter_map(|client| {
-                    // `node_circles` holds the center and radius of each node's symbol, by node ID.
-                    let (from, from_radius) = *layout.node_circles.get(&client.id.0)?;
-                    let (to, to_radius) = *layout.node_circles.get(&client.target?.0)?;
+                    let from = layout.node_circles.get(&client.id.0)?;
+                    let to = layout.node_circles.get(&client.target?.0)?;
                     let chord = Chord::between(
-                        from,
-                        from_radius + CLIENT_GAP,
-                        to,
-                        to_radius + REPLICA_GAP,
+                        from.center,
+                        from.radius + CLIENT_GAP,
+                        to.center,
+                        to.radius + REPLICA_GAP,
                         NO_SIDEWAYS_SHIFT,
                     );
                     Some((chord.path(), client.pending_requests > 0))

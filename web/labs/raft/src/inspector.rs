@@ -6,7 +6,7 @@ use super::appearance::ReplicaState;
 use super::entry::EntryPanel;
 use super::replicas;
 use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
-use shardlab_ui::lab::NodeDetails;
+use shardlab_ui::lab::{NodeDetails, StatusBadge};
 use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{ScenarioAction, action, isolate_and_slow_actions};
@@ -21,7 +21,7 @@ pub(super) fn node_details(player: Player, node: &NodeSnapshot) -> Option<NodeDe
         let replica = replicas.iter().find(|replica| replica.id == node.id)?;
         let state = ReplicaState::of(node, replica);
         Some(NodeDetails {
-            status_badge: (state.css_class(), state.label()),
+            status_badge: StatusBadge { class: state.css_class(), label: state.label() },
             actions: actions(node, replica, replicas),
         })
     })

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use super::leader_or_most_recent_replica;
 use super::replicas;
 use shardlab_layout::point::format_px;
-use shardlab_layout::replica_group::membership_path;
+use shardlab_layout::replica_group::{Ellipse, membership_path};
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::NodeId;
@@ -38,11 +38,12 @@ pub fn JointConsensus(
             // here `radius` is the x radius and `band_width` the y radius. The outlines run inside
             // the replicas, at different pixel distances so that both stay visible.
             let inset = geometry.node_radius + if is_old_config { 19.0 } else { 11.0 };
-            membership_path(
-                geometry.center,
-                (geometry.radius - inset, geometry.band_width - inset),
-                &is_voter,
-            )
+            let outline = Ellipse {
+                center: geometry.center,
+                radius_x: geometry.radius - inset,
+                radius_y: geometry.band_width - inset,
+            };
+            membership_path(outline, &is_voter)
         })
     };
     let x = move || format_px(layout.with(|layout| layout.geometry.center.x));

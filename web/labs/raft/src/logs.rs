@@ -74,12 +74,12 @@ pub fn Logs(
             // Without a leader, the replica with the highest term and longest log stands in.
             let leader_last = leader_or_most_recent_replica(replicas, cluster)
                 .map_or(longest_log_end, |replica| replica.last_index);
-            let (first_index, last_index) = log_window(
+            let indexes = log_window(
                 min_snapshot,
                 longest_log_end.min(leader_last + MAX_TAIL_COLUMNS),
                 MAX_COLUMNS,
             );
-            LogWindow { first_index, last_index, longest_log_end }
+            LogWindow { first_index: *indexes.start(), last_index: *indexes.end(), longest_log_end }
         })
     });
     // The cell that was last hovered or focused.
@@ -130,10 +130,7 @@ pub fn Logs(
             })
         })
     });
-    let grid_frame = move || {
-        let (_drawing, grid) = split_frame(frame.get(), ids.with(Vec::len));
-        grid
-    };
+    let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column_width = Memo::new(move |_| {
@@ -152,10 +149,7 @@ pub fn Logs(
             )
         })
     };
-    let drawing_frame = move || {
-        let (drawing, _grid) = split_frame(frame.get(), ids.with(Vec::len));
-        drawing
-    };
+    let drawing_frame = move || split_frame(frame.get(), ids.with(Vec::len)).ring;
     let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         // Adds the command to the scenario's text, at the current playback time.

@@ -14,7 +14,7 @@ use super::appearance::{
 };
 use super::leader_or_most_recent_replica;
 use super::replicas;
-use shardlab_layout::point::{Point, format_px};
+use shardlab_layout::point::{Circle, Point, format_px};
 use shardlab_layout::replica_group::arc_path;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::layout::ClusterLayout;
@@ -79,11 +79,11 @@ pub fn ReplicaMark(
     let term = Memo::new(move |_| {
         display.with(|display| display.as_ref().map_or(0, |display| display.appearance.term))
     });
-    let center_and_radius = Memo::new(move |_| {
+    let circle = Memo::new(move |_| {
         layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or_default())
     });
-    let center = move || center_and_radius.with(|&(center, _)| center);
-    let radius = Memo::new(move |_| center_and_radius.with(|&(_, radius)| radius));
+    let center = move || circle.get().center;
+    let radius = Memo::new(move |_| circle.get().radius);
     let node_position = Memo::new(move |_| {
         layout.with(|layout| {
             let index = layout.storage_ids.iter().position(|other| *other == id)?;
@@ -135,8 +135,8 @@ pub fn ReplicaMark(
         let to = display.with(|display| {
             display.as_ref().and_then(|display| display.appearance.voted_for_peer)
         })?;
-        let (to, _) = layout.with(|layout| layout.node_circles.get(&to).copied())?;
-        let (from, radius) = center_and_radius.get();
+        let to = layout.with(|layout| layout.node_circles.get(&to).copied())?.center;
+        let Circle { center: from, radius } = circle.get();
         let length = from.distance(to).max(1.0);
         let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
         let point = |along: f64, across: f64| {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView};
 use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered};
-use shardlab_layout::point::Rect;
+use shardlab_layout::point::{Point, Rect};
 use shardlab_layout::unit;
 
 use super::gauges;
@@ -53,11 +53,11 @@ fn draw_subtree(
 ) {
     let Some((level, below)) = levels.split_first() else { return };
     let Some(page) = level.get(index) else { return };
-    let (bottom, y) = ((area.center().x, area.y + PAGE_HEIGHT), area.y + LEVEL_HEIGHT);
+    let (bottom, y) = (Point::new(area.center().x, area.y + PAGE_HEIGHT), area.y + LEVEL_HEIGHT);
     draw_page(figure, page, area);
     if below.is_empty() {
         let x = (index as f64 + 0.5) / level.len() as f64 * strip_width;
-        return figure.line("guide", bottom, (x, y));
+        return figure.line("guide", bottom, Point::new(x, y));
     }
     // Every remaining level gets about the same fan-out.
     let fan_out = (area.width / SLOT_WIDTH).floor().powf(1.0 / below.len() as f64).ceil() as usize;
@@ -65,7 +65,7 @@ fn draw_subtree(
     let width = area.width / children.len().max(1) as f64;
     for (slot, child) in children.iter().enumerate() {
         let x = area.x + slot as f64 * width;
-        figure.line("wire", bottom, (x + width / 2.0, y));
+        figure.line("wire", bottom, Point::new(x + width / 2.0, y));
         if slot > 0 && children[slot - 1] + 1 < *child {
             figure.text("small", x, y + PAGE_HEIGHT / 2.0, "…");
         }

@@ -1,13 +1,17 @@
-//! The contents of a cluster picture. Nodes are identified by their full names, such as `a.n3`.
+//! The contents of a cluster picture, without any positions. Labs fill in these types, and `Scene`
+//! lays them out. Nodes are identified by their full names, such as `a.n3`.
 
+/// The lab-specific state of a cluster at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterModel {
     pub services: Vec<Service>,
     pub groups: Vec<Group>,
     pub shards: Vec<Shard>,
     pub transfers: Vec<Transfer>,
+    /// Machines whose shards are being moved away so that they can be removed.
     pub draining_nodes: Vec<String>,
-    /// The room that a shard's detail lines need. A fixed value keeps the layout still as they change.
+    /// The characters per line that a shard's details need. A fixed value keeps the layout still
+    /// as they change.
     pub detail_chars: usize,
 }
 
@@ -25,7 +29,8 @@ impl ClusterModel {
     /// The leader of the named shard, or else of the first shard.
     #[must_use]
     pub fn leader_of(&self, shard: Option<&str>) -> Option<&String> {
-        let shard = shard.and_then(|it| self.shard(it)).or_else(|| self.owned_shards().next())?;
+        let named = shard.and_then(|name| self.shard(name));
+        let shard = named.or_else(|| self.owned_shards().next())?;
         self.groups.get(shard.group)?.leader.as_ref()
     }
 }
@@ -54,12 +59,13 @@ impl Group {
     }
 }
 
+/// A shard, which is drawn once on each member of its group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Shard {
     pub name: String,
     /// Index into `ClusterModel::groups`.
     pub group: usize,
-    /// Lines below the name, such as the size.
+    /// The color and text of each line below the name, such as the size.
     pub details: Vec<(Tone, String)>,
     pub requests_per_second: u64,
     /// Marks the copy that a migration is filling; the source's copy is listed too.
@@ -67,12 +73,13 @@ pub struct Shard {
 }
 
 impl Shard {
+    /// The details and request rate on one line, for tooltips.
     #[must_use]
     pub fn summary(&self) -> String {
         let rate = self.requests_per_second;
         let load = (rate > 0).then(|| format!("{rate} requests/s"));
         let details = self.details.iter().map(|(_, text)| text.clone());
-        details.filter(|it| !it.is_empty()).chain(load).collect::<Vec<_>>().join(", ")
+        details.filter(|text| !text.is_empty()).chain(load).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -81,12 +88,15 @@ impl Shard {
 pub enum Tone {
     #[default]
     Neutral,
+    /// Data is moving or has moved.
     Moved,
+    /// Progress is blocked for now, as by a lock or an election.
     Waiting,
     Fault,
 }
 
 impl Tone {
+    /// The CSS class that applies the color.
     #[must_use]
     pub fn class(self) -> &'static str {
         match self {
@@ -104,6 +114,7 @@ pub struct Transfer {
     pub from: String,
     pub to: String,
     pub label: String,
+    /// False while the transfer is stalled or has not begun.
     pub is_flowing: bool,
 }
 

@@ -1,4 +1,8 @@
 //! Curves between nodes, and labels that cover neither a node nor each other.
+//!
+//! Front nodes are above the machines, so a route leaves a front node downward and a machine
+//! upward, and bends in the space between. Labels are placed greedily: each takes the first free
+//! position on its route, starting from the middle, and is dropped if there is none.
 
 use super::CHAR_WIDTH;
 use crate::point::{Point, Rect, format_px};
@@ -11,11 +15,12 @@ const LABEL_POSITIONS: [f64; 9] = [0.5, 0.65, 0.35, 0.78, 0.22, 0.86, 0.14, 0.93
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Port {
     pub frame: Rect,
+    /// Whether the node is a client or service, as opposed to a machine.
     pub is_front: bool,
 }
 
 impl Port {
-    /// The end point and its control point. Routes leave front nodes downward and machines upward.
+    /// The end point of a route at this node, and the control point `reach` pixels away from it.
     fn handle(self, reach: f64) -> [Point; 2] {
         let Rect { y, height, .. } = self.frame;
         let (y, reach) = if self.is_front { (y + height, reach) } else { (y, -reach) };
@@ -23,31 +28,37 @@ impl Port {
     }
 }
 
-/// A cubic Bézier curve.
+/// A cubic Bézier curve: its start, two control points and its end.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Route([Point; 4]);
 
 impl Route {
     #[must_use]
     pub fn between(from: Port, to: Port) -> Self {
-        let (a, b) = (from.frame.center(), to.frame.center());
-        let distance = (b.x - a.x).abs();
-        if from.is_front && to.is_front && a.y == b.y && distance > 1.2 * from.frame.width {
-            let edge = from.frame.width / 2.0 / distance;
-            let (start, end) = (a.lerp(b, edge), b.lerp(a, edge));
+        let (source, target) = (from.frame.center(), to.frame.center());
+        let distance = (target.x - source.x).abs();
+        // Front nodes in one row with room between them are joined by a straight line.
+        let in_same_front_row = from.is_front && to.is_front && source.y == target.y;
+        if in_same_front_row && distance > 1.2 * from.frame.width {
+            // The fraction of the distance that lies within each node.
+            let inside = from.frame.width / 2.0 / distance;
+            let (start, end) = (source.lerp(target, inside), target.lerp(source, inside));
             return Self([0.0, 1.0, 2.0, 3.0].map(|third| start.lerp(end, third / 3.0)));
         }
+        // Longer routes arch more.
         let reach = (16.0 + distance / 24.0).min(36.0);
         let ([start, first], [end, second]) = (from.handle(reach), to.handle(reach));
         Self([start, first, second, end])
     }
 
+    /// The point at `t`, from 0 at the start to 1 at the end, by de Casteljau's algorithm.
     #[must_use]
     pub fn at(self, t: f64) -> Point {
         let [a, b, c] = [0, 1, 2].map(|index| self.0[index].lerp(self.0[index + 1], t));
         a.lerp(b, t).lerp(b.lerp(c, t), t)
     }
 
+    /// The direction of travel at `t`, as an argument for SVG's `rotate`.
     #[must_use]
     pub fn angle_degrees(self, t: f64) -> f64 {
         let (before, after) = (self.at(t - 0.01), self.at(t + 0.01));
@@ -56,8 +67,9 @@ impl Route {
 
     #[must_use]
     pub fn path(self) -> String {
-        let [a, b, c, d] = self.0.map(|it| format!("{} {}", format_px(it.x), format_px(it.y)));
-        format!("M{a}C{b} {c} {d}")
+        let [start, first, second, end] =
+            self.0.map(|point| format!("{} {}", format_px(point.x), format_px(point.y)));
+        format!("M{start}C{first} {second} {end}")
     }
 
     /// Finds free room on the route for `text`, and adds it to `occupied`.
@@ -69,7 +81,8 @@ impl Route {
             width,
             height: LABEL_HEIGHT,
         });
-        let free = candidates.find(|label| !occupied.iter().any(|it| intersects(*it, *label)))?;
+        let free =
+            candidates.find(|label| !occupied.iter().any(|other| intersects(*other, *label)))?;
         occupied.push(free);
         Some(free)
     }

@@ -1,4 +1,8 @@
-//! Turns a cluster model into positioned, labelled shapes.
+//! Turns a cluster model into positioned, labelled shapes, which `web/ui` renders as they are.
+//!
+//! [`Scene::new`] puts the front nodes in rows at the top, groups the machines by zone, and lets
+//! the [`Grid`] arrange them in the remaining area. It then adds a tile for each replica, or a dot
+//! if the grid has no room for text. The parent module defines these terms.
 
 use std::collections::BTreeMap;
 
@@ -6,18 +10,21 @@ use super::CHAR_WIDTH;
 use super::grid::{Demand, Detail, Grid, HEADER_HEIGHT, MARGIN, front_rows};
 use super::model::{ClusterModel, Group, Node, Shard, Tone};
 use super::route::Port;
-use crate::point::{Rect, format_px};
+use crate::point::{Rect, Size, format_px};
 use crate::unit;
 
+/// The number of colors that distinguish groups.
 const HUE_COUNT: usize = 8;
 const LOAD_BAR_HEIGHT: f64 = 3.0;
-/// The least request rate that fills a load bar, so that a single request does not look like a peak.
+/// The least request rate that fills a load bar, so that one request does not look like a peak.
 const MIN_FULL_LOAD: u64 = 20;
 
+/// Everything in a cluster picture except the traffic.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Scene {
     pub width: f64,
     pub height: f64,
+    /// The name and frame of each zone; empty if the scenario declares no locations.
     pub zones: Vec<(String, Rect)>,
     pub nodes: Vec<NodeBox>,
     pub tiles: Vec<Tile>,
@@ -27,16 +34,26 @@ pub struct Scene {
     pub load_bars: String,
 }
 
+/// A short text whose color shows its severity.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Note {
+    pub tone: Tone,
+    pub text: String,
+}
+
+/// The box of a front node or machine.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeBox {
     pub node: Node,
     pub port: Port,
     pub role: &'static str,
+    /// Whether the node leads several services of the same role.
     pub is_leader: bool,
     /// The node's fault, or else its role or groups.
-    pub note: (Tone, String),
+    pub note: Note,
 }
 
+/// Determines the CSS classes of a tile or dot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReplicaStyle {
     /// One-based index into the node palette.
@@ -55,12 +72,16 @@ pub struct Tile {
     pub style: ReplicaStyle,
     /// Whether this replica stands for its shard in the tab order.
     pub is_representative: bool,
+    /// The shard's name, with a star if this replica leads others.
     pub heading: String,
+    /// The request rate; empty on a follower or if it does not fit.
     pub load: String,
     pub details: Vec<(Tone, String)>,
+    /// The tooltip.
     pub description: String,
 }
 
+/// Identifies a tile across redraws, so that its DOM element keeps the keyboard focus.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TileKey {
     pub node: u32,
@@ -69,10 +90,18 @@ pub struct TileKey {
     pub is_incoming: bool,
 }
 
+/// One group's copy of a shard.
+#[derive(Clone, Copy)]
+struct Replica<'m> {
+    shard: &'m Shard,
+    group: &'m Group,
+}
+
+/// A storage node with the groups that it belongs to and their shards.
 struct Machine<'m> {
     node: &'m Node,
     groups: Vec<&'m str>,
-    replicas: Vec<(&'m Shard, &'m Group)>,
+    replicas: Vec<Replica<'m>>,
 }
 
 impl<'m> Machine<'m> {
@@ -81,8 +110,8 @@ impl<'m> Machine<'m> {
         for (index, group) in model.groups.iter().enumerate() {
             if group.members.contains(&node.name) {
                 machine.groups.push(&group.name);
-                let shards = model.shards.iter().filter(|it| it.group == index);
-                machine.replicas.extend(shards.map(|shard| (shard, group)));
+                let shards = model.shards.iter().filter(|shard| shard.group == index);
+                machine.replicas.extend(shards.map(|shard| Replica { shard, group }));
             }
         }
         machine
@@ -92,18 +121,23 @@ impl<'m> Machine<'m> {
         !self.node.is_down && group.leader.as_ref() == Some(&self.node.name)
     }
 
+    /// The request rate of the shards that this machine leads.
     fn load(&self) -> u64 {
-        let led = self.replicas.iter().filter(|(_, group)| self.leads(group));
-        led.map(|(shard, _)| shard.requests_per_second).sum()
+        let led = self.replicas.iter().filter(|replica| self.leads(replica.group));
+        led.map(|replica| replica.shard.requests_per_second).sum()
     }
 
     fn style(&self, shard: &Shard, group: &Group, selected: Option<&str>) -> ReplicaStyle {
-        let role = match () {
-            () if self.node.is_down => "offline",
-            () if shard.is_incoming => "incoming",
-            () if self.leads(group) => "leader",
-            () => "follower",
+        let role = if self.node.is_down {
+            "offline"
+        } else if shard.is_incoming {
+            "incoming"
+        } else if self.leads(group) {
+            "leader"
+        } else {
+            "follower"
         };
+        // The replica takes its most severe tone. A group without a leader is waiting.
         let tones = shard.details.iter().map(|(tone, _)| *tone);
         let tone = tones.chain(group.leader.is_none().then_some(Tone::Waiting)).max();
         ReplicaStyle {
@@ -145,9 +179,8 @@ impl Tile {
         let details = shard.details.iter().cloned();
         self.details =
             details.map(|(tone, text)| (tone, unit::truncate(text, max_chars))).collect();
-        if let (None, "follower", Some(line)) =
-            (&group.leader, self.style.role, self.details.first_mut())
-        {
+        let awaits_leader = group.leader.is_none() && self.style.role == "follower";
+        if awaits_leader && let Some(line) = self.details.first_mut() {
             *line = (Tone::Waiting, "no leader".to_owned());
         }
         let load = format!("{}/s", shard.requests_per_second);
@@ -159,31 +192,39 @@ impl Tile {
 }
 
 impl Scene {
-    /// Drops detail as needed to stay within `max_height`.
+    /// Fills the width of `bounds`, and drops detail as needed to stay within its height.
     #[must_use]
     pub fn new(
         model: &ClusterModel,
         nodes: &[Node],
-        (width, max_height): (f64, f64),
+        bounds: Size,
         selected_shard: Option<&str>,
     ) -> Self {
+        let Size { width, height: max_height } = bounds;
         let mut scene = Self { width, nodes: front_boxes(model, nodes, width), ..Self::default() };
-        let storage =
-            nodes.iter().filter(|node| scene.nodes.iter().all(|it| it.node.id != node.id));
+
+        // All other nodes are machines. Zones appear in the order of their first nodes.
+        let is_front = |node: &Node| scene.nodes.iter().any(|front| front.node.id == node.id);
+        let storage = nodes.iter().filter(|node| !is_front(node));
         let mut machines: Vec<_> = storage.map(|node| Machine::new(model, node)).collect();
-        machines.sort_by_key(|machine| nodes.iter().position(|it| it.zone == machine.node.zone));
+        machines
+            .sort_by_key(|machine| nodes.iter().position(|node| node.zone == machine.node.zone));
         let zones: Vec<_> = machines.chunk_by(|a, b| a.node.zone == b.node.zone).collect();
+
+        // Arrange the machines below the front nodes, leaving a gap for the messages.
         let demand = demand(model, &zones);
-        let front = scene.nodes.last().map(|it| it.port.frame).unwrap_or_default();
-        let y = front.y + front.height + (max_height / 5.0).min(88.0).min(width / 7.0).floor();
+        let last_front = scene.nodes.last().map(|front| front.port.frame).unwrap_or_default();
+        let gap = (max_height / 5.0).min(88.0).min(width / 7.0).floor();
+        let y = last_front.y + last_front.height + gap;
         let area = Rect { x: MARGIN, y, width: width - 2.0 * MARGIN, height: max_height - y };
         let grid = Grid::fit(&demand, area);
         scene.height = grid.bottom.max(y) + MARGIN;
         let names = zones.iter().map(|zone| zone[0].node.zone.clone());
         scene.zones = names.zip(grid.zones.clone()).filter(|(name, _)| !name.is_empty()).collect();
+        // Dots are too small for load bars, so each machine then gets one for its total.
         let peak_load = match grid.detail {
             Detail::Dots => machines.iter().map(Machine::load).max(),
-            _ => model.shards.iter().map(|it| it.requests_per_second).max(),
+            _ => model.shards.iter().map(|shard| shard.requests_per_second).max(),
         };
         let full_load = peak_load.unwrap_or(0).max(MIN_FULL_LOAD) as f64;
         for (machine, &frame) in machines.iter().zip(&grid.machines) {
@@ -193,6 +234,7 @@ impl Scene {
         scene
     }
 
+    /// `full_load` is the request rate that fills a load bar.
     fn add_replicas(
         &mut self,
         machine: &Machine<'_>,
@@ -207,7 +249,7 @@ impl Scene {
                 machine.load() as f64 / full_load,
             );
         }
-        for (index, (shard, group)) in machine.replicas.iter().enumerate() {
+        for (index, &Replica { shard, group }) in machine.replicas.iter().enumerate() {
             let (frame, style) = (grid.tile(frame, index), machine.style(shard, group, selected));
             if grid.detail == Detail::Dots {
                 push_rect(self.dots.entry(style).or_default(), frame);
@@ -240,50 +282,60 @@ fn push_rect(path: &mut String, rect: Rect) {
 }
 
 fn demand(model: &ClusterModel, zones: &[&[Machine<'_>]]) -> Demand {
-    let tile_counts = || zones.iter().copied().flatten().map(|it| it.replicas.len());
+    let tile_counts = || zones.iter().copied().flatten().map(|machine| machine.replicas.len());
     Demand {
         zones: zones.iter().map(|zone| zone.len()).collect(),
         has_zone_frames: zones.iter().any(|zone| !zone[0].node.zone.is_empty()),
         max_tiles_per_machine: tile_counts().max().unwrap_or(0),
         tile_count: tile_counts().sum(),
-        detail_lines: model.shards.iter().map(|it| it.details.len()).max().unwrap_or(0),
+        detail_lines: model.shards.iter().map(|shard| shard.details.len()).max().unwrap_or(0),
         detail_chars: model.detail_chars,
     }
 }
 
-fn fault_note(node: &Node) -> Option<(Tone, String)> {
-    match node {
-        Node { is_down: true, .. } => Some((Tone::Fault, "down".to_owned())),
-        Node { is_cut_off: true, .. } => Some((Tone::Fault, "cut off".to_owned())),
-        _ => Some((Tone::Waiting, node.warning.clone()?)),
+/// The node's most severe fault, if it has any.
+fn fault_note(node: &Node) -> Option<Note> {
+    if node.is_down {
+        Some(Note { tone: Tone::Fault, text: "down".to_owned() })
+    } else if node.is_cut_off {
+        Some(Note { tone: Tone::Fault, text: "cut off".to_owned() })
+    } else {
+        node.warning.clone().map(|text| Note { tone: Tone::Waiting, text })
     }
 }
 
+/// The boxes of the clients, followed by those of the services.
 fn front_boxes(model: &ClusterModel, nodes: &[Node], width: f64) -> Vec<NodeBox> {
-    let clients = nodes.iter().filter(|it| it.is_client).map(|node| (node, "client", false));
-    let services = model.services.iter().filter_map(|service| {
-        Some((nodes.iter().find(|it| it.name == service.node)?, service.role, service.is_leader))
-    });
-    let front: Vec<_> = clients.chain(services).collect();
-    let roles: Vec<_> = front.iter().map(|(_, role, _)| *role).collect();
-    let placed = front.into_iter().zip(front_rows(&roles, width));
-    let boxes = placed.map(|((node, role, is_leader), frame)| {
-        let caption = if node.name.contains(role) { node.zone.as_str() } else { role };
-        NodeBox {
-            node: node.clone(),
-            port: Port { frame, is_front: true },
-            role,
-            is_leader: is_leader && roles.iter().filter(|it| **it == role).count() > 1,
-            note: fault_note(node).unwrap_or((Tone::Neutral, caption.to_owned())),
+    let clients = nodes.iter().filter(|node| node.is_client);
+    let mut boxes: Vec<NodeBox> = clients.map(|node| front_box(node, "client")).collect();
+    for service in &model.services {
+        if let Some(node) = nodes.iter().find(|node| node.name == service.node) {
+            boxes.push(NodeBox { is_leader: service.is_leader, ..front_box(node, service.role) });
         }
-    });
-    boxes.collect()
+    }
+    let roles: Vec<&str> = boxes.iter().map(|front| front.role).collect();
+    for (front, frame) in boxes.iter_mut().zip(front_rows(&roles, width)) {
+        front.port = Port { frame, is_front: true };
+        // A service without peers has nobody to lead.
+        let has_peers = roles.iter().filter(|role| **role == front.role).count() > 1;
+        front.is_leader &= has_peers;
+    }
+    boxes
+}
+
+/// A box that has no position yet.
+fn front_box(node: &Node, role: &'static str) -> NodeBox {
+    // A name such as `gateway2` already tells the role.
+    let caption = if node.name.contains(role) { node.zone.as_str() } else { role };
+    let note = fault_note(node).unwrap_or(Note { tone: Tone::Neutral, text: caption.to_owned() });
+    NodeBox { node: node.clone(), role, note, ..NodeBox::default() }
 }
 
 fn machine_box(model: &ClusterModel, machine: &Machine<'_>, frame: Rect) -> NodeBox {
-    let note = match model.draining_nodes.contains(&machine.node.name) {
-        true => (Tone::Waiting, "drain".to_owned()),
-        false => (Tone::Neutral, machine.groups.join(" ")),
+    let note = if model.draining_nodes.contains(&machine.node.name) {
+        Note { tone: Tone::Waiting, text: "drain".to_owned() }
+    } else {
+        Note { tone: Tone::Neutral, text: machine.groups.join(" ") }
     };
     NodeBox {
         node: machine.node.clone(),
@@ -302,19 +354,19 @@ mod tests {
     fn scene(shard_count: usize) -> Scene {
         let node = |id| Node { id, name: format!("n{id}"), is_down: id == 1, ..Node::default() };
         let nodes = [1, 2, 3].map(node);
-        let members = nodes.iter().map(|it| it.name.clone()).collect();
+        let members = nodes.iter().map(|node| node.name.clone()).collect();
         let shard = |index| Shard { name: format!("s{index}"), ..Shard::default() };
         let model = ClusterModel {
             groups: vec![Group { name: "g1".into(), members, leader: Some("n2".into()) }],
             shards: (0..shard_count).map(shard).collect(),
             ..ClusterModel::default()
         };
-        Scene::new(&model, &nodes, (700.0, 300.0), None)
+        Scene::new(&model, &nodes, Size { width: 700.0, height: 300.0 }, None)
     }
 
     #[test]
     fn each_member_shows_its_replica() {
-        let roles: Vec<_> = scene(1).tiles.iter().map(|it| it.style.role).collect();
+        let roles: Vec<_> = scene(1).tiles.iter().map(|tile| tile.style.role).collect();
         assert_eq!(roles, ["offline", "leader", "follower"]);
     }
 

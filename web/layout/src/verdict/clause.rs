@@ -7,8 +7,10 @@ use super::{Definition, Operand};
 /// A longer finding would bury the sentence that it supports.
 const MAX_FINDING_CHARS: usize = 40;
 
+/// A sentence under construction. It has no capital or full stop yet, so that words can be added
+/// at either end.
 pub(super) struct Clause {
-    /// The part of the subject that `text` does not name.
+    /// The part of the subject that `text` does not name. It becomes a prefix, "For the ring, …".
     scope: Option<String>,
     text: String,
 }
@@ -18,6 +20,8 @@ impl Clause {
         Self { scope: None, text }
     }
 
+    /// States that an invariant held or was violated. `finding` is the checker's own short account,
+    /// which is appended in parentheses if the template allows it.
     pub(super) fn invariant(operand: &Operand<'_>, holds: bool, finding: &str) -> Self {
         let (held, violated) = match operand.definition {
             Some(Definition::Invariant(invariant)) => (invariant.held, invariant.violated),
@@ -29,6 +33,7 @@ impl Clause {
         Self::fill(template, operand, finding)
     }
 
+    /// States that a metric had `value`, which may also be a bound such as "at most 3".
     pub(super) fn metric(operand: &Operand<'_>, value: &str) -> Self {
         let template = match operand.definition {
             Some(Definition::Metric(metric)) => metric.sentence_for(value),
@@ -37,20 +42,23 @@ impl Clause {
         Self::fill(template, operand, without_rate(value))
     }
 
+    /// States the values of two metrics. If both measure the same thing, the second is abbreviated:
+    /// "… moved 80 % of the keys, versus 20 % for the ring".
     pub(super) fn comparison(
         left: &Operand<'_>,
+        left_value: &str,
         right: &Operand<'_>,
-        values: (&str, &str),
+        right_value: &str,
     ) -> Self {
-        let (first, second) = (Self::metric(left, values.0), Self::metric(right, values.1));
+        let (first, second) = (Self::metric(left, left_value), Self::metric(right, right_value));
         let is_same_measure =
             left.keyword == right.keyword && left.subject.row == right.subject.row;
         let rest = match (right.subject.full_name(), &second.scope) {
-            (Some(name), _) if is_same_measure && values.0 == values.1 => {
+            (Some(name), _) if is_same_measure && left_value == right_value => {
                 format!(", the same as for {name}")
             }
             (Some(name), _) if is_same_measure => {
-                format!(", versus {} for {name}", without_rate(values.1))
+                format!(", versus {} for {name}", without_rate(right_value))
             }
             (_, Some(scope)) if left.subject != right.subject => {
                 format!(", while for {scope} {}", second.text)
@@ -61,12 +69,15 @@ impl Clause {
     }
 
     fn fill(template: &str, Operand { keyword, subject, .. }: &Operand<'_>, value: &str) -> Self {
+        // `{subject}` names only the most specific part, so a node's cluster is left for the scope.
         let scope = if template.contains("{subject}") {
             subject.cluster.clone().filter(|_| subject.object.is_some())
         } else {
             subject.full_name()
         };
-        let text = inflect(template, value == "1" || value.ends_with(" 1"))
+        // A bound such as "at most 1" is singular too.
+        let is_singular = value == "1" || value.ends_with(" 1");
+        let text = inflect(template, is_singular)
             .replace("{keyword}", keyword)
             .replace("{subject}", subject.actor())
             .replace("{row}", subject.row.as_deref().unwrap_or("the row"))
@@ -88,16 +99,15 @@ impl Clause {
         if let Some(scope) = scope {
             return format!("For {scope}, {text}.");
         }
-        if !text.split(' ').next().is_some_and(is_numbered)
-            && let Some(initial) = text.get_mut(..1)
-        {
+        let starts_with_identifier = text.split(' ').next().is_some_and(is_numbered);
+        if !starts_with_identifier && let Some(initial) = text.get_mut(..1) {
             initial.make_ascii_uppercase();
         }
         text + "."
     }
 }
 
-/// Templates spell out "per second".
+/// Removes `/s` from a value, because templates spell out "per second".
 fn without_rate(value: &str) -> &str {
     value.trim_end_matches("/s").trim_end()
 }

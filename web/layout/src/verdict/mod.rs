@@ -22,6 +22,7 @@ pub struct Check<'a> {
     /// `None` for an invariant.
     pub condition: Option<Condition<'a>>,
     pub quantifier: Quantifier,
+    /// Whether the scenario expects the assertion to be false.
     pub negated: bool,
     pub status: Status,
     /// A value, two values joined by "vs", or the finding of an invariant's checker.
@@ -44,6 +45,7 @@ pub enum Definition {
     Invariant(InvariantDoc),
 }
 
+/// The comparison that an expectation applies to a metric, such as `< 20%`.
 #[derive(Clone, Debug)]
 pub struct Condition<'a> {
     /// The operator in words, such as "at most"; `None` for equality.
@@ -52,25 +54,33 @@ pub struct Condition<'a> {
     pub other: Option<Operand<'a>>,
 }
 
+/// The times at which an assertion must be true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Quantifier {
+    /// At the end of the run, which is the default.
     AtEnd,
     Always,
+    /// At one or more moments of the run.
     Sometimes,
+    /// In the end, and by the deadline if the expectation has a `within` clause.
     Eventually,
 }
 
+/// The outcome of an expectation, after any negation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     AsExpected,
     Failed,
+    /// The run never exercised the assertion, so it held only vacuously.
     Untested,
+    /// The run or its checker ended without an answer.
     Undecided,
     /// The scenario has no such metric, invariant or subject.
     Undefined,
 }
 
 impl Check<'_> {
+    /// Reports the result in one complete sentence.
     #[must_use]
     pub fn sentence(&self) -> String {
         let clause = match (self.status, &self.condition) {
@@ -96,7 +106,7 @@ impl Check<'_> {
     /// States the assertion without any measurement.
     fn claim(&self) -> Clause {
         match &self.condition {
-            None => Clause::invariant(&self.operand, true, ""),
+            None => Clause::invariant(&self.operand, /* holds */ true, /* finding */ ""),
             Some(Condition { other: Some(_), .. }) => Clause::new(format!("“{}” holds", self.text)),
             Some(condition) => Clause::metric(&self.operand, &self.bound(condition)),
         }
@@ -113,15 +123,16 @@ impl Check<'_> {
 
     fn invariant_result(&self) -> Clause {
         let fact = Clause::invariant(&self.operand, self.is_true(), self.measured);
-        let clause = match (self.quantifier, self.is_true(), self.deadline()) {
-            (Quantifier::AtEnd | Quantifier::Always, ..) => fact,
+        let clause = match self.quantifier {
+            Quantifier::AtEnd | Quantifier::Always => fact,
             // The checker's finding describes the end of the run, which may contradict the claim.
-            (Quantifier::Sometimes, true, _) => self.claim().prefix("at one point"),
-            (Quantifier::Sometimes, false, _) => self.claim().prefix("it was never true that"),
-            (Quantifier::Eventually, false, Some(deadline)) => {
-                fact.prefix(&format!("past the deadline of {deadline},"))
-            }
-            (Quantifier::Eventually, ..) => fact.prefix("in the end"),
+            Quantifier::Sometimes => self.sometimes_result(),
+            Quantifier::Eventually => match self.deadline() {
+                Some(deadline) if !self.is_true() => {
+                    fact.prefix(&format!("past the deadline of {deadline},"))
+                }
+                _ => fact.prefix("in the end"),
+            },
         };
         if self.negated && self.is_true() {
             return clause.suffix(", but a violation was expected");
@@ -129,24 +140,31 @@ impl Check<'_> {
         clause
     }
 
+    fn sometimes_result(&self) -> Clause {
+        self.claim().prefix(if self.is_true() { "at one point" } else { "it was never true that" })
+    }
+
     /// `measured` is the final value, or the first violation of `always`. It is therefore no
     /// evidence for `sometimes` or a satisfied `always`, which are stated by their bound.
     fn metric_result(&self, condition: &Condition<'_>) -> Clause {
         let fact = match condition.other.as_ref().zip(self.measured.split_once(" vs ")) {
-            Some((other, values)) => Clause::comparison(&self.operand, other, values),
+            Some((other, (value, other_value))) => {
+                Clause::comparison(&self.operand, value, other, other_value)
+            }
             None => Clause::metric(&self.operand, self.measured),
         };
-        match (self.quantifier, self.is_true()) {
-            (Quantifier::AtEnd, _) => fact,
-            (Quantifier::Eventually, _) => fact.prefix("in the end"),
-            (Quantifier::Always, false) => fact.prefix("at one point"),
+        match self.quantifier {
+            Quantifier::AtEnd => fact,
+            Quantifier::Eventually => fact.prefix("in the end"),
+            Quantifier::Always if !self.is_true() => fact.prefix("at one point"),
+            // A comparison of two metrics has no constant bound to state.
             _ if condition.other.is_some() => fact.prefix("in the end"),
-            (Quantifier::Always, true) => self.claim().suffix(" throughout the run"),
-            (Quantifier::Sometimes, true) => self.claim().prefix("at one point"),
-            (Quantifier::Sometimes, false) => self.claim().prefix("it was never true that"),
+            Quantifier::Always => self.claim().suffix(" throughout the run"),
+            Quantifier::Sometimes => self.sometimes_result(),
         }
     }
 
+    /// The end of a failure's sentence, such as "; expected at most 3".
     fn unmet_condition(&self, condition: &Condition<'_>) -> String {
         if self.negated || self.quantifier == Quantifier::Sometimes {
             return format!("; expected “{}”", self.text);
@@ -163,10 +181,12 @@ impl Check<'_> {
                 condition.relation.unwrap_or("equal to")
             );
         }
+        // Quote the constant from the source text. It follows the operator, and may be a range.
         let assertion = self.text.split(" within ").next().unwrap_or_default();
         let sides =
             assertion.rsplit_once(['<', '=', '>']).or_else(|| assertion.rsplit_once(" in "));
-        let ends: Vec<_> = sides.unwrap_or_default().1.split("..").map(space_unit).collect();
+        let (_, right_side) = sides.unwrap_or_default();
+        let ends: Vec<_> = right_side.split("..").map(space_unit).collect();
         let constant = ends.join(" and ");
         match condition.relation {
             Some(relation) => format!("{relation} {constant}"),
@@ -181,7 +201,7 @@ impl Check<'_> {
 
 /// Turns `200ms` into `200 ms`.
 fn space_unit(literal: &str) -> String {
-    let unit_start = literal.rfind(|it: char| it.is_ascii_digit()).map_or(0, |index| index + 1);
+    let unit_start = literal.rfind(|ch: char| ch.is_ascii_digit()).map_or(0, |index| index + 1);
     let (number, unit) = literal.split_at(unit_start);
     format!("{number} {}", unit.trim()).trim().to_owned()
 }

@@ -1,4 +1,9 @@
 //! Names the subject of an assertion, such as the `a` in `moved(a)`, as a reader would.
+//!
+//! Scenarios often call their clusters `a` and `b`, which says nothing in a sentence. Such a
+//! cluster is instead named after whatever sets its declaration apart. For example, given
+//! `raft a: 5 nodes` and `raft b: 5 nodes, no pre-vote`, they become "the baseline" and
+//! "“no pre-vote”".
 
 /// A subject as noun phrases. The default stands for the whole scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -9,6 +14,7 @@ pub struct Subject {
     pub object: Option<String>,
     /// The `x` in `t1.x`.
     pub row: Option<String>,
+    /// Whether the whole scenario is "the clusters" rather than "the cluster".
     pub has_several_clusters: bool,
 }
 
@@ -19,6 +25,7 @@ impl Subject {
         self.object.as_deref().or(self.cluster.as_deref()).unwrap_or(all)
     }
 
+    /// The object with its cluster, such as "n1 in the ring"; `None` for the whole scenario.
     pub(super) fn full_name(&self) -> Option<String> {
         match (&self.object, &self.cluster) {
             (Some(object), Some(cluster)) => Some(format!("{object} in {cluster}")),
@@ -43,7 +50,8 @@ impl<'a> Declaration<'a> {
     fn parse(line: &'a str) -> Option<Self> {
         let (head, options) = line.split('#').next()?.split_once(':')?;
         let (kind, name) = head.trim().split_once(char::is_whitespace)?;
-        let options = options.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
+        let options =
+            options.split(',').map(str::trim).filter(|option| !option.is_empty()).collect();
         (!OTHER_DECLARATIONS.contains(&kind)).then_some(Self { kind, name: name.trim(), options })
     }
 }
@@ -56,7 +64,8 @@ impl<'a> Clusters<'a> {
     pub fn new(scenario_text: &'a str, names: impl IntoIterator<Item = &'a str>) -> Self {
         let declaration = |name| {
             let mut all = scenario_text.lines().filter_map(Declaration::parse);
-            all.find(|it| it.name == name).unwrap_or(Declaration { name, ..Declaration::default() })
+            let found = all.find(|declaration| declaration.name == name);
+            found.unwrap_or(Declaration { name, ..Declaration::default() })
         };
         Self(names.into_iter().map(declaration).collect())
     }
@@ -65,10 +74,11 @@ impl<'a> Clusters<'a> {
     #[must_use]
     pub fn subject(&self, path: Option<&str>) -> Subject {
         let mut parts = path.into_iter().flat_map(|path| path.split('.')).peekable();
-        let cluster = self.0.iter().find(|it| parts.next_if_eq(&it.name).is_some());
+        // The first part is consumed only if it names a cluster.
+        let cluster = self.0.iter().find(|cluster| parts.next_if_eq(&cluster.name).is_some());
         let has_several_clusters = self.0.len() > 1;
         Subject {
-            cluster: cluster.filter(|_| has_several_clusters).map(|it| self.describe(it)),
+            cluster: cluster.filter(|_| has_several_clusters).map(|cluster| self.describe(cluster)),
             object: parts.next().map(object_name),
             row: parts.next().map(str::to_owned),
             has_several_clusters,
@@ -85,6 +95,7 @@ impl<'a> Clusters<'a> {
             return cluster_name(cluster.kind);
         }
         let is_unique = |option: &&&str| others().all(|other| !other.options.contains(option));
+        // The baseline is the cluster to whose options all the others add.
         let is_extension = |other: &Declaration<'_>| {
             other.options.len() > cluster.options.len()
                 && cluster.options.iter().all(|option| other.options.contains(option))

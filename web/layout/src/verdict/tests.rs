@@ -1,3 +1,5 @@
+//! Tests of how verdicts name the clusters of a scenario.
+
 use super::subject::Clusters;
 
 fn names(text: &str) -> [String; 2] {

@@ -1,8 +1,5 @@
-//! Draws the ownership arcs and token ticks of a hash ring.
-//!
-//! A *slice* is a contiguous part of the ring with one owner, which is an index into the layout's
-//! storage nodes (`storage_ids`). Ticks mark each node's tokens (its ring positions) and, if the
-//! ring is divided into partitions, their boundaries.
+//! Draws the band of a hash ring, colored by owner, and a tick at each token or partition boundary.
+//! The parent module defines these terms.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -16,8 +13,10 @@ use shardlab_layout::ring;
 
 /// Rings with more slices than this get the `dense` style.
 const DENSE_SLICE_COUNT: usize = 160;
+/// More ticks would merge and hide the band, so none are drawn.
 const MAX_TOKEN_TICKS: usize = 400;
 
+/// One path per node, or one per color if there are too many nodes.
 #[component]
 pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let too_many_nodes =
@@ -28,16 +27,23 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
         }
         player.snapshot.with(|snapshot| node_summaries(snapshot, cluster))
     });
-    let selected = Memo::new(move |_| {
-        player.selection.with(|selected| {
-            selected
-                .iter()
-                .filter_map(|item| {
-                    if let SelectedItem::Node(name) = item { Some(name.clone()) } else { None }
-                })
-                .collect::<Vec<_>>()
-        })
+    let selected_names = Memo::new(move |_| {
+        let node_name = |item: &SelectedItem| match item {
+            SelectedItem::Node(name) => Some(name.clone()),
+            _ => None,
+        };
+        player.selection.with(|selected| selected.iter().filter_map(node_name).collect::<Vec<_>>())
     });
+    let arcs = move || {
+        let (nodes, selected_names) = (nodes.get(), selected_names.get());
+        layout.with(|layout| {
+            if too_many_nodes.get() {
+                Either::Left(arcs_by_hue(layout))
+            } else {
+                Either::Right(arcs_by_node(layout, &nodes, &selected_names))
+            }
+        })
+    };
     view! {
         <g class="arcs" aria-hidden="true">
             <circle
@@ -47,58 +53,13 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                 r=move || layout.with(|layout| format_px(layout.geometry.radius))
                 style:stroke-width=move || layout.with(|layout| format_px(layout.geometry.band_width))
             ></circle>
-            {move || {
-                let nodes = nodes.get();
-                let selected_names = selected.get();
-                layout.with(|layout| {
-                    let geometry = &layout.geometry;
-                    let (inner, outer) = (geometry.radius - geometry.band_width / 2.0, geometry.radius + geometry.band_width / 2.0);
-                    if too_many_nodes.get() {
-                        return Either::Left(arcs_by_hue(&ring::bands_by_hue(&layout.slices, geometry.center, inner, outer)));
-                    }
-                    let find_node = |id: u32| nodes.iter().find(|node| node.id == id);
-                    let any_selected = layout.storage_ids.iter().any(|id| find_node(*id).is_some_and(|node| selected_names.contains(&node.name)));
-                    let arcs = layout.storage_ids
-                        .iter()
-                        .enumerate()
-                        .map(|(owner, id)| {
-                            let node = find_node(*id);
-                            let name = node.map(|node| node.name.clone()).unwrap_or_default();
-                            let down = node.is_some_and(|node| node.power == PowerState::Down);
-                            let dimmed = any_selected && !selected_names.contains(&name);
-                            let dense = layout.slices.len() > DENSE_SLICE_COUNT;
-                            view! {
-                                <path
-                                    class="arc"
-                                    class:faint=dimmed
-                                    class:dense=dense
-                                    class:down=down
-                                    data-owner=name
-                                    d=ring::band_path(&layout.slices, owner, geometry.center, inner, outer)
-                                    style=("--hue", format!("var(--node-{})", owner % ring::HUES + 1))
-                                ></path>
-                            }
-                        });
-                    Either::Right(arcs.collect_view())
-                })
-            }}
-            <path
-                class="arc-ticks"
-                d=move || {
-                    layout.with(|layout| {
-                        let geometry = &layout.geometry;
-                        let (inner, outer) = (geometry.radius - geometry.band_width / 2.0, geometry.radius + geometry.band_width / 2.0);
-                        if layout.tokens.iter().map(Vec::len).sum::<usize>() > MAX_TOKEN_TICKS {
-                            return String::new();
-                        }
-                        layout.tokens.iter().chain([&layout.partition_starts]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
-                    })
-                }
-            ></path>
+            {arcs}
+            <path class="arc-ticks" d=move || layout.with(ticks_path)></path>
         </g>
     }
 }
 
+/// The part of a node's state that the arcs depend on, so that traffic does not redraw them.
 #[derive(Clone, PartialEq)]
 struct NodeSummary {
     id: u32,
@@ -113,8 +74,56 @@ fn node_summaries(snapshot: &Snapshot, cluster: usize) -> Vec<NodeSummary> {
         .collect()
 }
 
+fn ticks_path(layout: &ClusterLayout) -> String {
+    if layout.tokens.iter().map(Vec::len).sum::<usize>() > MAX_TOKEN_TICKS {
+        return String::new();
+    }
+    let geometry = &layout.geometry;
+    // Ticks overhang the band, so that they show against any color.
+    let (inner, outer) = (geometry.inner_radius() - 1.0, geometry.outer_radius() + 3.0);
+    let position_lists = layout.tokens.iter().chain([&layout.partition_starts]);
+    position_lists
+        .map(|positions| ring::ticks_path(positions, geometry.center, inner, outer))
+        .collect()
+}
+
+/// One path per node. If any of the nodes is selected, the arcs of the others are dimmed.
+fn arcs_by_node(
+    layout: &ClusterLayout,
+    nodes: &[NodeSummary],
+    selected_names: &[String],
+) -> impl IntoView + use<> {
+    let geometry = &layout.geometry;
+    let (inner, outer) = (geometry.inner_radius(), geometry.outer_radius());
+    let find_node = |id: u32| nodes.iter().find(|node| node.id == id);
+    let mut owners = layout.storage_ids.iter().filter_map(|id| find_node(*id));
+    let any_selected = owners.any(|node| selected_names.contains(&node.name));
+    let dense = layout.slices.len() > DENSE_SLICE_COUNT;
+    let arc = |(owner, id): (usize, &u32)| {
+        let node = find_node(*id);
+        let name = node.map(|node| node.name.clone()).unwrap_or_default();
+        let down = node.is_some_and(|node| node.power == PowerState::Down);
+        let dimmed = any_selected && !selected_names.contains(&name);
+        view! {
+            <path
+                class="arc"
+                class:faint=dimmed
+                class:dense=dense
+                class:down=down
+                data-owner=name
+                d=ring::band_path(&layout.slices, owner, geometry.center, inner, outer)
+                style=("--hue", format!("var(--node-{})", owner % ring::HUES + 1))
+            ></path>
+        }
+    };
+    layout.storage_ids.iter().enumerate().map(arc).collect_view()
+}
+
 /// One path per hue, for rings too large for one path per node.
-fn arcs_by_hue(paths: &[String; ring::HUES]) -> impl IntoView + use<> {
+fn arcs_by_hue(layout: &ClusterLayout) -> impl IntoView + use<> {
+    let geometry = &layout.geometry;
+    let (inner, outer) = (geometry.inner_radius(), geometry.outer_radius());
+    let paths = ring::bands_by_hue(&layout.slices, geometry.center, inner, outer);
     let arc = |(hue, path): (usize, &String)| {
         view! { <path class="arc dense" d=path.clone() style=("--hue", format!("var(--node-{})", hue + 1))></path> }
     };

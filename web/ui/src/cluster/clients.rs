@@ -1,5 +1,5 @@
-//! Draws the clients and the controller inside the ring of data nodes. With
-//! `layout.is_replica_group`, those nodes are replicas of one log instead of a hash ring.
+//! Draws the clients and the controller. They lie inside a hash ring, to the left of a Raft group,
+//! or above a row of buckets. Many clients share one symbol.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -9,7 +9,8 @@ use super::layout::ClusterLayout;
 use crate::player::session::Role;
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
-use shardlab_layout::point::{Point, format_px};
+use crate::widgets::keyboard::consume_press;
+use shardlab_layout::point::{Circle, Point, format_px};
 
 /// A ring up to this radius, in pixels, has no room for labels inside.
 const MAX_UNLABELLED_RING_RADIUS: f64 = 96.0;
@@ -19,12 +20,14 @@ const MAX_UNLABELLED_RING_RADIUS: f64 = 96.0;
 pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     // The first ID and the count of the clients that are drawn as one symbol.
     let client_group = Memo::new(move |_| {
-        layout.with(|layout| layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len())))
+        layout.with(|layout| {
+            layout.client_group.as_ref().map(|group| (group.ids[0], group.ids.len()))
+        })
     });
     view! {
         <g class="clients">
             <For
-                each=move || layout.with(|layout| layout.inner_nodes.iter().map(|(id, _)| *id).collect::<Vec<_>>())
+                each=move || layout.with(|layout| layout.inner_nodes.iter().map(|node| node.id).collect::<Vec<_>>())
                 key=|id| *id
                 let:id
             >
@@ -53,13 +56,12 @@ fn InnerMark(
     let is_controller = Memo::new(move |_| {
         state.with(|state| state.as_ref().is_some_and(|node| node.role == Role::Controller))
     });
-    let center_and_radius = Memo::new(move |_| {
-        layout.with(|layout| {
-            layout.node_circles.get(&id).map_or((Point::default(), 8.0), |mark| *mark)
-        })
+    let circle = Memo::new(move |_| {
+        let placeholder = Circle { center: Point::default(), radius: 8.0 };
+        layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or(placeholder))
     });
-    let center = move || center_and_radius.with(|(center, _)| *center);
-    let radius = move || center_and_radius.with(|(_, radius)| *radius);
+    let center = move || circle.get().center;
+    let radius = move || circle.get().radius;
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let description = move || {
@@ -78,18 +80,23 @@ fn InnerMark(
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        player.toggle_selection(
-            SelectedItem::Node(name.get_untracked()),
-            event.shift_key() || event.ctrl_key() || event.meta_key(),
-        );
+        let extend = event.shift_key() || event.ctrl_key() || event.meta_key();
+        player.toggle_selection(SelectedItem::Node(name.get_untracked()), extend);
     };
     let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            event.stop_propagation();
+        if consume_press(&event) {
             player.toggle_selection(SelectedItem::Node(name.get_untracked()), event.shift_key());
         }
     };
+    let shape = move || {
+        let radius = radius();
+        if is_controller.get() {
+            Either::Left(controller_shape(radius))
+        } else {
+            Either::Right(client_shape(radius))
+        }
+    };
+    let shows_label = move || !thumbnail && layout.with(has_room_for_labels);
     view! {
         <g
             class=move || {
@@ -108,22 +115,35 @@ fn InnerMark(
         >
             <title>{description}</title>
             <circle class="node-halo" r=move || format_px(radius() + 7.0)></circle>
-            {move || {
-                let r = radius();
-                if is_controller.get() {
-                    let (shape_extent, glyph_extent) = (format_px(r), format_px(r * 0.62));
-                    Either::Left(view! { <path class="client-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="client-mark" d=format!("M-{glyph_extent} 0H{glyph_extent}")></path> })
-                } else {
-                    let (shape_extent, glyph_extent) = (format_px(r * 0.86), format_px(r * 0.36));
-                    Either::Right(view! {
-                        <rect class="client-shape" x=format!("-{shape_extent}") y=format!("-{shape_extent}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
-                        <path class="client-mark" d=format!("M-{glyph_extent} -{glyph_extent}L{glyph_extent} 0L-{glyph_extent} {glyph_extent}")></path>
-                    })
-                }
-            }}
-            <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > MAX_UNLABELLED_RING_RADIUS))>
+            {shape}
+            <Show when=shows_label>
                 <text class="client-name" text-anchor="middle" y=move || format_px(radius() + 14.0)>{label}</text>
             </Show>
         </g>
+    }
+}
+
+fn has_room_for_labels(layout: &ClusterLayout) -> bool {
+    let is_inside_small_ring =
+        !layout.is_replica_group && layout.geometry.radius <= MAX_UNLABELLED_RING_RADIUS;
+    layout.geometry.show_labels && !is_inside_small_ring
+}
+
+/// A diamond with a dash.
+fn controller_shape(radius: f64) -> impl IntoView {
+    let (outer, inner) = (format_px(radius), format_px(radius * 0.62));
+    view! {
+        <path class="client-shape" d=format!("M0 -{outer}L{outer} 0L0 {outer}L-{outer} 0Z")></path>
+        <path class="client-mark" d=format!("M-{inner} 0H{inner}")></path>
+    }
+}
+
+/// A square with a prompt sign.
+fn client_shape(radius: f64) -> impl IntoView {
+    let (outer, inner) = (format_px(radius * 0.86), format_px(radius * 0.36));
+    view! {
+        <rect class="client-shape" x=format!("-{outer}") y=format!("-{outer}")
+            width=format_px(radius * 1.72) height=format_px(radius * 1.72) rx="3"></rect>
+        <path class="client-mark" d=format!("M-{inner} -{inner}L{inner} 0L-{inner} {inner}")></path>
     }
 }

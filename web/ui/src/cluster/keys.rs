@@ -1,13 +1,29 @@
-//! Draws a sample of keys as ticks at their hash positions, colored by owner.
+//! Draws a sample of keys as ticks inside the ring, at their hash positions and colored by owner.
 
 use leptos::prelude::*;
 
 use super::layout::ClusterLayout;
 use crate::player::Player;
-use shardlab_layout::point::{format_px, ring_angle};
+use shardlab_layout::point::ring_angle;
 use shardlab_layout::ring;
 
 const MAX_SAMPLED_KEYS: usize = 360;
+
+#[derive(Clone, Copy, PartialEq)]
+struct SampledKey {
+    position: u64,
+    /// The ID of the first node that holds the key, if any does.
+    primary: Option<u32>,
+}
+
+/// SVG path data of all ticks. Combining them keeps the DOM small.
+#[derive(Default, PartialEq)]
+struct KeyTicks {
+    /// One path per node color.
+    by_hue: [String; ring::HUES],
+    /// The keys that no drawn node holds.
+    unowned: String,
+}
 
 #[component]
 pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
@@ -18,47 +34,16 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
             session
                 .sample_keys(cluster as u32, MAX_SAMPLED_KEYS)
                 .into_iter()
-                .map(|key| (key.position, key.holders.first().map(|id| id.0)))
+                .map(|key| SampledKey {
+                    position: key.position,
+                    primary: key.holders.first().map(|id| id.0),
+                })
                 .collect::<Vec<_>>()
         })
     });
     let marks = Memo::new(move |_| {
         let keys = keys.get();
-        layout.with(|layout| {
-            let geometry = &layout.geometry;
-            // Ticks point inward, starting 3 px inside the ring's colored band.
-            let outer_radius = geometry.radius - geometry.band_width / 2.0 - 3.0;
-            let tick_length = (geometry.radius * 0.06).clamp(3.0, 9.0);
-            let tokenless = layout.tokens.iter().all(Vec::is_empty);
-            // One SVG path per node color. Colors are numbered from 1, so index 0 is unused.
-            let mut paths = vec![String::new(); ring::HUES + 1];
-            let mut unowned = String::new();
-            for (position, primary) in keys {
-                let owner = primary.and_then(|id| {
-                    layout.storage_ids.iter().position(|storage_id| *storage_id == id)
-                });
-                let key_angle = match owner {
-                    Some(owner) if tokenless => angle_within_owner(layout, owner, position),
-                    _ => ring_angle(position),
-                };
-                let (start, end) = (
-                    geometry.center.polar(key_angle, outer_radius),
-                    geometry.center.polar(key_angle, outer_radius - tick_length),
-                );
-                let stroke = format!(
-                    "M{} {}L{} {}",
-                    format_px(start.x),
-                    format_px(start.y),
-                    format_px(end.x),
-                    format_px(end.y)
-                );
-                match owner {
-                    Some(owner) => paths[owner % ring::HUES + 1].push_str(&stroke),
-                    None => unowned.push_str(&stroke),
-                }
-            }
-            (paths, unowned)
-        })
+        layout.with(|layout| key_ticks(layout, &keys))
     });
     view! {
         <g class="keys-marks" aria-hidden="true">
@@ -67,15 +52,37 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                     view! {
                         <path
                             class="key-marks"
-                            d=move || marks.with(|(by_hue, _)| by_hue[hue].clone())
+                            d=move || marks.with(|ticks| ticks.by_hue[hue - 1].clone())
                             style=("--hue", format!("var(--node-{hue})"))
                         ></path>
                     }
                 })
                 .collect_view()}
-            <path class="key-marks removed" d=move || marks.with(|(_, unowned)| unowned.clone())></path>
+            <path class="key-marks removed" d=move || marks.with(|ticks| ticks.unowned.clone())></path>
         </g>
     }
+}
+
+fn key_ticks(layout: &ClusterLayout, keys: &[SampledKey]) -> KeyTicks {
+    let geometry = &layout.geometry;
+    // Ticks point inward, starting 3 px inside the ring's colored band.
+    let start_radius = geometry.inner_radius() - 3.0;
+    let end_radius = start_radius - (geometry.radius * 0.06).clamp(3.0, 9.0);
+    let is_tokenless = layout.tokens.iter().all(Vec::is_empty);
+    let mut ticks = KeyTicks::default();
+    for key in keys {
+        let owner = key.primary.and_then(|id| layout.storage_index(id));
+        let angle = match owner {
+            Some(owner) if is_tokenless => angle_within_owner(layout, owner, key.position),
+            _ => ring_angle(key.position),
+        };
+        let path = match owner {
+            Some(owner) => &mut ticks.by_hue[owner % ring::HUES],
+            None => &mut ticks.unowned,
+        };
+        ring::push_spoke(path, geometry.center, angle, start_radius, end_radius);
+    }
+    ticks
 }
 
 /// For strategies without ring tokens: maps a key's hash into the arcs drawn for its owner.

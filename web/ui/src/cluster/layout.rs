@@ -1,8 +1,11 @@
-//! Computes the screen layout of a cluster from its topology.
+//! Computes the screen layout of a cluster, which all components of its drawing share.
 //!
-//! A *token* is a node's position on a hash ring. A *partition* is a fixed part of the key space,
-//! used by strategies without tokens. A *slice* is an arc of the drawn ring with one owner.
-//! The simulation's snapshot calls tokens `ring_points`, and runs of partitions `slot_runs`.
+//! The snapshot changes with every message, but the layout changes only with the membership. It is
+//! therefore derived in two memoized steps. The first reduces the snapshot to a `Topology`, and the
+//! second, which runs only if that or the frame has changed, positions the nodes.
+//!
+//! The parent module defines *token*, *partition* and *slice*. The snapshot calls tokens
+//! `ring_points`, and runs of partitions `slot_runs`.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +13,15 @@ use leptos::prelude::*;
 
 use super::load_bars::MAX_NODE_MARKS;
 use crate::player::Player;
-use crate::player::session::Role;
-use shardlab_layout::buckets::{self, BucketRow};
-use shardlab_layout::point::{Point, Rect, ring_angle};
+use crate::player::session::{Role, Snapshot};
+use shardlab_layout::buckets::{self, BucketLayout, BucketRow};
+use shardlab_layout::chord::Chord;
+use shardlab_layout::point::{Circle, Point, Rect, ring_angle};
 use shardlab_layout::replica_group;
-use shardlab_layout::ring::{self, RingSlice};
+use shardlab_layout::ring::{self, PartitionRun, RingSlice, Token};
 use shardlab_layout::ring_layout::{self, RingGeometry};
 
-/// Depends only on topology and frame size, so ordinary traffic does not recompute it.
+/// The positions of a cluster's nodes and the division of its ring.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterLayout {
     /// Node positions are in the order of `storage_ids`.
@@ -26,10 +30,9 @@ pub struct ClusterLayout {
     pub bucket_row: Option<BucketRow>,
     /// IDs of storage nodes or replicas.
     pub storage_ids: Vec<u32>,
-    /// ID and position of each client or controller drawn individually (inside the ring, if any).
-    pub inner_nodes: Vec<(u32, Point)>,
-    /// IDs of the clients that are drawn as one symbol, and its position.
-    pub client_group: Option<(Vec<u32>, Point)>,
+    /// The clients and controllers that are drawn individually (inside the ring, if any).
+    pub inner_nodes: Vec<InnerNode>,
+    pub client_group: Option<ClientGroup>,
     /// Owners are indices into `storage_ids`.
     pub slices: Vec<RingSlice>,
     /// Token positions per owner.
@@ -38,21 +41,35 @@ pub struct ClusterLayout {
     pub is_replica_group: bool,
     /// Ring positions at which the slices of partitions start; empty without partitions.
     pub partition_starts: Vec<u64>,
-    /// Center and radius of each node's mark (its symbol in the drawing), by node ID.
-    pub node_circles: BTreeMap<u32, (Point, f64)>,
+    /// The outline of each node's mark, by node ID. It has an entry for every node of the cluster.
+    pub node_circles: BTreeMap<u32, Circle>,
 }
 
+/// A client or controller with a mark of its own.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct InnerNode {
+    pub id: u32,
+    pub center: Point,
+}
+
+/// Clients that share one mark, because there are too many to draw.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClientGroup {
+    /// Never empty.
+    pub ids: Vec<u32>,
+    pub center: Point,
+}
+
+/// The part of a snapshot that determines the layout. Owners are indices into `storage_ids`.
 #[derive(Clone, Debug, PartialEq)]
 struct Topology {
     storage_ids: Vec<u32>,
     /// Fraction of the key space that each storage node owns, in parts per million.
     ownership_ppm: Vec<u32>,
-    /// ID and role of each controller and client.
-    inner_roles: Vec<(u32, Role)>,
-    /// Ring position and owner (an index into `storage_ids`) of each token.
-    tokens: Vec<(u64, usize)>,
-    /// Owner and length of each run of consecutive partitions.
-    partition_runs: Vec<(usize, u32)>,
+    controller_ids: Vec<u32>,
+    client_ids: Vec<u32>,
+    tokens: Vec<Token>,
+    partition_runs: Vec<PartitionRun>,
     /// Each node has exactly one token.
     single_token: bool,
     is_modulo: bool,
@@ -76,189 +93,191 @@ impl ClusterLayout {
         thumbnail: bool,
     ) -> Memo<Self> {
         let frame = frame.into();
-        let topology = player.watch_snapshot(move |snapshot| {
-            let with_role = |role: Role| {
-                snapshot
-                    .nodes
-                    .iter()
-                    .filter(move |node| node.cluster as usize == cluster && node.role == role)
-            };
-            let is_replica_group = with_role(Role::Replica).next().is_some();
-            let data_nodes = with_role(Role::Storage).chain(with_role(Role::Replica));
-            let storage_ids: Vec<u32> = data_nodes.map(|node| node.id.0).collect();
-            let state = snapshot.clusters.get(cluster);
-            // Tokens of nodes that are not in `storage_ids` are skipped.
-            let indices: BTreeMap<u32, usize> = storage_ids.iter().copied().zip(0..).collect();
-            let index_of = |node: u32| indices.get(&node).copied();
-            let tokens: Vec<(u64, usize)> = state.map_or_else(Vec::new, |state| {
-                state
-                    .ring_points
-                    .iter()
-                    .filter_map(|point| Some((point.position, index_of(point.node.0)?)))
-                    .collect()
-            });
-            let partition_runs: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
-                let runs = state
-                    .slot_runs
-                    .iter()
-                    .filter_map(|(owner, length)| Some((index_of(owner.0)?, *length)));
-                runs.collect()
-            });
-            let ownership_ppm = with_role(Role::Storage).map(|node| node.key_space_ppm).collect();
-            let single_token =
-                state.is_some_and(|state| state.vnodes == 1 && !state.ring_points.is_empty());
-            let inner_roles = with_role(Role::Controller)
-                .chain(with_role(Role::Client))
-                .map(|node| (node.id.0, node.role))
-                .collect();
-            Topology {
-                storage_ids,
-                ownership_ppm,
-                inner_roles,
-                tokens,
-                partition_runs,
-                single_token,
-                is_modulo: state.is_some_and(|state| state.strategy == "modulo"),
-                is_replica_group,
-            }
-        });
+        let topology = player.watch_snapshot(move |snapshot| Topology::new(snapshot, cluster));
         Memo::new(move |_| {
             topology.with(|topology| Self::compute(topology, frame.get(), thumbnail))
         })
     }
 
     fn compute(topology: &Topology, frame: Rect, thumbnail: bool) -> Self {
-        let slices = match (topology.tokens.is_empty(), topology.partition_runs.is_empty()) {
-            (true, true) => ring::weighted_slices(&topology.ownership_ppm),
-            (true, false) => ring::partition_slices(&topology.partition_runs),
-            _ => ring::token_slices(&topology.tokens),
-        };
-        // On a token ring, the tokens already mark the boundaries.
-        let to_position = |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
-        let partition_starts = if topology.partition_runs.is_empty() || !topology.tokens.is_empty()
-        {
-            Vec::new()
-        } else {
-            slices.iter().map(|slice| to_position(slice.start)).collect()
-        };
-        let title_height = match thumbnail {
-            true => 0.0,
-            false if frame.height < COMPACT_HEIGHT => COMPACT_TITLE_HEIGHT,
-            false => TITLE_HEIGHT,
-        };
+        let mut layout = Self::with_storage_nodes(topology, frame, thumbnail);
+        layout.add_inner_nodes(topology, frame);
+        layout
+    }
+
+    /// Arranges the storage nodes as a row of buckets, a Raft group or a hash ring.
+    fn with_storage_nodes(topology: &Topology, frame: Rect, thumbnail: bool) -> Self {
+        let title_height = title_height(frame, thumbnail);
         let node_count = topology.storage_ids.len();
-        let has_buckets = topology.is_modulo && node_count <= MAX_NODE_MARKS;
-        let (row_geometry, bucket_row) =
-            has_buckets.then(|| buckets::fit(frame, title_height, node_count)).unzip();
-        let geometry = if let Some(geometry) = row_geometry {
-            geometry
+        let (geometry, bucket_row) = if topology.is_modulo && node_count <= MAX_NODE_MARKS {
+            let BucketLayout { geometry, row } = buckets::fit(frame, title_height, node_count);
+            (geometry, Some(row))
         } else if topology.is_replica_group {
             // Part of the frame is reserved for drawing the Raft logs, one row per replica.
-            let (drawing_frame, _) = replica_group::split_frame(
-                frame,
-                if thumbnail { 0 } else { topology.storage_ids.len() },
-            );
-            let frame = if thumbnail { frame } else { drawing_frame };
-            let (with_labels, has_clients) = (!thumbnail, !topology.inner_roles.is_empty());
-            replica_group::fit(
-                frame,
-                title_height,
-                topology.storage_ids.len(),
-                with_labels,
-                has_clients,
-            )
+            let area =
+                if thumbnail { frame } else { replica_group::split_frame(frame, node_count).ring };
+            let with_labels = !thumbnail;
+            let has_clients =
+                !topology.client_ids.is_empty() || !topology.controller_ids.is_empty();
+            (replica_group::fit(area, title_height, node_count, with_labels, has_clients), None)
         } else {
-            let evenly_spaced_angles = || ring::even_angles(topology.storage_ids.len());
-            ring_layout::fit(
-                frame,
-                title_height,
-                &if topology.single_token {
-                    token_angles(topology)
-                } else {
-                    evenly_spaced_angles()
-                },
-            )
+            (ring_layout::fit(frame, title_height, &topology.node_angles()), None)
         };
-        let mut node_circles: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
+        let mut node_circles = BTreeMap::new();
         for (id, position) in topology.storage_ids.iter().zip(&geometry.nodes) {
-            node_circles.insert(*id, (position.center, geometry.node_radius));
+            node_circles
+                .insert(*id, Circle { center: position.center, radius: geometry.node_radius });
         }
-        let clients: Vec<u32> = topology
-            .inner_roles
-            .iter()
-            .filter(|(_, role)| *role == Role::Client)
-            .map(|(id, _)| *id)
-            .collect();
-        let should_group_clients = clients.len() > MAX_CLIENT_MARKS;
-        let ungrouped: Vec<u32> = topology
-            .inner_roles
-            .iter()
-            .filter(|(_, role)| *role != Role::Client || !should_group_clients)
-            .map(|(id, _)| *id)
-            .collect();
-        let count = ungrouped.len() + usize::from(should_group_clients);
-        let positions = if has_buckets {
-            buckets::client_positions(&geometry, count)
-        } else if topology.is_replica_group {
-            let height = (geometry.center.y - geometry.top) * 2.0;
-            replica_group::client_positions(
-                Rect { y: geometry.top, height, ..frame },
-                /* title_height */ 0.0,
-                count,
-            )
-        } else {
-            ring_layout::inner_positions(geometry.center, geometry.radius, count)
-        };
-        // Clients and controllers are drawn smaller than storage nodes, to fit inside the ring.
-        let inner_radius = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
-        let inner_nodes: Vec<(u32, Point)> =
-            ungrouped.iter().copied().zip(positions.iter().copied()).collect();
-        node_circles.extend(inner_nodes.iter().map(|(id, center)| (*id, (*center, inner_radius))));
-        let client_group = should_group_clients.then(|| {
-            let center = positions.last().copied().unwrap_or(geometry.center);
-            node_circles.extend(clients.iter().map(|id| (*id, (center, inner_radius))));
-            (clients, center)
-        });
-        let mut tokens = vec![Vec::new(); topology.storage_ids.len()];
-        for &(position, owner) in &topology.tokens {
-            tokens[owner].push(position);
+        let mut tokens = vec![Vec::new(); node_count];
+        for token in &topology.tokens {
+            tokens[token.owner].push(token.position);
         }
-        let (storage_ids, is_replica_group) =
-            (topology.storage_ids.clone(), topology.is_replica_group);
+        let slices = topology.slices();
+        // On a token ring, the tokens already mark the boundaries.
+        let marks_partitions = topology.tokens.is_empty() && !topology.partition_runs.is_empty();
+        let start_position =
+            |slice: &RingSlice| (slice.start / std::f64::consts::TAU * u64::MAX as f64) as u64;
+        let partition_starts =
+            if marks_partitions { slices.iter().map(start_position).collect() } else { Vec::new() };
         Self {
             geometry,
             bucket_row,
-            storage_ids,
-            inner_nodes,
-            client_group,
+            storage_ids: topology.storage_ids.clone(),
+            inner_nodes: Vec::new(),
+            client_group: None,
             slices,
             tokens,
-            is_replica_group,
+            is_replica_group: topology.is_replica_group,
             partition_starts,
             node_circles,
         }
     }
 
+    /// Places the controllers, and then the clients.
+    fn add_inner_nodes(&mut self, topology: &Topology, frame: Rect) {
+        let groups_clients = topology.client_ids.len() > MAX_CLIENT_MARKS;
+        let mut ungrouped = topology.controller_ids.clone();
+        if !groups_clients {
+            ungrouped.extend(&topology.client_ids);
+        }
+        let positions = self.inner_positions(frame, ungrouped.len() + usize::from(groups_clients));
+        // Clients and controllers are drawn smaller than storage nodes, to fit inside the ring.
+        let radius = (self.geometry.node_radius * 0.72).min(self.geometry.radius * 0.2);
+        for (&id, &center) in ungrouped.iter().zip(&positions) {
+            self.inner_nodes.push(InnerNode { id, center });
+            self.node_circles.insert(id, Circle { center, radius });
+        }
+        if groups_clients {
+            let center = positions.last().copied().unwrap_or(self.geometry.center);
+            let ids = topology.client_ids.clone();
+            self.node_circles.extend(ids.iter().map(|id| (*id, Circle { center, radius })));
+            self.client_group = Some(ClientGroup { ids, center });
+        }
+    }
+
+    fn inner_positions(&self, frame: Rect, count: usize) -> Vec<Point> {
+        let geometry = &self.geometry;
+        if self.bucket_row.is_some() {
+            buckets::client_positions(geometry, count)
+        } else if self.is_replica_group {
+            let height = (geometry.center.y - geometry.top) * 2.0;
+            let beside_replicas = Rect { y: geometry.top, height, ..frame };
+            replica_group::client_positions(beside_replicas, /* title_height */ 0.0, count)
+        } else {
+            ring_layout::inner_positions(geometry.center, geometry.radius, count)
+        }
+    }
+
+    /// The index of a node in `storage_ids`, by which slices and tokens name their owner.
+    #[must_use]
+    pub fn storage_index(&self, id: u32) -> Option<usize> {
+        self.storage_ids.iter().position(|storage_id| *storage_id == id)
+    }
+
     /// One-based palette index; 0 for a node that is not in `storage_ids`.
     #[must_use]
     pub fn palette_index(&self, id: u32) -> usize {
-        self.storage_ids
-            .iter()
-            .position(|storage_id| *storage_id == id)
-            .map_or(0, |index| index % ring::HUES + 1)
+        self.storage_index(id).map_or(0, |index| index % ring::HUES + 1)
+    }
+
+    /// Whether both nodes belong to this cluster.
+    pub(super) fn has_link(&self, from: u32, to: u32) -> bool {
+        self.node_circles.contains_key(&from) && self.node_circles.contains_key(&to)
+    }
+
+    /// The line between the edges of two nodes' marks, shifted `right_offset` pixels to its right.
+    /// `None` unless both nodes belong to this cluster.
+    pub(super) fn chord(&self, from: u32, to: u32, right_offset: f64) -> Option<Chord> {
+        let (from, to) = (self.node_circles.get(&from)?, self.node_circles.get(&to)?);
+        Some(Chord::between(from.center, from.radius, to.center, to.radius, right_offset))
     }
 }
 
-/// Places each single-token node at its token.
-fn token_angles(topology: &Topology) -> Vec<f64> {
-    let even = ring::even_angles(topology.storage_ids.len());
-    (0..topology.storage_ids.len())
-        .map(|owner| {
-            topology
-                .tokens
-                .iter()
-                .find(|(_, token_owner)| *token_owner == owner)
-                .map_or(even[owner], |(position, _)| ring_angle(*position))
-        })
-        .collect()
+fn title_height(frame: Rect, thumbnail: bool) -> f64 {
+    if thumbnail {
+        0.0
+    } else if frame.height < COMPACT_HEIGHT {
+        COMPACT_TITLE_HEIGHT
+    } else {
+        TITLE_HEIGHT
+    }
+}
+
+impl Topology {
+    fn new(snapshot: &Snapshot, cluster: usize) -> Self {
+        let with_role = |role: Role| {
+            let nodes = snapshot.nodes.iter();
+            nodes.filter(move |node| node.cluster as usize == cluster && node.role == role)
+        };
+        let ids_with_role = |role: Role| with_role(role).map(|node| node.id.0);
+        let storage_ids: Vec<u32> =
+            ids_with_role(Role::Storage).chain(ids_with_role(Role::Replica)).collect();
+        let indices: BTreeMap<u32, usize> = storage_ids.iter().copied().zip(0..).collect();
+        let state = snapshot.clusters.get(cluster);
+        // Tokens and partitions of nodes that are not in `storage_ids` are skipped.
+        let ring_points = state.into_iter().flat_map(|state| &state.ring_points);
+        let tokens = ring_points.filter_map(|point| {
+            Some(Token { position: point.position, owner: *indices.get(&point.node.0)? })
+        });
+        let slot_runs = state.into_iter().flat_map(|state| &state.slot_runs);
+        let partition_runs = slot_runs.filter_map(|(node, length)| {
+            Some(PartitionRun { owner: *indices.get(&node.0)?, length: *length })
+        });
+        Self {
+            storage_ids,
+            ownership_ppm: with_role(Role::Storage).map(|node| node.key_space_ppm).collect(),
+            controller_ids: ids_with_role(Role::Controller).collect(),
+            client_ids: ids_with_role(Role::Client).collect(),
+            tokens: tokens.collect(),
+            partition_runs: partition_runs.collect(),
+            single_token: state
+                .is_some_and(|state| state.vnodes == 1 && !state.ring_points.is_empty()),
+            is_modulo: state.is_some_and(|state| state.strategy == "modulo"),
+            is_replica_group: with_role(Role::Replica).next().is_some(),
+        }
+    }
+
+    /// Divides the ring by tokens or partitions, or else only by each node's share.
+    fn slices(&self) -> Vec<RingSlice> {
+        if !self.tokens.is_empty() {
+            ring::token_slices(&self.tokens)
+        } else if !self.partition_runs.is_empty() {
+            ring::partition_slices(&self.partition_runs)
+        } else {
+            ring::weighted_slices(&self.ownership_ppm)
+        }
+    }
+
+    /// Places each node at its token if it has only one, and otherwise spaces the nodes evenly.
+    fn node_angles(&self) -> Vec<f64> {
+        let mut angles = ring::even_angles(self.storage_ids.len());
+        if self.single_token {
+            for (owner, angle) in angles.iter_mut().enumerate() {
+                if let Some(token) = self.tokens.iter().find(|token| token.owner == owner) {
+                    *angle = ring_angle(token.position);
+                }
+            }
+        }
+        angles
+    }
 }

@@ -1,10 +1,9 @@
 //! Compact drawing of a large hash ring: one radial bar per node, whose length shows its key count.
-//! Bars are batched into one SVG path per node status. The ring is a single tab stop; arrow keys
-//! move between nodes.
 //!
-//! The `Player` holds the user's selection and a `Snapshot` of the simulation at the playback
-//! position. `layout.storage_ids` lists the data nodes, and `layout.geometry.nodes` holds their
-//! positions in the same order. A `thumbnail` is a preview that takes no input.
+//! Hundreds of node marks would be illegible and slow. The bars are instead batched into one SVG
+//! path per node status, so a bar has no element that could take a click or the focus. One
+//! invisible circle takes both: a click selects the node at the nearest angle, and the arrow keys
+//! move between nodes.
 
 use leptos::prelude::*;
 use std::f64::consts::TAU;
@@ -16,7 +15,7 @@ use crate::player::session::{NodeSnapshot, Snapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::widgets::keyboard::navigate_index;
-use shardlab_layout::point::format_px;
+use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::{placement_analysis, ring};
 
 /// The most nodes that are drawn as individual symbols. Larger clusters are drawn as bars.
@@ -27,10 +26,18 @@ const BAR_LEVELS: u64 = 24;
 /// member; paused or suspected; transferring data; down.
 const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault"];
 
+/// One node's bar. Bars are listed in the order of `ClusterLayout::storage_ids`.
+#[derive(Clone, Copy, PartialEq)]
+struct Bar {
+    /// One of `STATUS_CLASSES`.
+    status: &'static str,
+    /// The key count, scaled to `0..=BAR_LEVELS`.
+    level: u64,
+}
+
 #[component]
 pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
-    // Each node's status class and key count, scaled to `0..=BAR_LEVELS`. To save work, this
-    // follows `coarse_revision`, which changes only a few times a second, not every snapshot.
+    // To save work, this follows `coarse_revision`, which changes only a few times a second.
     let bars = Memo::new(move |_| {
         player.coarse_revision.track();
         let ids = layout.with(|layout| layout.storage_ids.clone());
@@ -38,18 +45,16 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
             let nodes: Vec<&NodeSnapshot> =
                 ids.iter().filter_map(|id| node(snapshot, *id)).collect();
             let max_keys = nodes.iter().map(|node| node.keys).max().unwrap_or(0).max(1);
-            let bar = |node: &&NodeSnapshot| {
-                (display::status_class(node), node.keys * BAR_LEVELS / max_keys)
+            let bar = |node: &&NodeSnapshot| Bar {
+                status: display::status_class(node),
+                level: node.keys * BAR_LEVELS / max_keys,
             };
             nodes.iter().map(bar).collect::<Vec<_>>()
         })
     });
     let paths = Memo::new(move |_| {
         layout.with(|layout| {
-            bars.with(|bars| {
-                STATUS_CLASSES
-                    .map(|status| bars_path(layout, bars, |index| bars[index].0 == status))
-            })
+            bars.with(|bars| STATUS_CLASSES.map(|status| bars_path(layout, bars, status)))
         })
     });
     let bar_width = move || {
@@ -82,18 +87,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let Some(pointer) = pointer_position(&event) else { return };
-        let nearest = layout.with_untracked(|layout| {
-            let pointer_angle =
-                placement_analysis::circle_fraction(pointer, layout.geometry.center) * TAU;
-            let distance = |angle: f64| {
-                ((angle - pointer_angle).rem_euclid(TAU))
-                    .min((pointer_angle - angle).rem_euclid(TAU))
-            };
-            let distances =
-                layout.geometry.nodes.iter().map(|position| distance(position.angle)).enumerate();
-            distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
-        });
-        if let Some(nearest) = nearest {
+        if let Some(nearest) = layout.with_untracked(|layout| nearest_node(layout, pointer)) {
             select(nearest, event.shift_key() || event.ctrl_key() || event.meta_key());
         }
     };
@@ -118,30 +112,20 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     let selection_path = move || {
         let index = selected_index.get()?;
         layout.with(|layout| {
-            let (center, position) = (layout.geometry.center, layout.geometry.nodes.get(index)?);
-            let (start, end) = (
-                center.polar(position.angle, layout.geometry.radius - layout.geometry.band_width),
-                center.polar(position.angle, outer_radius(layout)),
-            );
-            Some(format!(
-                "M{} {}L{} {}",
-                format_px(start.x),
-                format_px(start.y),
-                format_px(end.x),
-                format_px(end.y)
-            ))
+            let geometry = &layout.geometry;
+            let angle = geometry.nodes.get(index)?.angle;
+            let start = geometry.radius - geometry.band_width;
+            let mut path = String::new();
+            ring::push_spoke(&mut path, geometry.center, angle, start, tip_radius(layout));
+            Some(path)
         })
     };
     // The selected node's name, drawn inside the ring.
     let label = move || {
         let index = selected_index.get()?;
         let position = layout.with(|layout| {
-            Some(
-                layout
-                    .geometry
-                    .center
-                    .polar(layout.geometry.nodes.get(index)?.angle, layout.geometry.radius * 0.78),
-            )
+            let geometry = &layout.geometry;
+            Some(geometry.center.polar(geometry.nodes.get(index)?.angle, geometry.radius * 0.78))
         })?;
         let name = name_at(index).map(|name| display::short_name(&name).to_owned());
         Some(
@@ -172,8 +156,8 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                     aria-valuetext=description
                     cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                     cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
-                    r=move || layout.with(|layout| format_px((layout.geometry.radius + outer_radius(layout)) / 2.0))
-                    stroke-width=move || layout.with(|layout| format_px((outer_radius(layout) - layout.geometry.radius + layout.geometry.band_width).max(24.0)))
+                    r=move || layout.with(|layout| format_px((layout.geometry.radius + tip_radius(layout)) / 2.0))
+                    stroke-width=move || layout.with(|layout| format_px((tip_radius(layout) - layout.geometry.radius + layout.geometry.band_width).max(24.0)))
                     on:click=on_click
                     on:keydown=on_keydown
                 ></circle>
@@ -188,35 +172,34 @@ fn node(snapshot: &Snapshot, id: u32) -> Option<&NodeSnapshot> {
 }
 
 /// Distance from the center to the tip of a full bar, which ends where a node's symbol would.
-fn outer_radius(layout: &ClusterLayout) -> f64 {
+fn tip_radius(layout: &ClusterLayout) -> f64 {
     let position = layout.geometry.nodes.first();
     position.map_or(layout.geometry.radius, |position| {
         layout.geometry.center.distance(position.center) + layout.geometry.node_radius
     })
 }
 
-/// `bars` holds each node's status class and load level. Nodes in an abnormal state get a
-/// full-length bar so that they stand out.
-fn bars_path(
-    layout: &ClusterLayout,
-    bars: &[(&str, u64)],
-    include: impl Fn(usize) -> bool,
-) -> String {
-    // Bars start 3 px outside the ring, which is drawn as a band of `band_width`.
-    let start = layout.geometry.radius + layout.geometry.band_width / 2.0 + 3.0;
-    let max_length = (outer_radius(layout) - start).max(4.0);
+/// The index of the node whose direction from the center is closest to the pointer's.
+fn nearest_node(layout: &ClusterLayout, pointer: Point) -> Option<usize> {
+    let pointer_angle = placement_analysis::circle_fraction(pointer, layout.geometry.center) * TAU;
+    let distance = |angle: f64| {
+        let clockwise = (angle - pointer_angle).rem_euclid(TAU);
+        clockwise.min((pointer_angle - angle).rem_euclid(TAU))
+    };
+    let distances = layout.geometry.nodes.iter().map(|node| distance(node.angle)).enumerate();
+    distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
+}
+
+/// The bars of the nodes with this `status`. Nodes in an abnormal state get a full-length bar, so
+/// that they stand out.
+fn bars_path(layout: &ClusterLayout, bars: &[Bar], status: &str) -> String {
+    let start = layout.geometry.outer_radius() + 3.0;
+    let max_length = (tip_radius(layout) - start).max(4.0);
     let mut path = String::new();
-    for (index, position) in layout
-        .geometry
-        .nodes
-        .iter()
-        .enumerate()
-        .take(bars.len())
-        .filter(|(index, _)| include(*index))
-    {
-        let (status, level) = bars[index];
+    let placed = layout.geometry.nodes.iter().zip(bars);
+    for (position, bar) in placed.filter(|(_, bar)| bar.status == status) {
         let fraction = if matches!(status, "good" | "neutral") {
-            level as f64 / BAR_LEVELS as f64
+            bar.level as f64 / BAR_LEVELS as f64
         } else {
             1.0
         };

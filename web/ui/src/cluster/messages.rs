@@ -1,4 +1,5 @@
-//! Draws in-flight messages as SVG marks that move with simulated time.
+//! Draws in-flight messages as SVG marks that move with simulated time, and that a user can select.
+//! If there are too many, only the canvas in [`super::trails`] shows them.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,8 @@ use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::views::glyph::glyph_path;
-use shardlab_layout::chord::{Chord, message_radius, transit_fraction};
+use crate::widgets::keyboard::consume_press;
+use shardlab_layout::chord::{message_radius, transit_fraction};
 use shardlab_layout::point::format_px;
 
 /// Above this count, messages are painted on the canvas instead.
@@ -29,11 +31,8 @@ pub fn MessageMarks(
         }
         player.snapshot.with(|snapshot| {
             layout.with(|layout| {
-                // `node_circles` maps the ID of each node in this cluster to its center and radius.
-                let in_cluster = |message: &&InFlightMessageView| {
-                    layout.node_circles.contains_key(&message.from.0)
-                        && layout.node_circles.contains_key(&message.to.0)
-                };
+                let in_cluster =
+                    |message: &&InFlightMessageView| layout.has_link(message.from.0, message.to.0);
                 if snapshot.in_flight.iter().filter(in_cluster).count() > MAX_MESSAGE_MARKS {
                     return Vec::new();
                 }
@@ -57,11 +56,23 @@ pub fn MessageMarks(
     }
 }
 
-/// Identifies a message by sequence number, sender, receiver, send time and delivery time.
-fn message_key(message: &InFlightMessageView) -> (u32, u32, u32, u64, u64) {
-    (message.seq, message.from.0, message.to.0, message.sent_at.0, message.due.0)
+/// Identifies a mark. The sequence number alone is not enough: a duplicate shares it with its
+/// original, and editing the scenario can give it to a different message.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct MessageKey {
+    seq: u32,
+    from: u32,
+    to: u32,
+    sent_at: u64,
+    due: u64,
 }
 
+fn message_key(message: &InFlightMessageView) -> MessageKey {
+    let InFlightMessageView { seq, from, to, sent_at, due, .. } = message;
+    MessageKey { seq: *seq, from: from.0, to: to.0, sent_at: sent_at.0, due: due.0 }
+}
+
+/// Next to smaller nodes, messages are scaled down.
 const FULL_SIZE_NODE_RADIUS: f64 = 22.0;
 /// Sideways offset of a message's path, which separates the two directions of a link.
 const PATH_OFFSET_PX: f64 = 3.0;
@@ -73,16 +84,9 @@ fn MessageMark(
     message: InFlightMessageView,
     thumbnail: bool,
 ) -> impl IntoView {
-    let seq = message.seq;
-    let (from, to) = (message.from.0, message.to.0);
-    let (sent_at, due) = (message.sent_at.0, message.due.0);
+    let MessageKey { seq, from, to, sent_at, due } = message_key(&message);
     let chord = Memo::new(move |_| {
-        layout.with(|layout| match (layout.node_circles.get(&from), layout.node_circles.get(&to)) {
-            (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
-                Chord::between(source, source_radius, target, target_radius, PATH_OFFSET_PX)
-            }
-            _ => Chord::default(),
-        })
+        layout.with(|layout| layout.chord(from, to, PATH_OFFSET_PX).unwrap_or_default())
     });
     let message_class = message.class;
     // Shrink messages along with the nodes so that they do not cover the names.
@@ -109,9 +113,7 @@ fn MessageMark(
         select(event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            event.stop_propagation();
+        if consume_press(&event) {
             select(event.shift_key());
         }
     };

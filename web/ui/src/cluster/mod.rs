@@ -1,9 +1,13 @@
 //! Cluster drawing shared by the labs: the ring, nodes, clients, messages and partitions.
 //!
-//! The *stage* is the page's main drawing area, and a `frame` is one cluster's rectangle in it.
-//! The `Player` supplies the simulation state at the playback position. `Arcs` draws the ring's
-//! ownership, `Streams` the key transfers between nodes, and `InnerNodes` the nodes inside the
-//! ring, such as clients.
+//! [`RingView`] stacks the layers of one cluster, each from its own submodule, and all of them take
+//! their positions from one [`ClusterLayout`]. The Raft lab assembles some of the same layers
+//! around a replica group.
+//!
+//! A *token* is a node's position on a hash ring. A *partition* of the key space is a fixed part of
+//! it, used by strategies without tokens; the `partitions` module is about network partitions
+//! instead. The *band* is the colored ring that shows ownership, and a *slice* is an arc of it with
+//! one owner. The crate root defines the other terms.
 
 pub mod arcs;
 pub mod buckets;
@@ -30,6 +34,9 @@ use trails::TrailCanvas;
 
 /// Approximate width of a title character, in pixels.
 const CHAR_WIDTH: f64 = 8.0;
+
+/// A narrower frame gets an abbreviated subtitle.
+const NARROW_WIDTH: f64 = 300.0;
 
 /// Metrics that ring-based labs plot over time.
 pub const TIME_SERIES_METRICS: [&str; 5] =
@@ -73,6 +80,62 @@ struct RingTitle {
     activity: Option<String>,
 }
 
+impl RingTitle {
+    /// The most detailed title that fits in `width` pixels, or else the shortest.
+    fn text(self, width: f64) -> String {
+        let Self { name, strategy, vnodes, replicas, activity } = self;
+        let vnode_suffix = if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
+        let replica_suffix =
+            if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
+        let is_named = !name.is_empty() && name != strategy;
+        let heading = if is_named { format!("{name} · {strategy}") } else { strategy.clone() };
+        let full = format!("{heading}{vnode_suffix}{replica_suffix}");
+        let shortest = if name.is_empty() { strategy } else { name };
+        // Reserve space for the activity label and the two spaces before it.
+        let reserved_chars = activity.map_or(0, |activity| activity.len() + 2);
+        let max_chars = ((width / CHAR_WIDTH) as usize).saturating_sub(reserved_chars);
+        [full, heading].into_iter().find(|text| text.len() <= max_chars).unwrap_or(shortest)
+    }
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+struct KeyCounts {
+    live: u64,
+    moved: u64,
+    unavailable: u64,
+    lost: u64,
+}
+
+/// A part of the subtitle, with the CSS class that colors it.
+struct SubtitleSpan {
+    class: &'static str,
+    text: String,
+}
+
+impl KeyCounts {
+    /// The key count followed by the other nonzero counts, such as "1,000 keys · 200 moved".
+    fn subtitle(self, is_narrow: bool) -> Vec<SubtitleSpan> {
+        let total = unit::format_value(self.live as f64, "keys");
+        let mut spans = vec![SubtitleSpan { class: "neutral", text: total }];
+        let mut push_count = |count: u64, class: &'static str, label: &str| {
+            if count > 0 {
+                let text = format!(" · {} {label}", unit::count(count as f64));
+                spans.push(SubtitleSpan { class, text });
+            }
+        };
+        push_count(self.moved, "moved", "moved");
+        push_count(self.unavailable, "waiting", if is_narrow { "unavail." } else { "unavailable" });
+        push_count(self.lost, "fault", "lost");
+        // When space is short, drop the total key count and the separator that follows it.
+        if is_narrow && spans.len() > 2 {
+            spans.remove(0);
+            spans[0].text = spans[0].text.replace(" · ", "");
+        }
+        spans
+    }
+}
+
+/// One cluster with its title, drawn as a hash ring or, under modulo hashing, as buckets.
 #[component]
 pub fn RingView(
     player: Player,
@@ -94,60 +157,19 @@ pub fn RingView(
         })
     });
     let key_counts = player.watch_snapshot(move |snapshot| {
-        snapshot.clusters.get(cluster).map(|state| {
-            (state.live_keys, state.moved_keys, state.unavailable_keys, state.lost_keys)
+        snapshot.clusters.get(cluster).map(|state| KeyCounts {
+            live: state.live_keys,
+            moved: state.moved_keys,
+            unavailable: state.unavailable_keys,
+            lost: state.lost_keys,
         })
     });
     let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    let is_narrow = Memo::new(move |_| frame.get().width < 300.0);
-    let title_text = move || {
-        title.get().map_or_else(
-            String::new,
-            |RingTitle { name, strategy, vnodes, replicas, activity }| {
-                let vnode_suffix =
-                    if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
-                let replica_suffix =
-                    if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
-                let named = !name.is_empty() && name != strategy;
-                let heading =
-                    if named { format!("{name} · {strategy}") } else { strategy.clone() };
-                // Reserve space for the activity label and the two spaces before it.
-                let max_chars = (frame.get().width / CHAR_WIDTH) as usize;
-                let max_chars =
-                    max_chars.saturating_sub(activity.map_or(0, |activity| activity.len() + 2));
-                let fits = |caption: &String| caption.len() <= max_chars;
-                let short = if name.is_empty() { strategy } else { name };
-                [format!("{heading}{vnode_suffix}{replica_suffix}"), heading]
-                    .into_iter()
-                    .find(fits)
-                    .unwrap_or(short)
-            },
-        )
-    };
+    let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
+    let title_text =
+        move || title.get().map_or_else(String::new, |title| title.text(frame.get().width));
     let activity = move || title.get().and_then(|title| title.activity);
-    let subtitle = move || {
-        let (keys, moved, unavailable, lost) = key_counts.get().unwrap_or_default();
-        // Each part is a CSS class and its text.
-        let mut parts = vec![("neutral", unit::format_value(keys as f64, "keys"))];
-        let mut push_count = |count: u64, class: &'static str, label: &str| {
-            if count > 0 {
-                parts.push((class, format!(" · {} {label}", unit::count(count as f64))));
-            }
-        };
-        push_count(moved, "moved", "moved");
-        push_count(
-            unavailable,
-            "waiting",
-            if is_narrow.get() { "unavail." } else { "unavailable" },
-        );
-        push_count(lost, "fault", "lost");
-        // When space is short, drop the total key count and the separator that follows it.
-        if is_narrow.get() && parts.len() > 2 {
-            parts.remove(0);
-            parts[0].1 = parts[0].1.replace(" · ", "");
-        }
-        parts
-    };
+    let subtitle = move || key_counts.get().unwrap_or_default().subtitle(is_narrow.get());
     // With too many storage nodes to draw individually, each is reduced to a load bar.
     let use_load_bars = Memo::new(move |_| {
         layout.with(|layout| layout.storage_ids.len() > load_bars::MAX_NODE_MARKS)
@@ -180,7 +202,7 @@ pub fn RingView(
                     y=move || format_px(layout.read().geometry.top - 10.0)
                     text-anchor="middle"
                 >
-                    {move || subtitle().into_iter().map(|(class, caption)| view! { <tspan class=class>{caption}</tspan> }).collect_view()}
+                    {move || subtitle().into_iter().map(|span| view! { <tspan class=span.class>{span.text}</tspan> }).collect_view()}
                 </text>
             </Show>
             <Show when=move || layout.read().bucket_row.is_none() fallback=move || view! { <buckets::Buckets player cluster layout /> }>
@@ -203,8 +225,8 @@ pub fn RingView(
 /// The pointer position relative to the stage's SVG.
 #[must_use]
 pub fn pointer_position(event: &MouseEvent) -> Option<Point> {
-    let drawing =
-        event.target()?.dyn_into::<web_sys::Element>().ok()?.closest(".stage-drawing").ok()??;
+    let target = event.target()?.dyn_into::<web_sys::Element>().ok()?;
+    let drawing = target.closest(".stage-drawing").ok()??;
     let bounds = drawing.get_bounding_client_rect();
     Some(Point::new(
         f64::from(event.client_x()) - bounds.left(),

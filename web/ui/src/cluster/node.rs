@@ -1,10 +1,8 @@
-//! Draws a selectable storage node with its status and load. An arc shows its key count relative
-//! to the fullest node, and a `Gauge` its utilization and queue depth. The label shows the node's
-//! `key_space_ppm` of the key space, which the snapshot gives in millionths.
+//! Draws a selectable storage node with its status and load.
 //!
-//! The *snapshot* is the simulation's state at the playback position. A `thumbnail` is a small,
-//! non-interactive preview. A node's `badges` are short texts for its label, such as `2 hints` for
-//! pending hinted handoffs. The unrelated `Badge` component draws its status symbol.
+//! An arc around the node shows its key count relative to the fullest node, a `Gauge` shows its
+//! utilization and queue depth, and a `Badge` its status symbol. If there is room, a label beside
+//! it gives the key count and, on a second line, whatever is most notable about the node.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -15,10 +13,12 @@ use crate::player::{Player, SelectedItem};
 use crate::views::badge::Badge;
 use crate::views::display;
 use crate::views::gauge::Gauge;
+use crate::widgets::keyboard::consume_press;
 use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::ring;
 use shardlab_layout::unit;
 
+/// The mark of the storage node with this `id`.
 #[component]
 pub fn NodeMark(
     player: Player,
@@ -31,13 +31,8 @@ pub fn NodeMark(
     });
     let max_keys = player.watch_snapshot(move |snapshot| {
         let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
-        snapshot
-            .nodes
-            .iter()
-            .filter(|node| Some(node.cluster) == cluster)
-            .map(|node| node.keys)
-            .max()
-            .unwrap_or(0)
+        let peers = snapshot.nodes.iter().filter(|node| Some(node.cluster) == cluster);
+        peers.map(|node| node.keys).max().unwrap_or(0)
     });
     let name = Memo::new(move |_| {
         state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
@@ -48,13 +43,7 @@ pub fn NodeMark(
     let description =
         move || state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default());
     let position = Memo::new(move |_| {
-        layout.with(|layout| {
-            layout
-                .storage_ids
-                .iter()
-                .position(|storage_id| *storage_id == id)
-                .and_then(|index| layout.geometry.nodes.get(index).copied())
-        })
+        layout.with(|layout| layout.geometry.nodes.get(layout.storage_index(id)?).copied())
     });
     let radius = Memo::new(move |_| layout.with(|layout| layout.geometry.node_radius));
     // `None` hides a name that would overlap its neighbor's.
@@ -78,9 +67,7 @@ pub fn NodeMark(
         select(event.shift_key() || event.ctrl_key() || event.meta_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            event.stop_propagation();
+        if consume_press(&event) {
             select(event.shift_key());
         }
     };
@@ -117,19 +104,8 @@ pub fn NodeMark(
             Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
         })
     };
-    // A second badge would run into the neighboring label.
-    let faults_and_badges = move || {
-        state.with(|state| {
-            state
-                .as_ref()
-                .map(|node| {
-                    [&*node.fault_labels, &node.badges[..node.badges.len().min(1)]]
-                        .concat()
-                        .join(", ")
-                })
-                .unwrap_or_default()
-        })
-    };
+    let status_text =
+        move || state.with(|state| state.as_ref().map(status_line).unwrap_or_default());
     // "!" marks a running node that has an active fault.
     let is_degraded = move || format_node(display::status_symbol) == "!";
     let label_text_anchor = move || position.get().map_or("middle", |position| position.anchor);
@@ -167,21 +143,27 @@ pub fn NodeMark(
                 >
                     <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
                     <tspan class="node-status" class:node-degraded=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
-                        {move || {
-                            let status = format_node(display::status_label);
-                            let annotation_text = faults_and_badges();
-                            let serving = state.with(|state| state.as_ref().is_some_and(display::is_serving));
-                            if serving && !annotation_text.is_empty() {
-                                annotation_text
-                            } else if serving {
-                                state.with(|state| state.as_ref().map(|node| format!("{} share", unit::percent(f64::from(node.key_space_ppm) / 1e6))).unwrap_or_default())
-                            } else {
-                                status.to_owned()
-                            }
-                        }}
+                        {status_text}
                     </tspan>
                 </text>
             </Show>
         </g>
+    }
+}
+
+/// The label's second line: an abnormal status, or else faults and notes, or else the node's share
+/// of the key space.
+fn status_line(node: &NodeSnapshot) -> String {
+    if !display::is_serving(node) {
+        return display::status_label(node).to_owned();
+    }
+    // The snapshot's `badges` are notes such as `2 hints`. A second one would run into the
+    // neighboring label.
+    let first_badge = &node.badges[..node.badges.len().min(1)];
+    let notes = [&*node.fault_labels, first_badge].concat().join(", ");
+    if notes.is_empty() {
+        format!("{} share", unit::percent(f64::from(node.key_space_ppm) / 1e6))
+    } else {
+        notes
     }
 }

@@ -4,9 +4,11 @@ use leptos::prelude::*;
 
 use super::layout::ClusterLayout;
 use crate::player::Player;
+use crate::player::session::{NetworkPartitionView, NodeId};
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::format_px;
 
+/// The number of lines grows quadratically, and more would hide the cluster.
 const MAX_DRAWN_PAIRS: usize = 60;
 const NODE_GAP_PX: f64 = 6.0;
 const SIDEWAYS_OFFSET_PX: f64 = 0.0;
@@ -14,77 +16,72 @@ const SIDEWAYS_OFFSET_PX: f64 = 0.0;
 const ONE_WAY_MARK: &str = "M-4 -6L4 0L-4 6M7 -7V7";
 const TWO_WAY_MARK: &str = "M-3 -7V7M3 -7V7";
 
-/// `layout.node_circles` holds the center and radius of each drawn node, by node ID.
+/// A link between two node IDs that a partition blocks.
+#[derive(Clone, Copy, PartialEq)]
+struct BlockedLink {
+    from: u32,
+    to: u32,
+    /// Whether messages still pass in the opposite direction.
+    one_way: bool,
+}
+
 #[component]
 pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
-    let pairs = Memo::new(move |_| {
-        player.snapshot.with(|snapshot| {
-            layout.with(|layout| {
-                // Source ID, destination ID, and whether only that direction is blocked.
-                let mut pairs: Vec<(u32, u32, bool)> = Vec::new();
-                for partition in &snapshot.partitions {
-                    let mut left: Vec<u32> = partition.left.iter().map(|id| id.0).collect();
-                    let mut right: Vec<u32> = partition.right.iter().map(|id| id.0).collect();
-                    // An empty side stands for all nodes that are not on the other side.
-                    if left.is_empty() {
-                        left = layout
-                            .node_circles
-                            .keys()
-                            .copied()
-                            .filter(|id| !right.contains(id))
-                            .collect();
-                    }
-                    if right.is_empty() {
-                        right = layout
-                            .node_circles
-                            .keys()
-                            .copied()
-                            .filter(|id| !left.contains(id))
-                            .collect();
-                    }
-                    for &from in &left {
-                        for &to in &right {
-                            if from != to
-                                && layout.node_circles.contains_key(&from)
-                                && layout.node_circles.contains_key(&to)
-                            {
-                                pairs.push((from, to, partition.one_way));
-                            }
-                        }
-                    }
-                }
-                pairs.truncate(MAX_DRAWN_PAIRS);
-                pairs
-            })
-        })
+    let links = Memo::new(move |_| {
+        player
+            .snapshot
+            .with(|snapshot| layout.with(|layout| blocked_links(&snapshot.partitions, layout)))
     });
-    view! {
-        <g class="partitions" data-role="partitions" aria-hidden="true">
-            {move || {
-                pairs
-                    .get()
-                    .into_iter()
-                    .filter_map(|(from, to, one_way)| {
-                        layout.with(|layout| {
-                            let (source, source_radius) = *layout.node_circles.get(&from)?;
-                            let (target, target_radius) = *layout.node_circles.get(&to)?;
-                            let chord = Chord::between(source, source_radius + NODE_GAP_PX, target, target_radius + NODE_GAP_PX, SIDEWAYS_OFFSET_PX);
-                            let middle = chord.at(0.5);
-                            let rotation = chord.angle_degrees();
-                            Some(
-                                view! {
-                                    <g class="partition" class:one-way=one_way>
-                                        <path class="partition-line" d=chord.path()></path>
-                                        <g transform=format!("translate({},{}) rotate({})", format_px(middle.x), format_px(middle.y), format_px(rotation))>
-                                            <path class="partition-mark" d=if one_way { ONE_WAY_MARK } else { TWO_WAY_MARK }></path>
-                                        </g>
-                                    </g>
-                                },
-                            )
-                        })
-                    })
-                    .collect_view()
-            }}
-        </g>
+    let lines = move || {
+        let links = links.get().into_iter();
+        links.filter_map(|link| layout.with(|layout| broken_line(link, layout))).collect_view()
+    };
+    view! { <g class="partitions" data-role="partitions" aria-hidden="true">{lines}</g> }
+}
+
+/// The blocked links within this cluster, up to `MAX_DRAWN_PAIRS`.
+fn blocked_links(partitions: &[NetworkPartitionView], layout: &ClusterLayout) -> Vec<BlockedLink> {
+    let ids = |side: &[NodeId]| side.iter().map(|id| id.0).collect::<Vec<u32>>();
+    let all_except = |excluded: &[u32]| {
+        let all = layout.node_circles.keys().copied();
+        all.filter(|id| !excluded.contains(id)).collect::<Vec<u32>>()
+    };
+    let mut links = Vec::new();
+    for partition in partitions {
+        let (mut left, mut right) = (ids(&partition.left), ids(&partition.right));
+        // An empty side stands for all nodes that are not on the other side.
+        if left.is_empty() {
+            left = all_except(&right);
+        }
+        if right.is_empty() {
+            right = all_except(&left);
+        }
+        for &from in &left {
+            for &to in &right {
+                if from != to && layout.has_link(from, to) {
+                    links.push(BlockedLink { from, to, one_way: partition.one_way });
+                }
+            }
+        }
     }
+    links.truncate(MAX_DRAWN_PAIRS);
+    links
+}
+
+fn broken_line(link: BlockedLink, layout: &ClusterLayout) -> Option<impl IntoView + use<>> {
+    let (from, to) = (layout.node_circles.get(&link.from)?, layout.node_circles.get(&link.to)?);
+    let (from_radius, to_radius) = (from.radius + NODE_GAP_PX, to.radius + NODE_GAP_PX);
+    let chord = Chord::between(from.center, from_radius, to.center, to_radius, SIDEWAYS_OFFSET_PX);
+    let middle = chord.at(0.5);
+    let [x, y, rotation] = [middle.x, middle.y, chord.angle_degrees()].map(format_px);
+    let one_way = link.one_way;
+    let mark = if one_way { ONE_WAY_MARK } else { TWO_WAY_MARK };
+    Some(view! {
+        <g class="partition" class:one-way=one_way>
+            <path class="partition-line" d=chord.path()></path>
+            <g transform=format!("translate({x},{y}) rotate({rotation})")>
+                <path class="partition-mark" d=mark></path>
+            </g>
+        </g>
+    })
 }

@@ -1,7 +1,6 @@
 //! Draws data transfers between nodes as ribbons whose width shows the rate.
 //!
-//! `layout.node_circles` holds the center and radius of each drawn node, by node ID. A ribbon has
-//! three paths: a wide invisible click target, a translucent band and moving dashes.
+//! A ribbon has three paths: a wide invisible click target, a translucent band and moving dashes.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +9,8 @@ use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
 use crate::player::{Player, SelectedItem};
-use shardlab_layout::chord::{Chord, stream_width};
+use crate::widgets::keyboard::consume_press;
+use shardlab_layout::chord::stream_width;
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 
@@ -23,71 +23,63 @@ const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
 /// The dash animation repeats with this period.
 const DASH_CYCLE_MICROS: u64 = 4_000_000;
 
+/// The two ends of a stream, as node IDs or names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Link<T> {
+    from: T,
+    to: T,
+}
+
 #[component]
 pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
-    let pairs = Memo::new(move |_| {
+    let links = Memo::new(move |_| {
         player.snapshot.with(|snapshot| {
             layout.with(|layout| {
-                snapshot
+                let links = snapshot
                     .streams
                     .iter()
-                    .filter(|stream| {
-                        layout.node_circles.contains_key(&stream.from.0)
-                            && layout.node_circles.contains_key(&stream.to.0)
-                    })
-                    .map(|stream| (stream.from.0, stream.to.0))
-                    .collect::<BTreeSet<_>>()
+                    .map(|stream| Link { from: stream.from.0, to: stream.to.0 });
+                links.filter(|link| layout.has_link(link.from, link.to)).collect::<BTreeSet<_>>()
             })
         })
     });
+    let ribbon = move |Link { from, to }: Link<u32>| {
+        view! { <StreamMark player=player layout=layout from=from to=to thumbnail=thumbnail /> }
+    };
     view! {
         <g class="streams">
-            <For each=move || pairs.get() key=|pair| *pair let:pair>
-                <StreamMark player=player layout=layout pair=pair thumbnail=thumbnail />
-            </For>
+            <For each=move || links.get() key=|link| *link children=ribbon />
         </g>
     }
 }
 
+/// The ribbon from one node ID to another. Its width is relative to the fastest stream.
 #[component]
 fn StreamMark(
     player: Player,
     layout: Memo<ClusterLayout>,
-    /// Source and destination node IDs.
-    pair: (u32, u32),
+    from: u32,
+    to: u32,
     thumbnail: bool,
 ) -> impl IntoView {
     let stream_and_max_rate = player.watch_snapshot(move |snapshot| {
-        let max_rate =
-            snapshot.streams.iter().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
-        snapshot
-            .streams
-            .iter()
-            .find(|stream| (stream.from.0, stream.to.0) == pair)
-            .map(|stream| (*stream, max_rate))
+        let streams = || snapshot.streams.iter();
+        let stream = streams().find(|stream| stream.from.0 == from && stream.to.0 == to)?;
+        let max_rate = streams().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
+        Some((*stream, max_rate))
     });
     let names = player.watch_snapshot(move |snapshot| {
         let name = |id: u32| {
-            snapshot
-                .nodes
-                .iter()
-                .find(|node| node.id.0 == id)
-                .map(|node| node.name.clone())
-                .unwrap_or_default()
+            let node = snapshot.nodes.iter().find(|node| node.id.0 == id);
+            node.map(|node| node.name.clone()).unwrap_or_default()
         };
-        (name(pair.0), name(pair.1))
+        Link { from: name(from), to: name(to) }
     });
     let path = move || {
         layout.with(|layout| {
-            match (layout.node_circles.get(&pair.0), layout.node_circles.get(&pair.1)) {
-                (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
-                    let bend =
-                        if layout.bucket_row.is_some() { ROW_RIBBON_BEND } else { RIBBON_BEND };
-                    Chord::between(source, source_radius, target, target_radius, NO_SIDEWAYS_SHIFT)
-                        .curved_path(layout.geometry.center, bend)
-                }
-                _ => String::new(),
-            }
+            let bend = if layout.bucket_row.is_some() { ROW_RIBBON_BEND } else { RIBBON_BEND };
+            let chord = layout.chord(from, to, NO_SIDEWAYS_SHIFT);
+            chord.map_or_else(String::new, |chord| chord.curved_path(layout.geometry.center, bend))
         })
     };
     let width = move || {
@@ -99,7 +91,7 @@ fn StreamMark(
         stream_and_max_rate
             .get()
             .map(|(stream, _)| {
-                let (from, to) = names.get();
+                let Link { from, to } = names.get();
                 format!(
                     "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
                     unit::count(stream.keys as f64),
@@ -109,16 +101,16 @@ fn StreamMark(
             })
             .unwrap_or_default()
     };
-    let selection =
-        move || SelectedItem::Link { from: names.get_untracked().0, to: names.get_untracked().1 };
+    let selection = move || {
+        let Link { from, to } = names.get_untracked();
+        SelectedItem::Link { from, to }
+    };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         player.toggle_selection(selection(), event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            event.stop_propagation();
+        if consume_press(&event) {
             player.toggle_selection(selection(), event.shift_key());
         }
     };
@@ -128,7 +120,8 @@ fn StreamMark(
         format_px(-seconds * DASH_SPEED_PX_PER_SECOND)
     };
     view! {
-        <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!thumbnail).then_some("button")
+        <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().from, names.get().to)
+            role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description) on:click=on_click on:keydown=on_keydown>
             <title>{description}</title>

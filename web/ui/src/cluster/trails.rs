@@ -1,7 +1,10 @@
 //! Fading message trails on a canvas under the SVG, which keep traffic visible when it is too fast
 //! or too dense for individual marks.
 //!
-//! A *mark* is the SVG symbol of a message or node. `Player` is the UI's handle to the simulation.
+//! At full speed, most messages are sent and delivered between two animation frames, so no snapshot
+//! ever has them in flight. Each frame therefore also reads the deliveries since the previous one
+//! from the trace, and paints a line along their whole link. [`TrailPainter`] fades earlier frames,
+//! which makes a busy link glow and a rare message flash.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -11,7 +14,7 @@ use super::messages::MAX_MESSAGE_MARKS;
 use crate::paint::trails::{Trail, TrailPainter};
 use crate::player::Player;
 use crate::player::session::{Arrival, MessageClass, MessagePathView, NodeId, Session};
-use shardlab_layout::chord::{Chord, transit_fraction};
+use shardlab_layout::chord::transit_fraction;
 use shardlab_layout::point::{Point, Rect, format_px};
 
 /// Sideways offset in pixels that separates the two directions of a link.
@@ -28,71 +31,19 @@ pub fn TrailCanvas(
     let layout = ClusterLayout::watch(player, cluster, frame, thumbnail);
     let canvas_ref = NodeRef::<html::Canvas>::new();
     let painter = StoredValue::new_local(None::<TrailPainter>);
-    // Left edge, top edge and side length of the square canvas.
-    let bounds = Memo::new(move |_| {
-        layout.with(|layout| {
-            let geometry = &layout.geometry;
-            let extent = |point: Point| geometry.center.distance(point) + geometry.node_radius;
-            // `client_group` is one symbol for many clients. `inner_nodes` are the clients and
-            // controllers that are drawn individually.
-            let client_group = layout.client_group.iter().map(|(_, position)| *position);
-            let clients =
-                layout.inner_nodes.iter().map(|(_, position)| *position).chain(client_group);
-            // Clients are drawn inside a hash ring, but beside a Raft group, which needs room.
-            let clients = clients.filter(|_| layout.is_replica_group);
-            let endpoints = geometry.nodes.iter().map(|placement| placement.center).chain(clients);
-            let radius = endpoints.map(extent).fold(geometry.radius, f64::max);
-            (geometry.center.x - radius, geometry.center.y - radius, radius * 2.0)
-        })
-    });
+    let bounds = Memo::new(move |_| layout.with(canvas_bounds));
     Effect::new(move || {
         let Some(canvas) = canvas_ref.get() else { return };
-        let (_, _, side) = bounds.get();
+        let side = bounds.get().width;
         painter.set_value(TrailPainter::new(&canvas, side));
     });
     let traffic = player.shared_memo(Traffic::watch);
     Effect::new(move || {
-        let (left, top, _) = bounds.get();
+        let bounds = bounds.get();
         // The player is throttled when there are too many events to animate individually.
         let throttled = player.rendering_throttled.get();
-        let trails = traffic.with(|Traffic { now, paths, deliveries }| {
-            // Use dots in dense traffic, where lines would overlap.
-            let use_dots = paths.len() > MAX_MESSAGE_MARKS || throttled;
-            layout.with_untracked(|layout| {
-                // `fraction` is how far along its link a message is, or `None` once delivered.
-                // A `Chord` is the link's line between the two nodes' circles.
-                let trail =
-                    |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
-                        let &(source, source_radius) = layout.node_circles.get(&from.0)?;
-                        let &(target, target_radius) = layout.node_circles.get(&to.0)?;
-                        let chord = Chord::between(
-                            source,
-                            source_radius,
-                            target,
-                            target_radius,
-                            DIRECTION_OFFSET,
-                        );
-                        let point = fraction.map_or(chord.end, |fraction| chord.at(fraction));
-                        Some(Trail {
-                            start: (chord.start.x - left, chord.start.y - top),
-                            position: (point.x - left, point.y - top),
-                            color_class: class.color_group().css_class(),
-                            dot_only: use_dots && fraction.is_some(),
-                        })
-                    };
-                let in_flight = paths.iter().filter_map(|path| {
-                    trail(
-                        path.from,
-                        path.to,
-                        path.class,
-                        Some(transit_fraction(path.sent_at.0, path.due.0, *now)),
-                    )
-                });
-                let delivered = deliveries
-                    .iter()
-                    .filter_map(|&Arrival { from, to, class }| trail(from, to, class, None));
-                in_flight.chain(delivered).collect::<Vec<Trail>>()
-            })
+        let trails = traffic.with(|traffic| {
+            layout.with_untracked(|layout| traffic.trails(layout, bounds, throttled))
         });
         painter.try_update_value(|painter| {
             if let Some(painter) = painter {
@@ -109,10 +60,24 @@ pub fn TrailCanvas(
             class="glow"
             node_ref=canvas_ref
             aria-hidden="true"
-            style:left=move || format!("{}px", format_px(bounds.get().0))
-            style:top=move || format!("{}px", format_px(bounds.get().1))
+            style:left=move || format!("{}px", format_px(bounds.get().x))
+            style:top=move || format!("{}px", format_px(bounds.get().y))
         ></canvas>
     }
+}
+
+/// The smallest square around the ring's center that covers all ends of messages.
+fn canvas_bounds(layout: &ClusterLayout) -> Rect {
+    let geometry = &layout.geometry;
+    let extent = |point: Point| geometry.center.distance(point) + geometry.node_radius;
+    let client_group = layout.client_group.iter().map(|group| group.center);
+    let clients = layout.inner_nodes.iter().map(|node| node.center).chain(client_group);
+    // Clients are drawn inside a hash ring, but beside a Raft group, which needs room.
+    let outer_clients = clients.filter(|_| layout.is_replica_group);
+    let endpoints = geometry.nodes.iter().map(|node| node.center).chain(outer_clients);
+    let radius = endpoints.map(extent).fold(geometry.radius, f64::max);
+    let side = radius * 2.0;
+    Rect { x: geometry.center.x - radius, y: geometry.center.y - radius, width: side, height: side }
 }
 
 /// Per-frame message data shared by all canvases of a run.
@@ -123,7 +88,6 @@ struct Traffic {
     /// The messages in flight.
     paths: Vec<MessagePathView>,
     /// Deliveries since the last frame, drawn once at full length so that fast messages still show.
-    /// Each is a sender, a receiver and a message class.
     deliveries: Vec<Arrival>,
 }
 
@@ -135,28 +99,52 @@ impl Traffic {
             // Also recompute when the scenario's text is edited or throttling changes.
             player.text.track();
             player.rendering_throttled.track();
-            let (mut deliveries, next_seq) =
-                deliveries_since(player, next_unseen_event_seq.get_value());
-            next_unseen_event_seq.set_value(next_seq);
+            let end = player.read(|session| session.seq_after(session.now()));
+            let mut deliveries = deliveries_between(player, next_unseen_event_seq.get_value(), end);
+            next_unseen_event_seq.set_value(end);
             // One line per link.
             deliveries.sort_by_key(|arrival| (arrival.from, arrival.to));
             deliveries.dedup_by_key(|arrival| (arrival.from, arrival.to));
             Self { now, paths: player.read(Session::message_paths), deliveries }
         })
     }
+
+    /// The trails of one cluster, relative to the corner of its `canvas`.
+    fn trails(&self, layout: &ClusterLayout, canvas: Rect, throttled: bool) -> Vec<Trail> {
+        // Use dots in dense traffic, where lines would overlap.
+        let use_dots = self.paths.len() > MAX_MESSAGE_MARKS || throttled;
+        let on_canvas = |point: Point| Point::new(point.x - canvas.x, point.y - canvas.y);
+        // `fraction` is how far along its link a message is, or `None` once delivered.
+        let trail = |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
+            let chord = layout.chord(from.0, to.0, DIRECTION_OFFSET)?;
+            Some(Trail {
+                start: on_canvas(chord.start),
+                position: on_canvas(fraction.map_or(chord.end, |fraction| chord.at(fraction))),
+                color_class: class.color_group().css_class(),
+                dot_only: use_dots && fraction.is_some(),
+            })
+        };
+        let in_flight = self.paths.iter().filter_map(|path| {
+            let fraction = transit_fraction(path.sent_at.0, path.due.0, self.now);
+            trail(path.from, path.to, path.class, Some(fraction))
+        });
+        let delivered = self
+            .deliveries
+            .iter()
+            .filter_map(|&Arrival { from, to, class }| trail(from, to, class, None));
+        in_flight.chain(delivered).collect()
+    }
 }
 
+/// A frame that covers more trace events reads only the latest ones.
 const MAX_EVENTS_PER_FRAME: u32 = 160;
 
-/// Returns the deliveries since event `since` and the sequence number to resume from. Empty while
-/// paused, after a backward seek, and on the first frame, when `since` is 0.
-fn deliveries_since(player: Player, since: u32) -> (Vec<Arrival>, u32) {
-    player.read(|session| {
-        let end = session.seq_after(session.now());
-        if !player.playing.get_untracked() || since > end || since == 0 {
-            return (Vec::new(), end);
-        }
-        let start = since.max(end.saturating_sub(MAX_EVENTS_PER_FRAME));
-        (session.arrivals(start, end - start), end)
-    })
+/// The deliveries among the trace events `since..end`. There are none while paused, after a
+/// backward seek, and on the first frame, when `since` is 0.
+fn deliveries_between(player: Player, since: u32, end: u32) -> Vec<Arrival> {
+    if !player.playing.get_untracked() || since > end || since == 0 {
+        return Vec::new();
+    }
+    let start = since.max(end.saturating_sub(MAX_EVENTS_PER_FRAME));
+    player.read(|session| session.arrivals(start, end - start))
 }

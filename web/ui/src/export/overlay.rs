@@ -1,4 +1,5 @@
-//! Converts HTML overlays, such as the legend, to SVG for export.
+//! Converts HTML overlays, such as the legend, to SVG for export. They lie outside the drawing's
+//! SVG element, so a copy of that element would lack them.
 
 use leptos::prelude::window;
 use wasm_bindgen::JsCast;
@@ -30,10 +31,11 @@ pub(super) fn legend(legend: &Element, top: f64) -> String {
         ))
     };
     let left = legend.get_bounding_client_rect().left();
-    let visible_items = query_all(legend, "li").into_iter().filter(|it| it.client_width() > 0);
+    let visible_items = query_all(legend, "li").into_iter().filter(|item| item.client_width() > 0);
     visible_items.filter_map(|item| entry(&item, left)).collect()
 }
 
+/// The descendants of `root` that match a CSS selector, in document order.
 #[must_use]
 pub fn query_all(root: &Element, selector: &str) -> Vec<Element> {
     let Ok(matches) = root.query_selector_all(selector) else { return Vec::new() };

@@ -11,8 +11,10 @@ use web_sys::{Element, HtmlElement};
 use super::overlay::query_all;
 use super::{Captions, SvgImage};
 
+/// The width of a monospace character, in pixels.
 const CHAR_WIDTH: usize = 8;
 const LINE_HEIGHT: usize = 20;
+/// The length of a full bar.
 const BAR_WIDTH_CHARS: usize = 30;
 const NORMAL_FONT_WEIGHT: u32 = 400;
 const BOLD_FONT_WEIGHT: u32 = 700;
@@ -46,9 +48,8 @@ pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
     let mut rows = vec![header.map(String::from).to_vec()];
     for table in query_all(root, ".bar-table[data-metric]") {
         // The first text row is the table's caption.
-        for (row, cells) in
-            query_all(&table, "tr[data-value]").iter().zip(text_rows(&table).into_iter().skip(1))
-        {
+        let texts = text_rows(&table).into_iter().skip(1);
+        for (row, cells) in query_all(&table, "tr[data-value]").iter().zip(texts) {
             let (name, formatted) = cells.split_first()?;
             let mut line = vec![
                 table.get_attribute("data-metric")?,
@@ -66,9 +67,45 @@ fn escape_xml(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }
 
-fn push_text(svg: &mut String, (x, y): (usize, usize), weight: u32, text: &str) {
+fn push_text(svg: &mut String, x: usize, y: usize, weight: u32, text: &str) {
     let _ =
         write!(svg, r#"<text x="{x}" y="{y}" font-weight="{weight}">{}</text>"#, escape_xml(text));
+}
+
+/// The width of each column in characters, including a gap. Captions do not count.
+fn column_widths(lines: &[Vec<String>]) -> Vec<usize> {
+    let mut widths = vec![0; lines.iter().map(Vec::len).max().unwrap_or(0)];
+    for line in lines.iter().filter(|line| line.len() > 1) {
+        for (width, cell) in widths.iter_mut().zip(line) {
+            *width = (cell.chars().count() + 2).max(*width);
+        }
+    }
+    widths
+}
+
+/// Draws a bar, mean line or whisker on the baseline `y`, in a track that starts at `track_x`.
+fn push_bar_part(svg: &mut String, part: &Element, track_x: usize, y: usize) {
+    // The part's offset and width are percentages of the track.
+    let style = part.unchecked_ref::<HtmlElement>().style();
+    let pixels = |property: &str| {
+        let value = style.get_property_value(property).unwrap_or_default();
+        let percent = value.trim_end_matches('%').parse::<f64>().unwrap_or(0.0);
+        (percent / 100.0 * (BAR_WIDTH_CHARS * CHAR_WIDTH) as f64) as usize
+    };
+    let (from, length) = (track_x + pixels("left"), pixels("width"));
+    let _ = match part.class_name().as_str() {
+        "bar-fill" => {
+            write!(svg, r#"<path d="M{from} {y}h{length}v-10h-{length}z" fill="silver"/>"#)
+        }
+        "bar-mean" => {
+            write!(svg, r#"<path d="M{from} {y}m0 5v-20" stroke="black" stroke-dasharray="2 2"/>"#)
+        }
+        // The whisker.
+        _ => write!(
+            svg,
+            r#"<path d="M{from} {y}m0-1v-8m0 4h{length}m0-4v8" stroke="black" fill="none"/>"#
+        ),
+    };
 }
 
 impl SvgImage {
@@ -84,22 +121,19 @@ impl SvgImage {
     #[must_use]
     pub fn from_tables(root: &Element, captions: Captions<'_>) -> Self {
         let lines = text_rows(root);
-        let mut widths = vec![0; lines.iter().map(Vec::len).max().unwrap_or(0)];
-        for line in lines.iter().filter(|line| line.len() > 1) {
-            for (width, cell) in widths.iter_mut().zip(line) {
-                *width = (cell.chars().count() + 2).max(*width);
-            }
-        }
-        let (mut svg, mut y, mut width_chars) =
-            (String::new(), LINE_HEIGHT, captions.footer.len().max(captions.title.len()));
-        push_text(&mut svg, (CHAR_WIDTH, y), BOLD_FONT_WEIGHT, captions.title);
+        let widths = column_widths(&lines);
+        let mut svg = String::new();
+        let mut y = LINE_HEIGHT;
+        let mut width_chars = captions.footer.len().max(captions.title.len());
+        push_text(&mut svg, CHAR_WIDTH, y, BOLD_FONT_WEIGHT, captions.title);
         for (row, line) in query_all(root, ROW_SELECTOR).iter().zip(&lines) {
             let (mut x_chars, is_caption) = (1, line.len() == 1);
             y += if is_caption { LINE_HEIGHT * 3 / 2 } else { LINE_HEIGHT };
             for (width, cell) in widths.iter().zip(line) {
                 push_text(
                     &mut svg,
-                    (x_chars * CHAR_WIDTH, y),
+                    x_chars * CHAR_WIDTH,
+                    y,
                     if is_caption { BOLD_FONT_WEIGHT } else { NORMAL_FONT_WEIGHT },
                     cell,
                 );
@@ -107,41 +141,14 @@ impl SvgImage {
             }
             if let parts @ [_, ..] = &query_all(row, ".bar-track > *")[..] {
                 for part in parts {
-                    // Offset and width are percentages of the cell.
-                    let [left, length] = ["left", "width"].map(|property| {
-                        let percent = part
-                            .unchecked_ref::<HtmlElement>()
-                            .style()
-                            .get_property_value(property);
-                        let percent = percent
-                            .ok()
-                            .and_then(|it| it.trim_end_matches('%').parse::<f64>().ok());
-                        (percent.unwrap_or(0.0) / 100.0 * (BAR_WIDTH_CHARS * CHAR_WIDTH) as f64)
-                            as usize
-                    });
-                    let from = x_chars * CHAR_WIDTH + left;
-                    let _ = match part.class_name().as_str() {
-                        "bar-fill" => write!(
-                            svg,
-                            r#"<path d="M{from} {y}h{length}v-10h-{length}z" fill="silver"/>"#
-                        ),
-                        "bar-mean" => write!(
-                            svg,
-                            r#"<path d="M{from} {y}m0 5v-20" stroke="black" stroke-dasharray="2 2"/>"#
-                        ),
-                        // The whisker.
-                        _ => write!(
-                            svg,
-                            r#"<path d="M{from} {y}m0-1v-8m0 4h{length}m0-4v8" stroke="black" fill="none"/>"#
-                        ),
-                    };
+                    push_bar_part(&mut svg, part, x_chars * CHAR_WIDTH, y);
                 }
                 x_chars += BAR_WIDTH_CHARS;
             }
             width_chars = width_chars.max(x_chars);
         }
         let _ = write!(svg, r#"<a href="{}">"#, escape_xml(captions.link));
-        push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), NORMAL_FONT_WEIGHT, captions.footer);
+        push_text(&mut svg, CHAR_WIDTH, y + 2 * LINE_HEIGHT, NORMAL_FONT_WEIGHT, captions.footer);
         Self::with_background(&(svg + "</a>"), (width_chars + 2) * CHAR_WIDTH, y + 3 * LINE_HEIGHT)
     }
 
@@ -153,12 +160,7 @@ impl SvgImage {
         // At this font size a character is about 5 px wide. Four characters are left as margin.
         for chunk in link.as_bytes().chunks(width.max(100) / 5 - 4) {
             y += 10;
-            push_text(
-                &mut svg,
-                (CHAR_WIDTH, y),
-                NORMAL_FONT_WEIGHT,
-                &String::from_utf8_lossy(chunk),
-            );
+            push_text(&mut svg, CHAR_WIDTH, y, NORMAL_FONT_WEIGHT, &String::from_utf8_lossy(chunk));
         }
         Self::with_background(&(svg + "</g>"), width, y + 8)
     }

@@ -1,7 +1,8 @@
-//! Trace export.
+//! Exports a run's trace as JSON, for analysis with other tools.
 
 use shardlab_runtime::session::{EventView, Session};
 
+/// Events are formatted in batches, so that a long trace is not held in memory twice.
 const EVENTS_PER_BATCH: u32 = 4096;
 
 /// Formats the trace as a JSON array with one event per line.
@@ -37,6 +38,7 @@ fn event_json(event: &EventView) -> String {
     )
 }
 
+/// Quotes `text` as a JSON string.
 fn json_string(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');

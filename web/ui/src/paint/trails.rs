@@ -1,15 +1,19 @@
 //! Paints message trails that fade within half a second.
+//!
+//! The painter keeps no list of old trails. Each frame instead makes the whole canvas partly
+//! transparent and draws the new trails on top, so the cost does not grow with the history.
 
 use leptos::prelude::window;
+use shardlab_layout::point::Point;
 use wasm_bindgen::JsCast;
 use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
+/// A line from a message's sender to the message, in pixels from the canvas's top left corner.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Trail {
-    /// The sender's (x, y) position, in CSS pixels from the canvas's top left corner.
-    pub start: (f64, f64),
-    /// The message's current (x, y) position.
-    pub position: (f64, f64),
+    pub start: Point,
+    /// The message's current position.
+    pub position: Point,
     /// Selects the color: `request`, `response`, `data` or `control`.
     pub color_class: &'static str,
     /// Draws only a dot, for dense traffic.
@@ -17,12 +21,16 @@ pub struct Trail {
 }
 
 const DOT_SIZE: f64 = 4.0;
+const COLOR_CLASSES: [&str; 4] = ["request", "response", "data", "control"];
+/// The theme's color for each of `COLOR_CLASSES`.
+const COLOR_VARIABLES: [&str; 4] = ["--text-secondary", "--good", "--moved", "--waiting"];
 
+/// Draws on one square canvas. Its `_at_ms` fields are wall-clock timestamps.
 pub struct TrailPainter {
     context: CanvasRenderingContext2d,
     canvas: HtmlCanvasElement,
     side_px: f64,
-    /// The colors of requests, responses, data and control messages, in that order.
+    /// The current values of `COLOR_VARIABLES`.
     colors: [String; 4],
     colors_read_at_ms: f64,
     last_frame_was_empty: bool,
@@ -30,12 +38,14 @@ pub struct TrailPainter {
     dot_count: usize,
 }
 
+/// The wall-clock time after which a trail has all but vanished.
 const FADE_MS: f64 = 420.0;
 
 impl TrailPainter {
     /// Sizes a square canvas. Returns `None` if there is no 2D context.
     #[must_use]
     pub fn new(canvas: &HtmlCanvasElement, side_px: f64) -> Option<Self> {
+        // Stay sharp on dense displays, but bound the memory and the cost of a fade.
         let ratio = window().device_pixel_ratio().clamp(1.0, 2.0);
         let pixels = (side_px * ratio).clamp(1.0, 4096.0) as u32;
         canvas.set_width(pixels);
@@ -74,6 +84,7 @@ impl TrailPainter {
         } else {
             // Three time constants fit in `FADE_MS`, after which 5% of a trail remains.
             let fade = 1.0 - f64::exp(-elapsed / FADE_MS * 3.0);
+            // In this mode, filling removes opacity from the pixels instead of covering them.
             let _ = context.set_global_composite_operation("destination-out");
             context.set_global_alpha(fade.clamp(0.05, 1.0));
             context.fill_rect(0.0, 0.0, self.side_px, self.side_px);
@@ -82,34 +93,26 @@ impl TrailPainter {
         self.last_frame_was_empty = trails.is_empty();
         let mut dot_count = 0;
         context.set_line_width(if thumbnail { 1.0 } else { 1.4 });
-        for (index, color_class) in
-            ["request", "response", "data", "control"].into_iter().enumerate()
-        {
-            if !trails.iter().any(|trail| trail.color_class == color_class) {
+        // Draw one color at a time, because changing the context's style is slow.
+        for (color_class, color) in COLOR_CLASSES.into_iter().zip(&self.colors) {
+            let with_color = || trails.iter().filter(|trail| trail.color_class == color_class);
+            if with_color().next().is_none() {
                 continue;
             }
-            context.set_stroke_style_str(&self.colors[index]);
-            context.set_fill_style_str(&self.colors[index]);
+            context.set_stroke_style_str(color);
+            context.set_fill_style_str(color);
             context.set_global_alpha(0.5);
             context.begin_path();
-            for trail in
-                trails.iter().filter(|trail| trail.color_class == color_class && !trail.dot_only)
-            {
-                context.move_to(trail.start.0, trail.start.1);
-                context.line_to(trail.position.0, trail.position.1);
+            for trail in with_color().filter(|trail| !trail.dot_only) {
+                context.move_to(trail.start.x, trail.start.y);
+                context.line_to(trail.position.x, trail.position.y);
             }
             context.stroke();
             // Many rectangles paint faster than one path of circles.
             context.set_global_alpha(0.95);
-            for trail in
-                trails.iter().filter(|trail| trail.color_class == color_class && trail.dot_only)
-            {
-                context.fill_rect(
-                    trail.position.0 - DOT_SIZE / 2.0,
-                    trail.position.1 - DOT_SIZE / 2.0,
-                    DOT_SIZE,
-                    DOT_SIZE,
-                );
+            for trail in with_color().filter(|trail| trail.dot_only) {
+                let Point { x, y } = trail.position;
+                context.fill_rect(x - DOT_SIZE / 2.0, y - DOT_SIZE / 2.0, DOT_SIZE, DOT_SIZE);
                 dot_count += 1;
             }
         }
@@ -117,7 +120,7 @@ impl TrailPainter {
         self.publish_dot_count(dot_count);
     }
 
-    /// Exposes the count as a `data-painted` attribute.
+    /// Exposes the count as a `data-painted` attribute, for end-to-end tests.
     fn publish_dot_count(&mut self, dot_count: usize) {
         if dot_count != self.dot_count {
             self.dot_count = dot_count;
@@ -132,12 +135,7 @@ impl TrailPainter {
         }
         self.colors_read_at_ms = now;
         let Ok(Some(style)) = window().get_computed_style(&self.canvas) else { return };
-        // The theme colors used for requests, responses, data and control messages, in that order.
-        for (index, name) in
-            ["--text-secondary", "--good", "--moved", "--waiting"].into_iter().enumerate()
-        {
-            self.colors[index] = resolve_color(&style, name);
-        }
+        self.colors = COLOR_VARIABLES.map(|name| resolve_color(&style, name));
     }
 }
 

@@ -1,4 +1,5 @@
-//! The fault buttons, shard menu and legend below the picture.
+//! The fault buttons, shard menu and legend below the cluster picture. A button acts by adding a
+//! statement, such as `crash n3`, to the scenario at the current time.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -8,11 +9,15 @@ use super::faults::describe_partition;
 use crate::views::display::short_name;
 use crate::widgets::button::Button;
 
+/// Everything below the drawing, with the lab's own controls just before the legend.
 pub(super) fn footer(picture: Picture, lab_controls: AnyView) -> AnyView {
     let Picture { player, nodes, model, selected_shard, .. } = picture;
     let partitions = Memo::new(move |_| {
         let (nodes, snapshot) = (nodes.read(), player.snapshot.read());
-        let texts = snapshot.partitions.iter().filter_map(|it| describe_partition(it, &nodes));
+        let texts = snapshot
+            .partitions
+            .iter()
+            .filter_map(|partition| describe_partition(partition, &nodes));
         texts.collect::<Vec<_>>().join(" ")
     });
     let summary = Memo::new(move |_| {
@@ -33,10 +38,10 @@ pub(super) fn footer(picture: Picture, lab_controls: AnyView) -> AnyView {
     .into_any()
 }
 
-/// Also reaches the shards that are drawn too small to click.
+/// A menu that selects any shard, including those that are drawn too small to click.
 fn shard_menu(Picture { model, chosen_shard, selected_shard, .. }: Picture) -> AnyView {
     let names = Memo::new(move |_| {
-        model.read().owned_shards().map(|it| it.name.clone()).collect::<Vec<_>>()
+        model.read().owned_shards().map(|shard| shard.name.clone()).collect::<Vec<_>>()
     });
     view! {
         <select class="field" aria-label="Selected shard" data-role="shard-menu"
@@ -49,6 +54,7 @@ fn shard_menu(Picture { model, chosen_shard, selected_shard, .. }: Picture) -> A
     .into_any()
 }
 
+/// Buttons that crash a leader, crash or restart the selected node, and partition either of them.
 fn fault_buttons(
     Picture { player, model, nodes, selected_shard, selected_node, .. }: Picture,
 ) -> AnyView {
@@ -57,13 +63,10 @@ fn fault_buttons(
         model.read().leader_of(shard.as_deref()).cloned()
     });
     let target = Memo::new(move |_| selected_node.get().or_else(|| leader.get()));
-    let power = Memo::new(move |_| {
+    let power_verb = Memo::new(move |_| {
         let name = selected_node.get().unwrap_or_default();
-        if nodes.read().iter().any(|it| it.name == name && it.is_down) {
-            "Restart"
-        } else {
-            "Crash"
-        }
+        let is_down = nodes.read().iter().any(|node| node.name == name && node.is_down);
+        if is_down { "Restart" } else { "Crash" }
     });
     // Each verb is also the keyword of its statement.
     let run = move |verb: &str, node: Memo<Option<String>>| {
@@ -86,8 +89,8 @@ fn fault_buttons(
         <Button label=crash_label icon="crash" class="small" data_role="crash-leader"
             disabled=Signal::derive(move || leader.read().is_none()) on_press=move |()| run("Crash", leader) />
         <Show when=move || selected_node.read().is_some()>
-            <Button label=Signal::derive(move || label(power.get())) class="small" data_role="picture-power"
-                on_press=move |()| run(power.get_untracked(), selected_node) />
+            <Button label=Signal::derive(move || label(power_verb.get())) class="small" data_role="picture-power"
+                on_press=move |()| run(power_verb.get_untracked(), selected_node) />
         </Show>
         <Button label=Signal::derive(move || label("Partition")) icon="cut" class="small" data_role="picture-partition"
             disabled=Signal::derive(move || target.read().is_none()) on_press=move |()| run("Partition", target) />
@@ -95,6 +98,7 @@ fn fault_buttons(
     .into_any()
 }
 
+/// Buttons that undo faults. Each is shown only while there is such a fault.
 fn repair_buttons(Picture { player, nodes, .. }: Picture) -> AnyView {
     let repair = move |statement: &str| {
         // The pressed button is about to be removed.
@@ -102,14 +106,14 @@ fn repair_buttons(Picture { player, nodes, .. }: Picture) -> AnyView {
         player.inject_statement(statement);
     };
     let restart = move |()| {
-        let down = nodes.get_untracked().into_iter().filter(|it| it.is_down);
-        repair(&format!("restart {}", down.map(|it| it.name).collect::<Vec<_>>().join(" ")));
+        let down = nodes.get_untracked().into_iter().filter(|node| node.is_down);
+        repair(&format!("restart {}", down.map(|node| node.name).collect::<Vec<_>>().join(" ")));
     };
     view! {
-        <Show when=move || nodes.read().iter().any(|it| it.is_down)>
+        <Show when=move || nodes.read().iter().any(|node| node.is_down)>
             <Button label="Restart crashed" icon="restart" class="small" data_role="picture-restart" on_press=restart />
         </Show>
-        <Show when=move || nodes.read().iter().any(|it| it.is_cut_off)>
+        <Show when=move || nodes.read().iter().any(|node| node.is_cut_off)>
             <Button label="Heal network" class="small" data_role="picture-heal" on_press=move |()| repair("heal") />
         </Show>
     }
@@ -119,12 +123,17 @@ fn repair_buttons(Picture { player, nodes, .. }: Picture) -> AnyView {
 fn legend(Picture { model, .. }: Picture) -> AnyView {
     let entries = Memo::new(move |_| {
         let model = model.read();
-        let is_replicated = model.groups.iter().any(|it| it.members.len() > 1);
+        let is_replicated = model.groups.iter().any(|group| group.members.len() > 1);
+        // An entry pairs the `data-key` that styles its swatch with its label.
         [
             Some(("box", "machine")),
             Some(("leader", if is_replicated { "★ shard leader" } else { "shard" })),
             is_replicated.then_some(("follower", "follower")),
-            model.shards.iter().any(|it| it.requests_per_second > 0).then_some(("load", "load")),
+            model
+                .shards
+                .iter()
+                .any(|shard| shard.requests_per_second > 0)
+                .then_some(("load", "load")),
             Some(("requests", "requests")),
             Some(("writes", "writes")),
         ]
@@ -149,11 +158,9 @@ pub fn MoveShard(
     let Picture { model, selected_shard, .. } = picture;
     let destinations = Memo::new(move |_| {
         let (shard, groups, model) = (selected_shard.get(), groups.get(), model.read());
-        let owner = shard.and_then(|it| model.groups.get(model.shard(&it)?.group));
-        groups
-            .into_iter()
-            .filter(|name| owner.is_some_and(|it| it.name != *name))
-            .collect::<Vec<_>>()
+        let owner = shard.and_then(|name| model.groups.get(model.shard(&name)?.group));
+        let is_other_group = |name: &String| owner.is_some_and(|owner| owner.name != *name);
+        groups.into_iter().filter(is_other_group).collect::<Vec<_>>()
     });
     let menu = NodeRef::<html::Select>::new();
     let on_press = move |()| {

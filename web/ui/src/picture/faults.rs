@@ -1,4 +1,5 @@
-//! The location and faults of each node, and descriptions of partitions.
+//! Reads the parts of a cluster picture that are the same in every lab: the location and faults of
+//! each node, and descriptions of network partitions.
 
 use shardlab_layout::picture::model::Node;
 
@@ -7,6 +8,7 @@ use crate::player::session::{
 };
 use crate::views::display::short_name;
 
+/// The nodes of one cluster, with their state at the playhead.
 pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
     let node = |node: &NodeSnapshot| Node {
         id: node.id.0,
@@ -14,33 +16,43 @@ pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> V
         zone: zone(session, &node.name),
         is_client: node.role == Role::Client,
         is_down: node.power == PowerState::Down,
-        is_cut_off: snapshot.partitions.iter().any(|it| smaller_side(it).contains(&node.id)),
+        is_cut_off: snapshot
+            .partitions
+            .iter()
+            .any(|partition| smaller_side(partition).contains(&node.id)),
         warning: match node.power {
             PowerState::Paused => Some("paused".to_owned()),
             _ => node.fault_labels.first().cloned(),
         },
     };
-    snapshot.nodes.iter().filter(|it| it.cluster as usize == cluster).map(node).collect()
+    snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster).map(node).collect()
 }
 
+/// The node's region and rack, as in `region east, rack r1`, as far as the scenario declares them.
 fn zone(session: &Session, node: &str) -> String {
-    let names = [(true, "region"), (false, "rack")].into_iter().filter_map(|(is_region, noun)| {
-        let mut locations =
-            session.scenario().locations.iter().filter(|it| it.is_region == is_region);
-        let location =
-            locations.find(|it| it.nodes.iter().any(|it| it == node || it == short_name(node)))?;
-        Some(format!("{noun} {}", location.name))
-    });
-    names.collect::<Vec<_>>().join(", ")
+    let (mut region, mut rack) = (None, None);
+    for location in &session.scenario().locations {
+        // A declaration may name a node with or without its cluster.
+        if !location.nodes.iter().any(|name| name == node || name == short_name(node)) {
+            continue;
+        }
+        if location.is_region {
+            region.get_or_insert_with(|| format!("region {}", location.name));
+        } else {
+            rack.get_or_insert_with(|| format!("rack {}", location.name));
+        }
+    }
+    region.into_iter().chain(rack).collect::<Vec<_>>().join(", ")
 }
 
-/// An empty side stands for all other nodes, so it counts as the larger one.
+/// The side that is drawn as cut off. An empty side stands for all other nodes, so it counts as the
+/// larger one.
 fn smaller_side(partition: &NetworkPartitionView) -> &[NodeId] {
     let sides = [&partition.left[..], &partition.right[..]].into_iter();
-    sides.filter(|it| !it.is_empty()).min_by_key(|it| it.len()).unwrap_or_default()
+    sides.filter(|side| !side.is_empty()).min_by_key(|side| side.len()).unwrap_or_default()
 }
 
-/// `None` if the partition concerns another cluster.
+/// A sentence about the partition, or `None` if it concerns another cluster than that of `nodes`.
 pub(super) fn describe_partition(
     partition: &NetworkPartitionView,
     nodes: &[Node],
@@ -49,13 +61,14 @@ pub(super) fn describe_partition(
         if side.is_empty() {
             return Some("the others".to_owned());
         }
-        let members = nodes.iter().filter(|it| side.contains(&NodeId(it.id)));
-        let names: Vec<_> = members.map(|it| short_name(&it.name)).collect();
+        let members = nodes.iter().filter(|node| side.contains(&NodeId(node.id)));
+        let names: Vec<_> = members.map(|node| short_name(&node.name)).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
     let (left, right) = (names(&partition.left)?, names(&partition.right)?);
-    Some(match partition.one_way {
-        true => format!("Messages from {left} to {right} are lost."),
-        false => format!("A partition separates {left} from {right}."),
+    Some(if partition.one_way {
+        format!("Messages from {left} to {right} are lost.")
+    } else {
+        format!("A partition separates {left} from {right}.")
     })
 }

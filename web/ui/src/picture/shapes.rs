@@ -1,10 +1,14 @@
-//! Zones, nodes and shard replicas. Focusable shapes are keyed, so that they keep focus as they change.
+//! Renders the zones, nodes and shard replicas of a `Scene` as SVG.
+//!
+//! The scene is rebuilt several times a second, and replacing an element would drop its keyboard
+//! focus. Each node and tile is therefore created once, under a stable key, and looks up its
+//! current state in the scene.
 
 use leptos::prelude::*;
 use shardlab_layout::picture::CHAR_WIDTH;
 use shardlab_layout::picture::grid::{HEADER_HEIGHT, LINE_HEIGHT, MARGIN};
 use shardlab_layout::picture::model::Tone;
-use shardlab_layout::picture::scene::{NodeBox, ReplicaStyle, Scene, Tile, TileKey};
+use shardlab_layout::picture::scene::{NodeBox, Note, ReplicaStyle, Scene, Tile, TileKey};
 use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::unit;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -12,9 +16,11 @@ use web_sys::{KeyboardEvent, MouseEvent};
 use super::Picture;
 use crate::player::SelectedItem;
 use crate::views::display::short_name;
+use crate::widgets::keyboard::consume_press;
 
 const TEXT_INSET: f64 = 5.0;
-const BASELINE: f64 = 16.0;
+/// The distance from the top of a tile to the baseline of its heading.
+const BASELINE: f64 = 15.0;
 
 pub(super) fn rect(class: &'static str, frame: Rect) -> AnyView {
     let [x, y, width, height] = [frame.x, frame.y, frame.width, frame.height].map(format_px);
@@ -30,16 +36,6 @@ fn tooltip(content: String) -> AnyView {
     leptos::svg::title().child(content).into_any()
 }
 
-/// Consumes the event if it presses a button.
-fn is_press(event: &KeyboardEvent) -> bool {
-    let is_press = matches!(event.key().as_str(), "Enter" | " ");
-    if is_press {
-        event.prevent_default();
-        event.stop_propagation();
-    }
-    is_press
-}
-
 pub(super) fn zones(scene: Memo<Scene>) -> AnyView {
     let zones = Memo::new(move |_| scene.read().zones.clone());
     let zone = |(name, frame): (String, Rect)| {
@@ -53,8 +49,9 @@ pub(super) fn zones(scene: Memo<Scene>) -> AnyView {
 }
 
 pub(super) fn nodes(picture: Picture, scene: Memo<Scene>) -> AnyView {
-    let names =
-        move || scene.read().nodes.iter().map(|it| it.node.name.clone()).collect::<Vec<_>>();
+    let names = move || {
+        scene.read().nodes.iter().map(|node_box| node_box.node.name.clone()).collect::<Vec<_>>()
+    };
     view! { <For each=names key=String::clone children=move |name| node(picture, scene, name) /> }
         .into_any()
 }
@@ -62,7 +59,13 @@ pub(super) fn nodes(picture: Picture, scene: Memo<Scene>) -> AnyView {
 fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> AnyView {
     let key = name.clone();
     let state = Memo::new(move |_| {
-        scene.read().nodes.iter().find(|it| it.node.name == key).cloned().unwrap_or_default()
+        scene
+            .read()
+            .nodes
+            .iter()
+            .find(|node_box| node_box.node.name == key)
+            .cloned()
+            .unwrap_or_default()
     });
     let item = move || SelectedItem::Node(state.read().node.name.clone());
     let select = move |extend| player.toggle_selection(untrack(item), extend);
@@ -71,7 +74,7 @@ fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> An
             data-role=move || state.read().role data-node=name role="button" tabindex="0"
             aria-pressed=move || player.is_selected(&item()).to_string()
             on:click=move |event: MouseEvent| select(event.shift_key())
-            on:keydown=move |event: KeyboardEvent| if is_press(&event) { select(event.shift_key()) }>
+            on:keydown=move |event: KeyboardEvent| if consume_press(&event) { select(event.shift_key()) }>
             {move || state.with(node_shapes)}
         </g>
     }
@@ -79,7 +82,7 @@ fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> An
 }
 
 fn node_shapes(state: &NodeBox) -> Vec<AnyView> {
-    let NodeBox { node, port, role, note: (_, note), .. } = state;
+    let NodeBox { node, port, role, note: Note { text: note, .. }, .. } = state;
     let mut shapes =
         vec![tooltip(format!("{}, {role} {note}", node.name)), rect("picture-box", port.frame)];
     shapes.extend(if port.is_front { front_labels(state) } else { machine_labels(state) });
@@ -91,15 +94,17 @@ fn node_shapes(state: &NodeBox) -> Vec<AnyView> {
     shapes
 }
 
-fn front_labels(
-    NodeBox { node, port, is_leader, note: (tone, note), .. }: &NodeBox,
-) -> [AnyView; 2] {
+/// The name of a client or service, centered above its note.
+fn front_labels(state: &NodeBox) -> [AnyView; 2] {
+    let NodeBox { node, port, is_leader, note: Note { tone, text: note }, .. } = state;
     let (center, max_chars) = (port.frame.center(), port.frame.width / CHAR_WIDTH);
     let name = unit::truncate(short_name(&node.name).to_owned(), max_chars);
-    let note = match (is_leader, note.as_str()) {
-        (true, "") => "★ leader".to_owned(),
-        (true, note) => format!("★{note}"),
-        (false, note) => note.to_owned(),
+    let note = if !*is_leader {
+        note.clone()
+    } else if note.is_empty() {
+        "★ leader".to_owned()
+    } else {
+        format!("★{note}")
     };
     let name_y = center.y + if note.is_empty() { 4.0 } else { -3.0 };
     let class = format!("centered {}", tone.class());
@@ -109,9 +114,12 @@ fn front_labels(
     ]
 }
 
-fn machine_labels(NodeBox { node, port, note: (tone, note), .. }: &NodeBox) -> [AnyView; 2] {
+/// A machine's name and note, at the two ends of its header.
+fn machine_labels(state: &NodeBox) -> [AnyView; 2] {
+    let NodeBox { node, port, note: Note { tone, text: note }, .. } = state;
     let (Rect { x, y, width, .. }, name) = (port.frame, short_name(&node.name));
     let max_chars = (width - 3.0 * TEXT_INSET) / CHAR_WIDTH - name.len() as f64;
+    // A note that does not fit is dropped, or shrinks to a symbol if it reports a problem.
     let note = match tone {
         _ if note.chars().count() as f64 <= max_chars => note.as_str(),
         Tone::Neutral => "",
@@ -134,7 +142,7 @@ fn replica_class(
 }
 
 pub(super) fn replicas(picture: Picture, scene: Memo<Scene>) -> AnyView {
-    let keys = move || scene.read().tiles.iter().map(|it| it.key.clone()).collect::<Vec<_>>();
+    let keys = move || scene.read().tiles.iter().map(|tile| tile.key.clone()).collect::<Vec<_>>();
     let dots = Memo::new(move |_| scene.read().dots.clone());
     let dot_path = |(style, path): (ReplicaStyle, String)| {
         view! { <path class=replica_class("picture-dots", style) d=path></path> }
@@ -150,7 +158,7 @@ pub(super) fn replicas(picture: Picture, scene: Memo<Scene>) -> AnyView {
 fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
     let TileKey { group, shard, .. } = key.clone();
     let tile = Memo::new(move |_| {
-        scene.read().tiles.iter().find(|it| it.key == key).cloned().unwrap_or_default()
+        scene.read().tiles.iter().find(|tile| tile.key == key).cloned().unwrap_or_default()
     });
     let toggle = move || {
         let Tile { key, style, .. } = tile.get_untracked();
@@ -161,7 +169,7 @@ fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
             data-role=move || tile.read().is_representative.then_some("shard") data-shard=shard data-group=group
             tabindex=move || if tile.read().is_representative { "0" } else { "-1" }
             aria-pressed=move || tile.read().style.is_selected.to_string()
-            on:click=move |_| toggle() on:keydown=move |event: KeyboardEvent| if is_press(&event) { toggle() }>
+            on:click=move |_| toggle() on:keydown=move |event: KeyboardEvent| if consume_press(&event) { toggle() }>
             {move || tile_shapes(tile.get())}
         </g>
     }
@@ -169,7 +177,7 @@ fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
 }
 
 fn tile_shapes(Tile { frame, heading, load, details, description, .. }: Tile) -> Vec<AnyView> {
-    let (x, y) = (frame.x + TEXT_INSET, frame.y + BASELINE - 1.0);
+    let (x, y) = (frame.x + TEXT_INSET, frame.y + BASELINE);
     let mut shapes = vec![
         tooltip(description),
         rect("", frame),

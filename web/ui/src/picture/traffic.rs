@@ -1,6 +1,9 @@
-//! Messages in flight, recently used links and data transfers.
+//! Draws the traffic of a cluster picture: messages in flight, recently used links and transfers.
 //!
-//! Only glyphs move with the clock. A label stays in one place on its route, where it can be read.
+//! A busy cluster has too many messages to draw, so the picture samples one per link, and calls it
+//! a *flight*. Links that delivered messages in the last second are drawn as lines, which shows
+//! where the rest went. Only glyphs move with the clock. A label stays in one place on its route,
+//! where it can be read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +20,7 @@ use crate::player::session::{InFlightMessageView, MessageClass, Session, Time};
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
 
+// These limits keep a busy picture legible and cheap to redraw.
 const MAX_FLIGHTS: usize = 16;
 const MAX_LABELS: usize = 8;
 const MAX_RECENT_LINKS: usize = 40;
@@ -31,27 +35,48 @@ const DASH_PERIOD: u64 = 14;
 #[derive(PartialEq)]
 struct Network {
     width: f64,
+    /// By node ID.
     ports: BTreeMap<u32, Port>,
-    streams: Vec<(Route, Transfer)>,
+    streams: Vec<Stream>,
+}
+
+/// A data transfer with its route.
+#[derive(PartialEq)]
+struct Stream {
+    route: Route,
+    label: String,
+    /// False if the lab reports a stall, or if a crash or partition blocks the route.
+    is_flowing: bool,
+}
+
+/// Path data of the links that recently delivered each kind of message.
+#[derive(PartialEq)]
+struct RecentLinks {
+    requests: String,
+    writes: String,
 }
 
 impl Network {
     fn new(scene: &Scene, transfers: &[Transfer]) -> Self {
-        let find = |name: &str| scene.nodes.iter().find(|it| it.node.name == name);
+        let find = |name: &str| scene.nodes.iter().find(|node_box| node_box.node.name == name);
         let stream = |transfer: &Transfer| {
             let (from, to) = (find(&transfer.from)?, find(&transfer.to)?);
             let is_blocked =
                 from.node.is_down || to.node.is_down || from.node.is_cut_off != to.node.is_cut_off;
-            let is_flowing = transfer.is_flowing && !is_blocked;
-            Some((Route::between(from.port, to.port), Transfer { is_flowing, ..transfer.clone() }))
+            Some(Stream {
+                route: Route::between(from.port, to.port),
+                label: transfer.label.clone(),
+                is_flowing: transfer.is_flowing && !is_blocked,
+            })
         };
         Self {
             width: scene.width,
-            ports: scene.nodes.iter().map(|it| (it.node.id, it.port)).collect(),
+            ports: scene.nodes.iter().map(|node_box| (node_box.node.id, node_box.port)).collect(),
             streams: transfers.iter().filter_map(stream).collect(),
         }
     }
 
+    /// `None` if a node sends to itself, or if either node ID belongs to another cluster.
     fn route(&self, from: u32, to: u32) -> Option<Route> {
         let (start, end) = (self.ports.get(&from)?, self.ports.get(&to)?);
         (from != to).then(|| Route::between(*start, *end))
@@ -71,27 +96,33 @@ impl Network {
         flights.take(MAX_FLIGHTS).collect()
     }
 
-    /// Path data of the links that recently delivered requests, and writes. At full speed, most
-    /// messages arrive between two frames, and these lines are all that shows of them.
-    fn recent_links(&self, session: &Session) -> [String; 2] {
+    /// At full speed, most messages arrive between two frames, and these links are all that shows
+    /// of them.
+    fn recent_links(&self, session: &Session) -> RecentLinks {
         let now = session.now();
         let end = session.seq_after(now);
         let start = session.seq_after(Time(now.0.saturating_sub(RECENT_MICROS)));
         let start = start.max(end.saturating_sub(MAX_RECENT_EVENTS));
         let arrivals = session.arrivals(start, end - start);
-        [MessageClass::Request, MessageClass::Data].map(|class| {
+        let path_of = |class: MessageClass| -> String {
             let matching = arrivals.iter().filter(|arrival| arrival.class == class);
             let links: BTreeSet<_> =
                 matching.map(|arrival| (arrival.from.0, arrival.to.0)).collect();
             let routes = links.into_iter().filter_map(|(from, to)| self.route(from, to));
             routes.take(MAX_RECENT_LINKS).map(Route::path).collect()
-        })
+        };
+        RecentLinks {
+            requests: path_of(MessageClass::Request),
+            writes: path_of(MessageClass::Data),
+        }
     }
 
+    /// Places as many labels as find room, those of streams first.
     fn labels(&self, flights: &[Flight]) -> Vec<Label> {
-        let mut occupied: Vec<_> = self.ports.values().map(|it| it.frame).collect();
-        let streams = self.streams.iter().map(|(route, it)| (*route, &it.label, "centered moved"));
-        let flights = flights.iter().map(|it| (it.route, &it.label, "centered"));
+        let mut occupied: Vec<_> = self.ports.values().map(|port| port.frame).collect();
+        let streams =
+            self.streams.iter().map(|stream| (stream.route, &stream.label, "centered moved"));
+        let flights = flights.iter().map(|flight| (flight.route, &flight.label, "centered"));
         let labels = streams.chain(flights).filter(|(_, text, _)| !text.is_empty());
         let placed = labels.filter_map(|(route, text, class)| {
             let frame = route.place_label(text, self.width, &mut occupied)?;
@@ -101,6 +132,7 @@ impl Network {
     }
 }
 
+/// A message that was sampled for drawing.
 #[derive(Clone, PartialEq)]
 struct Flight {
     route: Route,
@@ -115,6 +147,7 @@ struct Label {
     content: String,
 }
 
+/// The state behind the two layers of traffic, one behind the nodes and one in front of them.
 #[derive(Clone, Copy)]
 pub(super) struct Traffic {
     player: Player,
@@ -146,39 +179,46 @@ impl Traffic {
             player.coarse_revision.track();
             network.with(|network| player.read(|session| network.recent_links(session)))
         });
-        let streams = move |include_stalled: bool| {
-            let network = network.read();
-            let shown = network.streams.iter().filter(|(_, it)| include_stalled || it.is_flowing);
-            shown.map(|(route, _)| route.path()).collect::<String>()
+        let all_streams = move || {
+            network.read().streams.iter().map(|stream| stream.route.path()).collect::<String>()
         };
-        let active = move || flights.read().iter().map(|it| it.route.path()).collect::<String>();
+        let flowing_streams = move || {
+            let network = network.read();
+            let flowing = network.streams.iter().filter(|stream| stream.is_flowing);
+            flowing.map(|stream| stream.route.path()).collect::<String>()
+        };
+        let active =
+            move || flights.read().iter().map(|flight| flight.route.path()).collect::<String>();
+        // Without streams, the clock is not read, so this does not rerun on every frame.
         let dash_offset = move || {
             let is_idle = network.read().streams.is_empty();
             (!is_idle).then(|| DASH_PERIOD - player.clock.get() / MICROS_PER_PIXEL % DASH_PERIOD)
         };
         view! {
             <g class="picture-wires">
-                <path class="picture-writes" d=move || recent.read()[1].clone()></path>
-                <path class="picture-requests" d=move || recent.read()[0].clone()></path>
+                <path class="picture-writes" d=move || recent.read().writes.clone()></path>
+                <path class="picture-requests" d=move || recent.read().requests.clone()></path>
                 <path class="picture-active" d=active></path>
-                <path class="picture-stream" d=move || streams(true)></path>
-                <path class="picture-flow" d=move || streams(false) stroke-dashoffset=dash_offset></path>
+                <path class="picture-stream" d=all_streams></path>
+                <path class="picture-flow" d=flowing_streams stroke-dashoffset=dash_offset></path>
             </g>
         }
         .into_any()
     }
 
-    /// Glyphs and labels. The message diagram offers the same messages to keyboards and screen readers.
+    /// The glyphs and labels, which lie in front of the nodes. They are hidden from keyboards and
+    /// screen readers, to which the space-time diagram offers the same messages.
     pub(super) fn marks(self) -> AnyView {
         let Self { player, network, flights } = self;
         let labels = Memo::new(move |_| flights.with(|flights| network.read().labels(flights)));
         let label = |Label { frame, class, content }| {
             [rect("", frame), text(class, frame.center().x, frame.center().y + 4.0, content)]
         };
-        let key = |it: &Flight| (it.message.seq, it.message.due.0, it.route.path());
+        // A glyph captures its route, so a changed route needs a new glyph.
+        let key = |flight: &Flight| (flight.message.seq, flight.message.due.0, flight.route.path());
         view! {
             <g aria-hidden="true">
-                <For each=move || flights.get() key=key children=move |it| glyph(player, &it) />
+                <For each=move || flights.get() key=key children=move |flight| glyph(player, &flight) />
                 <g class="picture-labels">{move || labels.get().into_iter().flat_map(label).collect_view()}</g>
             </g>
         }
@@ -191,6 +231,7 @@ fn glyph(player: Player, flight: &Flight) -> AnyView {
     let route = flight.route;
     let transform = move || {
         let t = transit_fraction(sent_at.0, due.0, player.render_time());
+        // A request is an arrowhead, which points along the route.
         let angle = if class == MessageClass::Request { route.angle_degrees(t) } else { 0.0 };
         let position = route.at(t);
         let [x, y, angle] = [position.x, position.y, angle].map(format_px);

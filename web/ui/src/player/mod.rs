@@ -1,11 +1,15 @@
 //! Owns the session and exposes it to views as signals.
 //!
+//! A `Session` is a plain value that knows nothing of Leptos. The [`Player`] makes it reactive with
+//! counters: a visible change goes through [`Player::mutate`], which updates the signals, and a
+//! view wraps its query in a memo that tracks one of them. For example, a log table passes its
+//! query to [`Player::watch`], which reruns it when `revision` changes, and the table is redrawn
+//! only if the result differs.
+//!
 //! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
 //! events occur, and `coarse_revision` and `run_revision` a few times a second.
 //!
-//! A *session* is an open scenario and its run, which is simulated ahead of the playback position
-//! (the "current time"). A *verdict* is the result of an `expect` statement, and a *narrated*
-//! scenario is one with captions.
+//! A *narrated* scenario is one with captions. The crate root defines the other terms.
 
 mod pacing;
 pub mod playback;
@@ -63,6 +67,7 @@ pub struct Player {
     pub auto_speed: RwSignal<bool>,
     pub shows_captions: RwSignal<bool>,
     pacer: StoredValue<pacing::Pacer>,
+    /// Set while playback runs until a matching event.
     pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
     pub unmatched_run_until: RwSignal<Option<String>>,
@@ -168,11 +173,13 @@ impl Player {
 
     /// Returns the shared memo of type `T`, calling `make` on first use.
     pub fn shared_memo<T: Send + Sync + 'static>(self, make: fn(Self) -> Memo<T>) -> Memo<T> {
-        let find =
-            |shared: &SharedMemos| shared.memos.iter().find_map(|it| it.downcast_ref().copied());
+        let find = |shared: &SharedMemos| {
+            shared.memos.iter().find_map(|memo| memo.downcast_ref().copied())
+        };
         self.shared_memos.with_value(find).unwrap_or_else(|| {
-            let memo =
-                self.shared_memos.with_value(|shared| shared.owner.clone()).with(|| make(self));
+            // Clone the owner, because `make` may itself ask for a shared memo.
+            let owner = self.shared_memos.with_value(|shared| shared.owner.clone());
+            let memo = owner.with(|| make(self));
             self.shared_memos.update_value(|shared| shared.memos.push(Box::new(memo)));
             memo
         })
@@ -233,6 +240,7 @@ impl Player {
         })
     }
 
+    /// Memoizes a query of the snapshot, so that a view updates only when its own part changes.
     pub fn watch_snapshot<T: PartialEq + Send + Sync + 'static>(
         self,
         query: impl Fn(&Snapshot) -> T + Send + Sync + 'static,
@@ -254,6 +262,7 @@ impl Player {
         self.session.update_value(mutate);
     }
 
+    /// Publishes the session's time and revision, as often as the rate limits allow.
     pub(crate) fn sync_signals(self) {
         let (revision, now) =
             self.session.with_value(|session| (session.revision(), session.now().0));
@@ -283,6 +292,7 @@ impl Player {
         self.run_revision.update(|count| *count += 1);
     }
 
+    /// Publishes the scenario after an edit, and resumes simulating ahead.
     fn sync_text(self) {
         let text = self.read(|session| session.text().to_owned());
         crate::shell::save_scenario_for_crash(&text);
@@ -323,11 +333,13 @@ impl Player {
         }
     }
 
+    /// Adds a statement at the given simulated time.
     pub fn inject_at(self, micros: u64, statement: &str) {
         self.mutate(|session| session.insert_statement_at(Time(micros), statement));
         self.sync_text();
     }
 
+    /// Removes the statements that are scheduled after the current time.
     pub fn drop_future_statements(self) {
         self.mutate(Session::discard_future_statements);
         self.sync_text();
@@ -373,7 +385,8 @@ impl Player {
         Memo::new(move |_| {
             let now = Time(self.hides_future_verdicts().then(|| self.clock.get())?);
             self.timeline_lanes.with(|lanes| {
-                lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min()
+                let decision_times = lanes.verdicts.iter().map(|(marker, _)| marker.at);
+                decision_times.filter(|time| *time > now).min()
             })
         })
     }
@@ -403,6 +416,7 @@ impl Player {
     }
 }
 
+/// Encodes a scenario for a URL fragment.
 #[must_use]
 pub fn encode_link(text: &str) -> String {
     shardlab_runtime::session::encode_link(text)

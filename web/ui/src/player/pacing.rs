@@ -1,4 +1,8 @@
-//! Automatic speed: follows the run's `Schedule` and waits at captions.
+//! Automatic speed: decides how far each animation frame advances the playhead.
+//!
+//! [`shardlab_layout::pacing`] chooses the speeds. This module supplies it with the periods in
+//! which messages travel and with the key moments, both read from the trace. It also holds playback
+//! at each caption for as long as the caption takes to read.
 
 use std::ops::Range;
 
@@ -11,8 +15,10 @@ use super::{Player, StageMode, speed};
 /// A timeline lane with more bursts of markers than this shows routine events, not key moments.
 const MAX_KEY_MOMENTS: usize = 12;
 
+/// The state of automatic speed. It is reset when the scenario changes.
 #[derive(Default)]
 pub(super) struct Pacer {
+    /// Created on first use.
     schedule: Option<Schedule>,
     /// Playback does not wait at captions before this time.
     unread_from: u64,
@@ -26,10 +32,11 @@ impl Pacer {
         self.remaining_wait_ms = 0.0;
     }
 
+    /// Counts down the current wait, and starts a new one if playback has reached a new caption.
     fn waits_at_caption(&mut self, captions: &[MarkerView], now: u64, elapsed_ms: f64) -> bool {
         self.remaining_wait_ms -= elapsed_ms;
         if let Some(caption) =
-            captions.iter().rfind(|it| (self.unread_from..=now).contains(&it.at.0))
+            captions.iter().rfind(|caption| (self.unread_from..=now).contains(&caption.at.0))
         {
             self.unread_from = caption.at.0 + 1;
             self.remaining_wait_ms = reading_time_ms(&caption.text);
@@ -64,15 +71,20 @@ impl Player {
             schedule.scan(session.frontier_time().0, |window| activity(session, window));
             schedule.pace(now, base, &key_moments(&lanes))
         });
+        // Stop where the pace changes, or a fast frame could jump over a burst of messages.
         (elapsed_ms * 1e3 * pace.speed).min((pace.until - now) as f64)
     }
 }
 
+/// The sorted times of all captions, and of faults and protocol events if they are rare.
 fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
     let sparse = [&lanes.faults, &lanes.protocol_events].into_iter().filter(|lane| {
-        lane.chunk_by(|a, b| b.at.since(a.at) < lanes.bucket_width).count() <= MAX_KEY_MOMENTS
+        let bursts =
+            lane.chunk_by(|earlier, later| later.at.since(earlier.at) < lanes.bucket_width);
+        bursts.count() <= MAX_KEY_MOMENTS
     });
-    let mut times: Vec<u64> = sparse.flatten().chain(&lanes.captions).map(|it| it.at.0).collect();
+    let markers = sparse.flatten().chain(&lanes.captions);
+    let mut times: Vec<u64> = markers.map(|marker| marker.at.0).collect();
     times.sort_unstable();
     times
 }

@@ -1,14 +1,19 @@
 //! Playback: the animation frame loop, time-sliced look-ahead, seeking and stepping.
 //!
-//! *Look-ahead* simulates the run beyond the displayed time. The *stage* is the cluster drawing.
-//! Playback is *throttled* when there are too many events to animate individually; views then
-//! refresh only a few times a second. A run *halts* before an event that takes so long to simulate
-//! that it would freeze the page. `seq` is the sequence number of a trace event.
+//! The simulation shares the browser's main thread with drawing, so it must work in slices of a few
+//! milliseconds. Each animation frame first advances the playhead by the elapsed wall-clock time
+//! multiplied by the speed: at 1/10×, a frame of 16 ms advances it by 1.6 ms. The frame then spends
+//! a small budget on *look-ahead*, which simulates the rest of the run so that the timeline and the
+//! results fill in. The loop stops when playback is paused and the run is complete.
 //!
-//! A `Session` is the simulated run; it has *pending work* while it starts up or completes a seek.
-//! `Player::clock` is the displayed time in simulated microseconds, and `Player::speed_index`
-//! indexes `SPEEDS`, the ratios of simulated to wall-clock time. `sync_signals` notifies the views
-//! of the session's current state; `mutate` calls it, and `mutate_untracked` does not.
+//! Three mechanisms keep the page responsive under a heavy run:
+//!
+//! - Playback is *throttled* when there are too many events to animate individually. Views then
+//!   refresh only a few times a second.
+//! - A slow start-up or seek becomes the session's *pending work*, which look-ahead completes.
+//! - The run *halts* before an event that takes so long to simulate that it would freeze the page.
+//!
+//! These budgets decide only how far the run has been simulated, never what happens in it.
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
@@ -37,10 +42,13 @@ const FIRST_FRAME_MS: f64 = 16.0;
 const ADVANCE_BUDGET_MS: f64 = 24.0;
 /// The number of steps into which one frame's advance is divided.
 const ADVANCE_STEPS: u64 = 8;
+/// The events simulated between two checks of the wall clock.
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
+/// The events read from the trace at a time while searching for a breakpoint.
 const BREAKPOINT_BATCH_EVENTS: u32 = 512;
 /// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
 const RUN_REFRESH_MS: f64 = 220.0;
+/// If the user prefers reduced motion, the playhead jumps at this interval instead of gliding.
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
 /// Interval between updates of rate-limited views of the current state during playback.
 const REFRESH_MS: f64 = 120.0;
@@ -58,6 +66,7 @@ pub struct Breakpoint {
     /// Shown to the user if the run ends without a match.
     description: String,
     predicate: Arc<EventPredicate>,
+    /// Whether the matching event becomes the selection.
     selects_event: bool,
 }
 
@@ -86,6 +95,7 @@ pub struct FrameState {
     pending_ms: f64,
 }
 
+/// Milliseconds since the page was loaded.
 #[must_use]
 pub fn wall_clock_ms() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
@@ -114,10 +124,11 @@ impl Player {
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
         // Playback has only just started, so count the coming events that look-ahead has computed.
         let (events, millis) = if state.just_started {
-            let interval = Duration(
-                (REFRESH_MS * 1000.0 * speed::SPEEDS[self.speed_index.get_untracked()]) as u64,
-            );
-            (self.read(|session| session.seq_after(session.now() + interval)) - seq, REFRESH_MS)
+            let speed = speed::SPEEDS[self.speed_index.get_untracked()];
+            let interval = Duration((REFRESH_MS * 1000.0 * speed) as u64);
+            let seq_at_next_refresh =
+                self.read(|session| session.seq_after(session.now() + interval));
+            (seq_at_next_refresh - seq, REFRESH_MS)
         } else {
             (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))
         };
@@ -128,7 +139,9 @@ impl Player {
             self.rendering_throttled.set(throttled);
         }
         self.frame_state.update_value(|state| {
-            (state.refreshed_at, state.refreshed_seq, state.just_started) = (now, seq, false);
+            state.refreshed_at = now;
+            state.refreshed_seq = seq;
+            state.just_started = false;
         });
         true
     }
@@ -136,9 +149,8 @@ impl Player {
     /// Whether textual views are due for an update in throttled mode. They update less often than
     /// the stage and never right after it, because both updates would not fit in one frame.
     pub(crate) fn poll_coarse_refresh(self) -> bool {
-        let (now, Some(state)) = (wall_clock_ms(), self.frame_state.try_get_value()) else {
-            return false;
-        };
+        let now = wall_clock_ms();
+        let Some(state) = self.frame_state.try_get_value() else { return false };
         let is_due = now - state.coarse_refreshed_at > 2.5 * REFRESH_MS
             && now - state.refreshed_at > REFRESH_MS / 3.0;
         if is_due {
@@ -163,39 +175,8 @@ impl Player {
             .last_frame_at
             .map_or(FIRST_FRAME_MS, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
         state.last_frame_at = Some(timestamp_ms);
-        let playing = self.playing.get_untracked() && !state.is_follower;
-        let reduced_motion = self.reduced_motion.get_untracked();
-        state.pending_ms += elapsed;
-        // With reduced motion, advance in discrete steps.
-        if playing && (!reduced_motion || state.pending_ms >= REDUCED_MOTION_STEP_MS) {
-            let micros = self.frame_advance(state.pending_ms) + state.fractional_micros;
-            state.pending_ms = 0.0;
-            state.fractional_micros = micros.fract();
-            self.advance(micros as u64);
-        } else if !playing {
-            state.pending_ms = 0.0;
-        }
-        // In the results view, finishing the run matters more than frame rate.
-        let animated = self.stage_mode.get_untracked() != StageMode::Results;
-        let late = elapsed > LATE_FRAME_MS && animated && self.rendering_throttled.get_untracked();
-        // Back off quickly after a late frame, recover slowly, and leave at least 1 ms of budget.
-        state.lookahead_backoff_ms = (state.lookahead_backoff_ms + if late { 2.0 } else { -0.05 })
-            .clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
-        // Only one player on the page looks ahead per frame.
-        if !state.lookahead_done && LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) < timestamp_ms {
-            let advancing = self.playing.get_untracked();
-            state.lookahead_done = self.look_ahead(if !animated {
-                LOOKAHEAD_RESULTS_MS
-            } else if advancing {
-                LOOKAHEAD_PLAYING_MS - state.lookahead_backoff_ms
-            } else {
-                LOOKAHEAD_PAUSED_MS
-            });
-            if timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
-                state.run_refreshed_at = timestamp_ms;
-                self.notify_run_changed();
-            }
-        }
+        self.advance_in_frame(&mut state, elapsed);
+        self.look_ahead_in_frame(&mut state, timestamp_ms, elapsed);
         let has_work = self.playing.get_untracked() || !state.lookahead_done;
         // Write back only these fields: a refresh during this frame may have changed the others.
         self.frame_state.update_value(|stored| {
@@ -208,6 +189,50 @@ impl Player {
         });
         if !has_work {
             self.animating.set(false);
+        }
+    }
+
+    /// Converts the frame's wall-clock time into simulated time, if this player drives the clock.
+    fn advance_in_frame(self, state: &mut FrameState, elapsed_ms: f64) {
+        if !self.playing.get_untracked() || state.is_follower {
+            state.pending_ms = 0.0;
+            return;
+        }
+        state.pending_ms += elapsed_ms;
+        if self.reduced_motion.get_untracked() && state.pending_ms < REDUCED_MOTION_STEP_MS {
+            return;
+        }
+        let micros = self.frame_advance(state.pending_ms) + state.fractional_micros;
+        state.pending_ms = 0.0;
+        state.fractional_micros = micros.fract();
+        self.advance(micros as u64);
+    }
+
+    /// Chooses the frame's look-ahead budget and spends it.
+    fn look_ahead_in_frame(self, state: &mut FrameState, timestamp_ms: f64, elapsed_ms: f64) {
+        // In the results view, finishing the run matters more than frame rate.
+        let is_animated = self.stage_mode.get_untracked() != StageMode::Results;
+        let is_late =
+            elapsed_ms > LATE_FRAME_MS && is_animated && self.rendering_throttled.get_untracked();
+        // Back off quickly after a late frame, recover slowly, and leave at least 1 ms of budget.
+        let adjustment_ms = if is_late { 2.0 } else { -0.05 };
+        state.lookahead_backoff_ms =
+            (state.lookahead_backoff_ms + adjustment_ms).clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
+        // Only one player on the page looks ahead per frame.
+        if state.lookahead_done || LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) >= timestamp_ms {
+            return;
+        }
+        let budget_ms = if !is_animated {
+            LOOKAHEAD_RESULTS_MS
+        } else if self.playing.get_untracked() {
+            LOOKAHEAD_PLAYING_MS - state.lookahead_backoff_ms
+        } else {
+            LOOKAHEAD_PAUSED_MS
+        };
+        state.lookahead_done = self.look_ahead(budget_ms);
+        if timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
+            state.run_refreshed_at = timestamp_ms;
+            self.notify_run_changed();
         }
     }
 
@@ -266,13 +291,14 @@ impl Player {
             (session.now().0, session.end().0)
         });
         if let Some(breakpoint) = self.breakpoint.get_untracked()
-            && let Some((at, seq)) = self.find_breakpoint(&breakpoint, before, now)
+            && let Some(event) = self.find_breakpoint(&breakpoint, before, now)
         {
             self.breakpoint.set(None);
             self.playing.set(false);
-            self.seek(at);
+            // The frame has advanced past the event, so go back to it.
+            self.seek(event.at.0);
             if breakpoint.selects_event {
-                self.selection.set(vec![super::SelectedItem::Event(seq)]);
+                self.selection.set(vec![super::SelectedItem::Event(event.seq)]);
             }
             return;
         }
@@ -287,8 +313,8 @@ impl Player {
         }
     }
 
-    /// Time and sequence number of the first matching event in `(from, to]`.
-    fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<(u64, u32)> {
+    /// The first matching event in `(from, to]`.
+    fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<EventView> {
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
@@ -299,7 +325,7 @@ impl Player {
                         return None;
                     }
                     if (breakpoint.predicate)(session, &event) {
-                        return Some((event.at.0, event.seq));
+                        return Some(event);
                     }
                 }
                 seq = last + 1;
@@ -318,6 +344,7 @@ impl Player {
         self.request_frames();
     }
 
+    /// Starts playback, unless another player drives the clock or the session has pending work.
     pub fn play_if_ready(self) {
         if !self.frame_state.get_value().is_follower && !self.read(Session::has_pending_work) {
             self.play();
@@ -334,7 +361,7 @@ impl Player {
         if self.playing.get_untracked() { self.pause() } else { self.play() }
     }
 
-    /// Clamps to the end of the run.
+    /// Moves the playhead to `micros`, or to the end of the run if that is earlier.
     pub fn seek(self, micros: u64) {
         self.pacer.write_value().continue_from(micros);
         self.mutate(|session| {
@@ -425,6 +452,7 @@ impl Player {
         self.play();
     }
 
+    /// Moves `steps` entries up or down the list of speeds.
     pub fn adjust_speed(self, steps: isize) {
         let next = self
             .speed_index

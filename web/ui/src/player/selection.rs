@@ -4,19 +4,15 @@ use leptos::prelude::*;
 
 use super::Player;
 
+/// Something that the user has clicked, and that the inspector describes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SelectedItem {
+    /// A node, by its full name.
     Node(String),
     /// Source and destination node names.
-    Link {
-        from: String,
-        to: String,
-    },
+    Link { from: String, to: String },
     /// Node name and log index.
-    LogEntry {
-        node: String,
-        index: u64,
-    },
+    LogEntry { node: String, index: u64 },
     /// An in-flight message, by the sequence number of its send event.
     Message(u32),
     /// A trace event, by sequence number.

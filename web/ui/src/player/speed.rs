@@ -25,11 +25,9 @@ pub fn label(index: usize) -> String {
 #[must_use]
 pub fn for_duration(micros: u64, seconds: f64) -> usize {
     let target = micros as f64 / 1e6 / seconds;
-    SPEEDS
-        .iter()
-        .enumerate()
-        .min_by(|a, b| ratio(*a.1, target).total_cmp(&ratio(*b.1, target)))
-        .map_or(REAL_TIME_INDEX, |(index, _)| index)
+    let mismatch = |index: &usize| ratio(SPEEDS[*index], target);
+    let closest = (0..SPEEDS.len()).min_by(|a, b| mismatch(a).total_cmp(&mismatch(b)));
+    closest.unwrap_or(REAL_TIME_INDEX)
 }
 
 /// The larger value divided by the smaller.
@@ -43,7 +41,8 @@ fn ratio(a: f64, b: f64) -> f64 {
 pub fn should_throttle(was_throttled: bool, rate: f64, nodes: usize) -> bool {
     const MAX_NODES: usize = 150;
     const MAX_EVENT_RATE: f64 = 2_400.0;
-    nodes > MAX_NODES || rate > if was_throttled { MAX_EVENT_RATE / 2.0 } else { MAX_EVENT_RATE }
+    let max_rate = if was_throttled { MAX_EVENT_RATE / 2.0 } else { MAX_EVENT_RATE };
+    nodes > MAX_NODES || rate > max_rate
 }
 
 #[cfg(test)]

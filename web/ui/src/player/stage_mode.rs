@@ -2,6 +2,7 @@
 
 use shardlab_runtime::session::Session;
 
+/// The view of the run that the stage shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StageMode {
     /// Diagram of the clusters' nodes.

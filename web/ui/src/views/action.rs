@@ -7,6 +7,7 @@ use crate::player::{Player, SelectedItem};
 use crate::widgets::button::Button;
 use crate::widgets::focus::focus;
 
+/// A button's label and icon name, and the statement that it adds, such as `crash n3`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioAction {
     pub label: String,
@@ -19,6 +20,7 @@ pub fn action(label: &str, icon: &'static str, statement: String) -> ScenarioAct
     ScenarioAction { label: label.to_owned(), icon, statement }
 }
 
+/// The faults and repairs that apply to a node in its current state, in any lab.
 #[must_use]
 pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
     let name = &node.name;
@@ -54,43 +56,28 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
 pub fn isolate_and_slow_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
     // `slow n1 none` cancels an earlier slowdown.
-    let (label, factor) = match node.has_slow_links {
-        true => ("Restore speed", "none"),
-        false => ("Slow down", "10x"),
-    };
+    let (label, factor) =
+        if node.has_slow_links { ("Restore speed", "none") } else { ("Slow down", "10x") };
     [
         action("Isolate", "cut", format!("partition {name}")),
         action(label, "slow", format!("slow {name} {factor}")),
     ]
 }
 
+/// A row with one button per action.
 #[component]
 pub fn Actions(
     player: Player,
     #[prop(into)] actions: Signal<Vec<ScenarioAction>>,
 ) -> impl IntoView {
+    let button = move |ScenarioAction { label, icon, statement }: ScenarioAction| {
+        let keyword = statement.split(' ').next().unwrap_or("").to_owned();
+        let on_press = move |()| player.inject_statement(&statement);
+        view! { <Button label=label icon=icon class="small" data_role=keyword on_press=on_press /> }
+    };
     view! {
         <div class="button-row actions" role="group" aria-label="Actions">
-            {move || {
-                actions
-                    .get()
-                    .into_iter()
-                    .map(|action| {
-                        view! {
-                <Button
-                    label=action.label
-                    icon=action.icon
-                    class="small"
-                    data_role=action.statement.split(' ').next().unwrap_or("").to_owned()
-                    on_press={
-                        let statement = action.statement.clone();
-                        move |()| player.inject_statement(&statement)
-                    }
-                />
-                        }
-                    })
-                    .collect_view()
-            }}
+            {move || actions.get().into_iter().map(button).collect_view()}
         </div>
     }
 }
@@ -107,7 +94,7 @@ pub fn crash_buttons(
         let name = node.to_owned();
         let crash = move |()| {
             player.inject_at(micros, &format!("crash {name}"));
-            // The stage is the area in which the cluster is drawn.
+            // The selection is about to change, which removes the pressed button.
             focus("stage");
             // The crash renumbers later events, so select the node instead of the event.
             let extend_selection = false;

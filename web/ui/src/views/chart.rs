@@ -1,7 +1,9 @@
 //! Line charts and heat maps, with a mouse and keyboard cursor and an export menu.
 //!
-//! The *readout* is the line of text above a chart. The `Player` controls playback of the simulated
-//! run; the *playhead* marks its current time, whereas the *cursor* follows the pointer or keys.
+//! [`Chart`] and [`HeatMap`] each compute their geometry with `shardlab_layout::chart`, and draw it
+//! inside a common frame that handles input and export. The *cursor* follows the pointer or the
+//! arrow keys, unlike the playhead, which marks the current time. The *readout* is the line of text
+//! above a chart, which gives the values at the cursor.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -15,15 +17,17 @@ use crate::widgets::button::Button;
 use crate::widgets::measure::use_element_size;
 use crate::widgets::menu::Menu;
 use shardlab_layout::chart::{
-    Axis, Plot, heat_map_paths, line_path, place_scatter_labels, spread_labels,
+    Axes, Axis, Plot, heat_map_paths, line_path, place_scatter_labels, spread_labels,
 };
-use shardlab_layout::point::format_px;
+use shardlab_layout::history::truncate;
+use shardlab_layout::point::{Point, Size, format_fixed, format_px};
 use shardlab_layout::unit;
 
 const MARGIN_LEFT: f64 = 58.0;
 const MARGIN_RIGHT: f64 = 92.0;
 const MARGIN_TOP: f64 = 10.0;
 const MARGIN_BOTTOM: f64 = 34.0;
+/// The least vertical distance between two series labels.
 const LABEL_GAP: f64 = 15.0;
 /// The part of the right margin that series labels leave free, mostly for their connector lines.
 const LABEL_INSET: f64 = 20.0;
@@ -46,15 +50,11 @@ fn line_class(color: usize) -> String {
 /// Truncates a series name to fit the right margin. A name such as `baseline, seed 2` (a cluster
 /// and a variant of the run) becomes `baseline 2`, so that the variants stay distinguishable.
 fn series_label(name: &str) -> String {
-    let (truncate, max_chars) =
-        (shardlab_layout::history::truncate, ((MARGIN_RIGHT - LABEL_INSET) / CHAR_WIDTH) as usize);
-    match name.split_once(", ").zip(name.rsplit(' ').next()) {
-        Some(((cluster, _), last)) => truncate(
-            &format!("{} {last}", truncate(cluster, max_chars.saturating_sub(last.len() + 1))),
-            max_chars,
-        ),
-        None => truncate(name, max_chars),
-    }
+    let max_chars = ((MARGIN_RIGHT - LABEL_INSET) / CHAR_WIDTH) as usize;
+    let Some((cluster, _)) = name.split_once(", ") else { return truncate(name, max_chars) };
+    let variant = name.rsplit(' ').next().unwrap_or_default();
+    let cluster = truncate(cluster, max_chars.saturating_sub(variant.len() + 1));
+    truncate(&format!("{cluster} {variant}"), max_chars)
 }
 
 /// Menu for CSV, SVG and PNG export.
@@ -86,7 +86,8 @@ fn ExportMenu(
         SvgImage::capture(
             &chart,
             Captions { title: &title, footer: &footer, link: &link },
-            (extra_height, &legend),
+            extra_height,
+            &legend,
         )
     };
     let export_csv = move |()| {
@@ -115,7 +116,7 @@ fn ExportMenu(
         <Menu label="Export this chart" icon="export">
             <Button label="Export CSV" data_role="chart-csv" on_press=export_csv />
             <Button label="Export SVG" data_role="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
-            <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|it| it.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
+            <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|image| image.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
         </Menu>
     }
 }
@@ -125,9 +126,9 @@ fn ExportMenu(
 pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let table = move |()| {
-        node.get_untracked().map_or_else(Vec::new, |it| {
+        node.get_untracked().map_or_else(Vec::new, |root| {
             // Tables that contain bar charts export raw numbers; others export the displayed text.
-            export::tables::numeric_rows(&it).unwrap_or_else(|| export::tables::text_rows(&it))
+            export::tables::numeric_rows(&root).unwrap_or_else(|| export::tables::text_rows(&root))
         })
     };
     view! {
@@ -136,10 +137,14 @@ pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl I
     }
 }
 
-fn pointer_offset(event: &MouseEvent) -> Option<(f64, f64)> {
+/// The pointer's position within the element that handles the event.
+fn pointer_offset(event: &MouseEvent) -> Option<Point> {
     let target = event.current_target()?.dyn_into::<Element>().ok()?;
     let bounds = target.get_bounding_client_rect();
-    Some((f64::from(event.client_x()) - bounds.left(), f64::from(event.client_y()) - bounds.top()))
+    Some(Point::new(
+        f64::from(event.client_x()) - bounds.left(),
+        f64::from(event.client_y()) - bounds.top(),
+    ))
 }
 
 /// The common parts of a chart: title, readout, cursor handling and export menu.
@@ -153,10 +158,10 @@ fn ChartFrame(
     node: NodeRef<html::Div>,
     #[prop(into)] height: Signal<f64>,
     /// In pixels from the top left corner.
-    cursor: RwSignal<Option<(f64, f64)>>,
-    /// The cursor's horizontal range, in pixels.
+    cursor: RwSignal<Option<Point>>,
+    /// The keys move the cursor between the ends of this axis.
     #[prop(into)]
-    cursor_range: Signal<(f64, f64)>,
+    x_axis: Signal<Axis>,
     /// Called with the x pixel on click or Enter.
     #[prop(into)]
     on_pick: Callback<f64>,
@@ -166,8 +171,8 @@ fn ChartFrame(
     children: Children,
 ) -> impl IntoView {
     let on_keydown = move |event: KeyboardEvent| {
-        let (from, to) = cursor_range.get_untracked();
-        let (x, y) = cursor.get_untracked().unwrap_or((from, 0.0));
+        let Axis { start_px: from, end_px: to, .. } = x_axis.get_untracked();
+        let Point { x, y } = cursor.get_untracked().unwrap_or(Point::new(from, 0.0));
         let step =
             (to - from) / if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
         let (next_x, next_y) = match event.key().as_str() {
@@ -187,7 +192,12 @@ fn ChartFrame(
         event.prevent_default();
         event.stop_propagation();
         let max_y = (height.get_untracked() - 1.0).max(0.0);
-        cursor.set(Some((next_x.clamp(from, to), next_y.clamp(0.0, max_y))));
+        cursor.set(Some(Point::new(next_x.clamp(from, to), next_y.clamp(0.0, max_y))));
+    };
+    let cursor_percent = move || {
+        let Axis { start_px: from, end_px: to, .. } = x_axis.get();
+        let offset = cursor.get().map_or(0.0, |cursor| cursor.x - from);
+        format_px((offset / (to - from).max(1.0) * 100.0).clamp(0.0, 100.0))
     };
     view! {
         <figure class="chart">
@@ -205,16 +215,12 @@ fn ChartFrame(
                     aria-label=move || title.get()
                     aria-valuemin="0"
                     aria-valuemax="100"
-                    aria-valuenow=move || {
-                        let (from, to) = cursor_range.get();
-                        let x = cursor.get().map_or(0.0, |(x, _)| x - from);
-                        format_px((x / (to - from).max(1.0) * 100.0).clamp(0.0, 100.0))
-                    }
+                    aria-valuenow=cursor_percent
                     aria-valuetext=move || readout.get()
                     on:pointermove=move |event: PointerEvent| cursor.set(pointer_offset(&event))
                     on:pointerleave=move |_| cursor.set(None)
                     on:blur=move |_| cursor.set(None)
-                    on:click=move |event: MouseEvent| if let Some((x, _)) = pointer_offset(&event) { on_pick.run(x) }
+                    on:click=move |event: MouseEvent| if let Some(pointer) = pointer_offset(&event) { on_pick.run(pointer.x) }
                     on:keydown=on_keydown
                 ></div>
             </div>
@@ -222,6 +228,7 @@ fn ChartFrame(
     }
 }
 
+/// A line chart or scatter plot that fills the width of its container.
 #[component]
 pub fn Chart(
     player: Player,
@@ -233,42 +240,41 @@ pub fn Chart(
     const HEIGHT: f64 = 220.0;
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
-    let cursor = RwSignal::new(None::<(f64, f64)>);
+    let cursor = RwSignal::new(None::<Point>);
     let axes = Memo::new(move |_| {
-        let width = size.get().0.max(MARGIN_LEFT + MARGIN_RIGHT + 40.0);
+        let width = size.get().width.max(MARGIN_LEFT + MARGIN_RIGHT + 40.0);
         plot.with(|plot| {
             plot.axes(MARGIN_LEFT, width - MARGIN_RIGHT, MARGIN_TOP, HEIGHT - MARGIN_BOTTOM)
         })
     });
-    let x_axis = move || axes.with(|(x_axis, _)| *x_axis);
+    let x_axis = move || axes.get().x;
     let readout = Memo::new(move |_| {
-        let Some((x, _)) = cursor.get() else {
+        let Some(Point { x, .. }) = cursor.get() else {
             return plot.with(Plot::legend);
         };
-        let at = x_axis().to_value(x);
-        plot.with(|plot| plot.readout(at))
+        let value = x_axis().to_value(x);
+        plot.with(|plot| plot.readout(value))
     });
     let seek_to_pixel = move |x: f64| {
         if time_axis {
             player.pause();
-            let (x_axis, _) = axes.get_untracked();
-            player.seek(x_axis.to_value(x) as u64);
+            player.seek(axes.get_untracked().x.to_value(x) as u64);
         }
     };
     let playhead = move || {
-        let at = x_axis().to_pixel(player.render_time() as f64);
-        time_axis.then(|| vertical_line("chart-now", at, HEIGHT))
+        let x = x_axis().to_pixel(player.render_time() as f64);
+        time_axis.then(|| vertical_line("chart-now", x, HEIGHT))
     };
     view! {
         <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
             height=HEIGHT cursor=cursor
-            cursor_range=Memo::new(move |_| (MARGIN_LEFT, x_axis().end_px)) on_pick=seek_to_pixel
+            x_axis=Memo::new(move |_| axes.get().x) on_pick=seek_to_pixel
             table=move |()| plot.with_untracked(Plot::csv_rows)
         >
-            <svg width=move || format_px(size.get().0) height=format_px(HEIGHT) aria-hidden="true">
+            <svg width=move || format_px(size.get().width) height=format_px(HEIGHT) aria-hidden="true">
                 {move || plot.with(|plot| plot_body(plot, axes.get()))}
                 {playhead}
-                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, x_axis().end_px), HEIGHT))}
+                {move || cursor.get().map(|cursor| vertical_line("chart-cursor", cursor.x.clamp(MARGIN_LEFT, x_axis().end_px), HEIGHT))}
             </svg>
         </ChartFrame>
     }
@@ -293,34 +299,67 @@ fn x_tick_labels(
 
 /// The parts of a chart that depend on neither the playhead nor the cursor. The y axis runs upward,
 /// from `start_px` at the bottom to `end_px` at the top.
-fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use<> {
-    let (left, right) = (x_axis.start_px, x_axis.end_px);
-    // Shading marks the periods of active faults, and a band marks an expected range of values.
-    let shaded_ranges = plot.shaded_ranges.iter().map(|(from, to)| {
-        let (x, end) = (x_axis.to_pixel(*from), x_axis.to_pixel(*to));
-        view! { <rect class="chart-shade" x=format_px(x) width=format_px((end - x).max(1.0)) y=format_px(MARGIN_TOP) height=format_px(y_axis.start_px - MARGIN_TOP)></rect> }
+fn plot_body(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
+    let height = axes.y.start_px + MARGIN_BOTTOM;
+    let x_title = plot.x_axis.title;
+    let x_labels = x_tick_labels(axes.x, height, &|value| plot.x_axis.format_value(value));
+    view! {
+        {fault_shading(plot, axes)}{expected_bands(plot, axes)}{grid_lines(plot, axes)}
+        {x_labels}
+        <text class="chart-axis" x=format_px(axes.x.end_px) y=format_px(height - 3.0) text-anchor="end">{x_title}</text>
+        {series_lines(plot, axes)}{series_labels(plot, axes)}
+    }
+}
+
+/// Shades the periods of active faults.
+fn fault_shading(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
+    let height = axes.y.start_px - MARGIN_TOP;
+    let rectangles = plot.shaded_ranges.iter().map(|(from, to)| {
+        let (x, end) = (axes.x.to_pixel(*from), axes.x.to_pixel(*to));
+        let width = (end - x).max(1.0);
+        view! { <rect class="chart-shade" x=format_px(x) width=format_px(width) y=format_px(MARGIN_TOP) height=format_px(height)></rect> }
     });
+    rectangles.collect_view()
+}
+
+/// Marks the ranges of values that the scenario expects.
+fn expected_bands(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
+    let (left, right) = (axes.x.start_px, axes.x.end_px);
+    let interior = axes.y.end_px + 1.0..axes.y.start_px - 1.0;
     let bands = plot.bands.iter().map(|band| {
-        let (y, end) = (y_axis.to_pixel(band.high), y_axis.to_pixel(band.low));
-        // A band that applies to one series is outlined in that series' color.
+        let (top, bottom) = (axes.y.to_pixel(band.high), axes.y.to_pixel(band.low));
+        // A band that applies to one series is outlined in that series' color, except where the
+        // axis cuts it off.
         let line = plot.lines.iter().find(|line| band.series.as_ref() == Some(&line.name));
-        let edges = [y, end].into_iter().filter(|edge| (y_axis.end_px + 1.0..y_axis.start_px - 1.0).contains(edge));
+        let edges = [top, bottom].into_iter().filter(|edge| interior.contains(edge));
         let edges = edges.filter_map(|edge| {
-            let (class, path) = (line_class(line?.palette_index), format!("M{} {}H{}", format_px(left), format_px(edge), format_px(right)));
+            let class = line_class(line?.palette_index);
+            let path = format!("M{} {}H{}", format_px(left), format_px(edge), format_px(right));
             Some(view! { <path class=format!("{class} edge") d=path></path> })
         });
+        let height = (bottom - top).max(2.0);
         view! {
-            <rect class="series-band" x=format_px(left) width=format_px(right - left) y=format_px(y) height=format_px((end - y).max(2.0))></rect>
+            <rect class="series-band" x=format_px(left) width=format_px(right - left) y=format_px(top) height=format_px(height)></rect>
             {edges.collect_view()}
         }
     });
-    let grid_lines = y_axis.ticks(MIN_Y_TICK_GAP_PX).into_iter().map(|value| {
-        let y = format_px(y_axis.to_pixel(value));
+    bands.collect_view()
+}
+
+/// A labeled horizontal line at each tick of the y axis.
+fn grid_lines(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
+    let (left, right) = (axes.x.start_px, axes.x.end_px);
+    let lines = axes.y.ticks(MIN_Y_TICK_GAP_PX).into_iter().map(|value| {
+        let y = format_px(axes.y.to_pixel(value));
         view! {
             <line class="chart-gridline" x1=format_px(left) x2=format_px(right) y1=y.clone() y2=y.clone()></line>
             <text class="chart-tick" x=format_px(left - 6.0) y=y text-anchor="end" dominant-baseline="middle">{plot.y_axis.format_value(value)}</text>
         }
     });
+    lines.collect_view()
+}
+
+fn series_lines(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let is_scatter = plot.is_scatter();
     let lines = plot.lines.iter().enumerate().map(|(index, line)| {
         // A line that later lines overlap is drawn wider, so that it stays visible.
@@ -330,50 +369,50 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             1 => " thick",
             _ => " thicker",
         };
-        view! { <path class=format!("{}{modifier}", line_class(line.palette_index)) d=line_path(&line.points, x_axis, y_axis)></path> }
+        let class = format!("{}{modifier}", line_class(line.palette_index));
+        view! { <path class=class d=line_path(&line.points, axes.x, axes.y)></path> }
     });
-    // Lines are labeled in the margin, scatter points in place.
-    let ends = plot.last_points(x_axis, y_axis);
-    let label_positions = if is_scatter {
-        let widths = plot
-            .lines
-            .iter()
-            .map(|line| series_label(&line.name).chars().count() as f64 * CHAR_WIDTH);
-        place_scatter_labels(
-            &ends,
-            &widths.collect::<Vec<_>>(),
-            (x_axis.start_px, right + MARGIN_RIGHT),
-        )
-    } else {
-        let preferred: Vec<f64> = ends.iter().map(|(_, y)| *y).collect();
-        let positions = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, y_axis.start_px);
-        positions.into_iter().map(|position| Some((right + 16.0, position))).collect()
-    };
-    let series_labels = plot.lines.iter().zip(ends).zip(label_positions).filter_map(|((line, (_, y)), position)| {
-        let (x, position) = position?;
-        let label_connector = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
-        Some(view! {
-            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.palette_index)) d=label_connector></path> })}
-            <text class="chart-name" x=format_px(x) y=format_px(position) dominant-baseline="middle">{series_label(&line.name)}</text>
-        })
-    });
-    let (shaded_ranges, bands, grid_lines) =
-        (shaded_ranges.collect_view(), bands.collect_view(), grid_lines.collect_view());
-    let (lines, series_labels) = (lines.collect_view(), series_labels.collect_view());
-    let x_title = plot.x_axis.title;
-    let x_labels = x_tick_labels(x_axis, y_axis.start_px + MARGIN_BOTTOM, &|value| {
-        plot.x_axis.format_value(value)
-    });
-    view! {
-        {shaded_ranges}{bands}{grid_lines}
-        {x_labels}
-        <text class="chart-axis" x=format_px(right) y=format_px(y_axis.start_px + MARGIN_BOTTOM - 3.0) text-anchor="end">{x_title}</text>
-        {lines}{series_labels}
-    }
+    lines.collect_view()
 }
 
+/// The position of each series' label, given its last point. Scatter points are labeled in place if
+/// there is room, and lines in the right margin.
+fn label_positions(plot: &Plot, axes: Axes, ends: &[Point]) -> Vec<Option<Point>> {
+    let right = axes.x.end_px;
+    if plot.is_scatter() {
+        let lengths = plot.lines.iter().map(|line| series_label(&line.name).chars().count());
+        let widths: Vec<f64> = lengths.map(|length| length as f64 * CHAR_WIDTH).collect();
+        return place_scatter_labels(ends, &widths, axes.x.start_px..right + MARGIN_RIGHT);
+    }
+    let preferred: Vec<f64> = ends.iter().map(|end| end.y).collect();
+    let spread = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, axes.y.start_px);
+    spread.into_iter().map(|y| Some(Point::new(right + 16.0, y))).collect()
+}
+
+fn series_labels(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
+    let is_scatter = plot.is_scatter();
+    let ends = plot.last_points(axes.x, axes.y);
+    let positions = label_positions(plot, axes, &ends);
+    let labels = plot.lines.iter().enumerate().filter_map(|(index, line)| {
+        let Point { x, y } = positions[index]?;
+        // A label in the margin may have been shifted, so a short line ties it to its series.
+        let connector = (!is_scatter).then(|| {
+            let [x1, y1, x2, y2] = [axes.x.end_px + 1.0, ends[index].y, x - 8.0, y].map(format_px);
+            let class = format!("{} lead", line_class(line.palette_index));
+            view! { <path class=class d=format!("M{x1} {y1}L{x2} {y2}h5")></path> }
+        });
+        Some(view! {
+            {connector}
+            <text class="chart-name" x=format_px(x) y=format_px(y) dominant-baseline="middle">{series_label(&line.name)}</text>
+        })
+    });
+    labels.collect_view()
+}
+
+/// Describes how a heat map's values are formatted and shaded.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct HeatScale {
+    /// A unit that `unit::format_value` understands.
     pub unit: &'static str,
     /// Displays bucket totals as rates.
     pub per_second: bool,
@@ -381,6 +420,7 @@ pub struct HeatScale {
     pub log: bool,
 }
 
+/// A quantity over time for each of several items, such as the requests that each node received.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HeatMapData {
     pub title: &'static str,
@@ -402,13 +442,54 @@ impl HeatMapData {
     fn max_value(&self) -> u64 {
         self.rows.iter().flatten().max().copied().unwrap_or(0)
     }
+
+    /// A header, and then one row per time bucket with its totals rather than rates.
+    fn csv_rows(&self) -> Vec<Vec<String>> {
+        let unit = self.scale.unit.trim_end_matches("/s");
+        let mut header = vec!["time (us)".to_owned()];
+        header.extend(self.row_names.iter().map(|name| format!("{name} ({unit})")));
+        let mut lines = vec![header];
+        for bucket in 0..self.rows.iter().map(Vec::len).max().unwrap_or(0) {
+            let start_micros = bucket as f64 * self.bucket_micros;
+            let total = |row: &Vec<u64>| row.get(bucket).copied().unwrap_or(0).to_string();
+            let mut line = vec![format_fixed(start_micros, /* decimals */ 1)];
+            line.extend(self.rows.iter().map(total));
+            lines.push(line);
+        }
+        lines
+    }
 }
 
+/// The shaded cells of a heat map, and the names of its rows.
+fn heat_cells(heat: &HeatMapData, x_axis: Axis, row_height: f64) -> impl IntoView + use<> {
+    const TEXT_HEIGHT: f64 = 12.0;
+    const MAX_NAME_CHARS: usize = 11;
+    let rows: Vec<&[u64]> = heat.rows.iter().map(Vec::as_slice).collect();
+    let columns = (heat.end_micros / heat.bucket_micros.max(1.0)).ceil() as usize;
+    let size =
+        Size { width: x_axis.end_px - x_axis.start_px, height: row_height * rows.len() as f64 };
+    let paths = heat_map_paths(&rows, columns, size, heat.scale.log);
+    let shades = paths.into_iter().enumerate().map(|(shade, path)| {
+        view! { <path class=format!("heat-{}", shade + 1) d=path></path> }
+    });
+    // Skip names when rows are shorter than the text.
+    let stride = ((TEXT_HEIGHT / row_height).ceil() as usize).max(1);
+    let names = heat.row_names.iter().enumerate().step_by(stride).map(|(index, name)| {
+        let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
+        let name = truncate(name, MAX_NAME_CHARS);
+        view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{name}</text> }
+    });
+    let (shades, names) = (shades.collect_view(), names.collect_view());
+    let position = format!("translate({} {})", format_px(x_axis.start_px), format_px(MARGIN_TOP));
+    view! { <g transform=position>{shades}</g>{names} }
+}
+
+/// A heat map over simulated time. Clicking it seeks to that time.
 #[component]
 pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
-    let cursor = RwSignal::new(None::<(f64, f64)>);
+    let cursor = RwSignal::new(None::<Point>);
     let row_height = Memo::new(move |_| {
         let rows = heat.with(|heat| heat.rows.len()).max(1) as f64;
         // Rows share a target height of 180 pixels, within limits that keep them legible.
@@ -418,7 +499,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         heat.with(|heat| heat.rows.len()) as f64 * row_height.get() + MARGIN_TOP + MARGIN_BOTTOM
     });
     let x_axis = Memo::new(move |_| {
-        let end_px = size.get().0.max(MARGIN_LEFT + 60.0) - 8.0;
+        let end_px = size.get().width.max(MARGIN_LEFT + 60.0) - 8.0;
         Axis {
             low: 0.0,
             high: heat.with(|heat| heat.end_micros).max(1.0),
@@ -428,13 +509,14 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         }
     });
     let cell_readout = move |x: f64, y: f64| {
-        let (row, at) = (((y - MARGIN_TOP) / row_height.get()) as usize, x_axis.get().to_value(x));
+        let row = ((y - MARGIN_TOP) / row_height.get()) as usize;
+        let time = x_axis.get().to_value(x);
         heat.with(|heat| {
             let row = row.min(heat.rows.len().saturating_sub(1));
-            let column = (at / heat.bucket_micros.max(1.0)) as usize;
+            let column = (time / heat.bucket_micros.max(1.0)) as usize;
             let amount = heat.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
             let name = heat.row_names.get(row).map_or("", String::as_str);
-            format!("{name} at {}: {}", unit::time(at), heat.format_value(amount))
+            format!("{name} at {}: {}", unit::time(time), heat.format_value(amount))
         })
     };
     let readout = Memo::new(move |_| match cursor.get() {
@@ -443,58 +525,26 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
                 if heat.scale.log { "; each fainter shade halves the value" } else { "" };
             format!("Strongest shade: {}{log_note}", heat.format_value(heat.max_value()))
         }),
-        Some((x, y)) => cell_readout(x, y),
+        Some(Point { x, y }) => cell_readout(x, y),
     });
     let seek_to_pixel = move |x: f64| {
         player.pause();
         player.seek(x_axis.get_untracked().to_value(x) as u64);
     };
-    let table = move |()| {
-        heat.with_untracked(|heat| {
-            let mut lines = vec![vec!["time (us)".to_owned()]];
-            // The export holds each bucket's total rather than a rate.
-            let unit = heat.scale.unit.trim_end_matches("/s");
-            lines[0].extend(heat.row_names.iter().map(|name| format!("{name} ({unit})")));
-            let columns = heat.rows.iter().map(Vec::len).max().unwrap_or(0);
-            lines.extend((0..columns).map(|column| {
-                // The bucket's start time. `format_px` only rounds to one decimal and adds no unit.
-                let mut line = vec![format_px(column as f64 * heat.bucket_micros)];
-                let count = |row: &Vec<u64>| row.get(column).copied().unwrap_or(0).to_string();
-                line.extend(heat.rows.iter().map(count));
-                line
-            }));
-            lines
-        })
-    };
+    let table = move |()| heat.with_untracked(HeatMapData::csv_rows);
     let cells = move || {
         let (x_axis, row_height) = (x_axis.get(), row_height.get());
-        heat.with(|heat| {
-            let rows: Vec<&[u64]> = heat.rows.iter().map(Vec::as_slice).collect();
-            let columns = (heat.end_micros / heat.bucket_micros.max(1.0)).ceil() as usize;
-            let width = x_axis.end_px - x_axis.start_px;
-            let size = (width, row_height * rows.len() as f64);
-            let paths = heat_map_paths(&rows, columns, size, heat.scale.log);
-            let position = format!("translate({} {})", format_px(x_axis.start_px), format_px(MARGIN_TOP));
-            let path = |(shade, path): (usize, String)| view! { <path class=format!("heat-{}", shade + 1) d=path></path> };
-            // Skip labels when rows are shorter than the text.
-            let stride = (12.0 / row_height).ceil() as usize;
-            let names = heat.row_names.iter().enumerate().step_by(stride.max(1)).map(|(index, name)| {
-                let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
-                view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{shardlab_layout::history::truncate(name, 11)}</text> }
-            });
-            let names = names.collect_view();
-            view! { <g transform=position>{paths.into_iter().enumerate().map(path).collect_view()}</g>{names} }
-        })
+        heat.with(|heat| heat_cells(heat, x_axis, row_height))
     };
     view! {
         <ChartFrame title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) readout=readout node=node height=height cursor=cursor
-            cursor_range=Memo::new(move |_| (x_axis.get().start_px, x_axis.get().end_px)) on_pick=seek_to_pixel table=table
+            x_axis=x_axis on_pick=seek_to_pixel table=table
         >
-            <svg width=move || format_px(size.get().0) height=move || format_px(height.get()) aria-hidden="true">
+            <svg width=move || format_px(size.get().width) height=move || format_px(height.get()) aria-hidden="true">
                 {cells}
                 {move || x_tick_labels(x_axis.get(), height.get(), &|value| if value == 0.0 { "0".to_owned() } else { unit::time(value) })}
                 {move || vertical_line("chart-now", x_axis.get().to_pixel(player.render_time() as f64), height.get())}
-                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.max(x_axis.get().start_px), height.get()))}
+                {move || cursor.get().map(|cursor| vertical_line("chart-cursor", cursor.x.max(x_axis.get().start_px), height.get()))}
             </svg>
         </ChartFrame>
     }

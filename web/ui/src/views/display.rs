@@ -1,4 +1,5 @@
-//! Labels and descriptions of nodes and messages.
+//! Labels and descriptions of nodes and messages. The drawings and the inspector share them, so
+//! that a status has the same word, color and symbol everywhere.
 
 use crate::player::session::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
 use shardlab_layout::unit;
@@ -6,6 +7,7 @@ use shardlab_layout::unit;
 /// A node's share of the key space and its utilization are in parts per million.
 const PPM_SCALE: f64 = 1e6;
 
+/// The node's status in a word or two. Being down or paused overrides its membership status.
 #[must_use]
 pub fn status_label(node: &NodeSnapshot) -> &'static str {
     match (node.power, node.member_status, node.role) {
@@ -41,7 +43,7 @@ pub fn status_class(node: &NodeSnapshot) -> &'static str {
     }
 }
 
-/// Conveys the status without relying on color.
+/// A character that conveys the status without relying on color; empty for a healthy node.
 #[must_use]
 pub fn status_symbol(node: &NodeSnapshot) -> &'static str {
     match (node.power, node.member_status) {

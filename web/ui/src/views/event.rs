@@ -1,6 +1,4 @@
-//! Trace event lists and causal chains.
-//!
-//! `Player` controls the playback of a simulation. Times (`at.0`) are simulated microseconds.
+//! Lists of trace events for the inspector, including the chain of events that caused one.
 
 use leptos::prelude::*;
 
@@ -8,32 +6,37 @@ use crate::player::session::{EventView, TimelineLane};
 use crate::player::{Player, SelectedItem};
 use shardlab_layout::unit;
 
-/// CSS class and symbol of the event's lane, the row of the timeline for its kind of event.
-#[must_use]
-pub fn lane_style(event: &EventView) -> (&'static str, &'static str) {
+/// The CSS class and symbol that mark a kind of event.
+struct LaneStyle {
+    class: &'static str,
+    symbol: &'static str,
+}
+
+/// Matches the style of the timeline's row for this kind of event.
+fn lane_style(event: &EventView) -> LaneStyle {
     match event.lane {
-        TimelineLane::Fault => ("fault", "▲"),
-        TimelineLane::Protocol => ("note", "●"),
-        TimelineLane::Operation => ("operation", "◆"),
-        TimelineLane::Network => ("wire", "·"),
+        TimelineLane::Fault => LaneStyle { class: "fault", symbol: "▲" },
+        TimelineLane::Protocol => LaneStyle { class: "note", symbol: "●" },
+        TimelineLane::Operation => LaneStyle { class: "operation", symbol: "◆" },
+        TimelineLane::Network => LaneStyle { class: "wire", symbol: "·" },
     }
 }
 
 /// Clicking the line selects the event and seeks to it.
 #[component]
 pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
-    let (class, symbol) = lane_style(&event);
-    let (seq, at) = (event.seq, event.at.0);
+    let LaneStyle { class, symbol } = lane_style(&event);
+    let (seq, micros) = (event.seq, event.at.0);
     let on_click = move |_| {
         player.pause();
-        player.seek(at);
+        player.seek(micros);
         player.selection.set(vec![SelectedItem::Event(seq)]);
     };
-    let is_reached_by_playback = move || player.clock.get() >= at;
+    let is_reached_by_playback = move || player.clock.get() >= micros;
     view! {
         <li class=format!("event {class}") class:upcoming=move || !is_reached_by_playback() data-event=seq>
             <button type="button" on:click=on_click>
-                <span class="event-time">{unit::timestamp(at)}</span>
+                <span class="event-time">{unit::timestamp(micros)}</span>
                 <span class="event-symbol" aria-hidden="true">{symbol}</span>
                 <span class="event-location">{event.node_name}</span>
                 <span class="event-text">{event.text}</span>
@@ -44,8 +47,21 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
 
 /// Identifies a list row. The key includes the content, because editing the scenario can give a
 /// sequence number to a different event.
-fn row_key(event: &EventView) -> (u32, u64, String, String) {
-    (event.seq, event.at.0, event.node_name.clone(), event.text.clone())
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct RowKey {
+    seq: u32,
+    micros: u64,
+    node_name: String,
+    text: String,
+}
+
+fn row_key(event: &EventView) -> RowKey {
+    RowKey {
+        seq: event.seq,
+        micros: event.at.0,
+        node_name: event.node_name.clone(),
+        text: event.text.clone(),
+    }
 }
 
 #[component]
@@ -80,7 +96,7 @@ fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
 /// The causal chain of an event, root cause first.
 #[component]
 pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
-    // `watch_whole_run` memoizes a query over the entire trace, regardless of playback position.
+    // The event may lie ahead of the playhead, so query the whole run.
     let chain = player.watch_whole_run(move |session| session.causal_chain(seq));
     let summary = move || {
         chain.with(|chain| match chain.as_slice() {

@@ -1,4 +1,4 @@
-//! Renders a `Figure` as SVG.
+//! Renders a [`Figure`], the list of shapes with which a lab describes a static diagram, as SVG.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -17,7 +17,7 @@ pub fn responsive(
 ) -> AnyView {
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
-    let width = Memo::new(move |_| size.get().0.max(MIN_LAYOUT_WIDTH));
+    let width = Memo::new(move |_| size.get().width.max(MIN_LAYOUT_WIDTH));
     let drawing = move || {
         let width = width.get();
         let figure = draw(width)?;
@@ -38,6 +38,7 @@ pub fn shapes(figure: Figure) -> AnyView {
                 width=format_px(bounds.width.max(0.0)) height=format_px(bounds.height.max(0.0))></rect>
         }.into_any(),
         Shape::Path(path) => view! { <path class=class d=path></path> }.into_any(),
+        // SVG positions text by its baseline, which lies about 4 px below its middle.
         Shape::Text { x, y, text } => view! { <text class=class x=format_px(x) y=format_px(y + 4.0)>{text}</text> }.into_any(),
     });
     view! { <g class="mechanism">{shapes.collect_view()}</g> }.into_any()

@@ -1,4 +1,5 @@
-//! Node utilization and queue depth.
+//! Draws a node's CPU utilization and queue depth on its mark. Nothing is drawn unless the scenario
+//! simulates processing costs.
 
 use leptos::prelude::*;
 use std::fmt::Write as _;

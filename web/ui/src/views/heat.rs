@@ -6,6 +6,7 @@
 use leptos::html::Div;
 use leptos::prelude::*;
 use shardlab_layout::chart::{SHADES, heat_map_paths};
+use shardlab_layout::point::Size;
 use shardlab_sharding::heat::{CellPosition, CellRange, GridSize, HeatGrid};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
@@ -135,7 +136,7 @@ fn shade_paths(grid: &HeatGrid<u64>) -> [String; SHADES] {
     let rows: Vec<&[u64]> = grid.rows.iter().map(Vec::as_slice).collect();
     let size = grid.size();
     let (width, height) = ((size.columns * CELL_WIDTH) as f64, (size.rows * CELL_HEIGHT) as f64);
-    heat_map_paths(&rows, size.columns, (width, height), /* log */ true)
+    heat_map_paths(&rows, size.columns, Size { width, height }, /* log */ true)
 }
 
 /// A frame around `cells`, unless there are none.

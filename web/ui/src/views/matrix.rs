@@ -1,4 +1,5 @@
-//! Tables of keys moved between each pair of nodes.
+//! Tables of the keys moved between each pair of nodes, with each cell shaded by its count. The
+//! ring and placement labs use them to show whether only a joining node receives keys.
 
 use leptos::prelude::*;
 
@@ -7,28 +8,37 @@ use crate::widgets::focus::focusable;
 use shardlab_layout::matrix::TransferMatrix;
 use shardlab_layout::unit;
 
+pub use shardlab_layout::matrix::TransferCount;
+
+/// The most rows and columns of a table.
 const MAX_NODES: usize = 12;
 
-/// `pairs` holds (source, destination, keys moved). Returns `None` if no key has moved.
+/// One cluster's table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TitledMatrix {
+    title: String,
+    matrix: TransferMatrix,
+}
+
+/// Returns `None` if no key has moved.
 #[must_use]
 pub fn titled_matrix(
     cluster: &str,
-    pairs: &[(String, String, u32)],
+    transfers: &[TransferCount<'_>],
     node_order: &[&str],
-) -> Option<(String, TransferMatrix)> {
+) -> Option<TitledMatrix> {
     let subject = if cluster.is_empty() { "Keys".to_owned() } else { format!("{cluster}: keys") };
-    (!pairs.is_empty()).then(|| {
-        (
-            format!("{subject} moved from source (row) to destination (column)"),
-            TransferMatrix::from_pairs(pairs, node_order, MAX_NODES),
-        )
+    (!transfers.is_empty()).then(|| TitledMatrix {
+        title: format!("{subject} moved from source (row) to destination (column)"),
+        matrix: TransferMatrix::new(transfers, node_order, MAX_NODES),
     })
 }
 
-pub fn matrices(titled_matrices: Memo<Vec<(String, TransferMatrix)>>) -> impl IntoView {
+/// Renders each matrix as a table with an export menu.
+pub fn matrices(titled_matrices: Memo<Vec<TitledMatrix>>) -> impl IntoView {
     move || {
         titled_matrices.with(|titled_matrices| {
-            titled_matrices.iter().map(|(title, matrix)| table(title, matrix)).collect_view()
+            titled_matrices.iter().map(|titled| table(&titled.title, &titled.matrix)).collect_view()
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 
+/// A description list of (label, value) entries.
 #[component]
 pub fn Rows(#[prop(into)] rows: Signal<Vec<(String, String)>>) -> impl IntoView {
     view! {

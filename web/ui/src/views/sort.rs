@@ -1,10 +1,17 @@
-//! Sortable table columns.
+//! Sortable table columns. A table keeps one [`TableSort`], builds its header cells with it, and
+//! renders its rows in the order that it returns.
 
 use leptos::prelude::*;
 
-/// The sort column and whether the order is descending. Initially unsorted.
+#[derive(Clone, Copy, PartialEq)]
+struct SortOrder {
+    column: usize,
+    is_descending: bool,
+}
+
+/// The reactive sort order of one table. Initially unsorted.
 #[derive(Clone, Copy)]
-pub struct TableSort(RwSignal<Option<(usize, bool)>>);
+pub struct TableSort(RwSignal<Option<SortOrder>>);
 
 impl Default for TableSort {
     fn default() -> Self {
@@ -20,10 +27,10 @@ impl TableSort {
         value: &dyn Fn(usize, usize) -> f64,
     ) -> Vec<usize> {
         let mut indices: Vec<usize> = (0..row_count).collect();
-        if let Some((column, descending)) = self.0.get() {
-            let sign = if descending { -1.0 } else { 1.0 };
-            indices
-                .sort_by(|a, b| (sign * value(column, *a)).total_cmp(&(sign * value(column, *b))));
+        if let Some(SortOrder { column, is_descending }) = self.0.get() {
+            let sign = if is_descending { -1.0 } else { 1.0 };
+            let key = |row: &usize| sign * value(column, *row);
+            indices.sort_by(|a, b| key(a).total_cmp(&key(b)));
         }
         indices
     }
@@ -32,19 +39,26 @@ impl TableSort {
     pub fn header(self, column: usize, name: &str, content: AnyView) -> impl IntoView + use<> {
         // `None` unless the table is sorted by this column.
         let descending = move || {
-            let (sorted_column, is_descending) = self.0.get()?;
-            (sorted_column == column).then_some(is_descending)
+            let order = self.0.get()?;
+            (order.column == column).then_some(order.is_descending)
         };
         let aria_sort = move || {
             descending().map(|descending| if descending { "descending" } else { "ascending" })
         };
         let arrow =
             move || descending().map_or("↕", |descending| if descending { "↓" } else { "↑" });
+        let sort_by_column = move || {
+            let ascending = SortOrder { column, is_descending: false };
+            self.0.update(|order| {
+                let was_ascending = *order == Some(ascending);
+                *order = Some(SortOrder { column, is_descending: was_ascending });
+            });
+        };
         view! {
             <th scope="col" aria-sort=aria_sort>
                 {content}
                 <button type="button" class="sort-button" data-role="metrics-sort" aria-label=format!("Sort by {name}")
-                    on:click=move |_| self.0.update(|sort| *sort = Some((column, *sort == Some((column, false)))))>{arrow}</button>
+                    on:click=move |_| sort_by_column()>{arrow}</button>
             </th>
         }
     }

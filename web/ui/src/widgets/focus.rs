@@ -1,4 +1,4 @@
-//! Keyboard focus.
+//! Helpers that keep the keyboard focus from being lost when the page redraws.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -13,6 +13,7 @@ pub fn focusable(element: web_sys::Element) {
     let _ = element.set_attribute("tabindex", "0");
 }
 
+/// Focuses the element with this ID, if there is one.
 pub fn focus(id: &str) {
     if let Some(element) = document().get_element_by_id(id) {
         let _ = element.unchecked_into::<web_sys::HtmlElement>().focus();

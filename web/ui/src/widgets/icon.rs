@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 
+/// The SVG path data of an outlined icon.
 fn stroke_path(name: &str) -> &'static str {
     match name {
         "back" => "M10 3L5 8l5 5",
@@ -50,6 +51,7 @@ fn stroke_path(name: &str) -> &'static str {
     }
 }
 
+/// The SVG path data of a solid icon.
 fn fill_path(name: &str) -> &'static str {
     match name {
         "play" => "M4 2.600v10.800L13 8z",

@@ -1,4 +1,4 @@
-//! The non-modal shortcut panel, and keyboard navigation in lists.
+//! The non-modal shortcut panel, and keyboard handling for controls that are drawn in SVG.
 
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
@@ -8,7 +8,7 @@ use super::icon::Icon;
 #[component]
 pub fn ShortcutHelp(
     open: RwSignal<bool>,
-    /// Shortcuts and their descriptions.
+    /// Each shortcut's keys, separated by spaces, and its description.
     shortcuts: Vec<(&'static str, &'static str)>,
 ) -> impl IntoView {
     view! {
@@ -41,6 +41,17 @@ pub fn ShortcutHelp(
             </aside>
         </Show>
     }
+}
+
+/// Whether the key presses a button, as Enter and Space do. If so, the event is consumed, so that
+/// it neither scrolls the page nor triggers a shortcut.
+pub(crate) fn consume_press(event: &KeyboardEvent) -> bool {
+    let is_press = matches!(event.key().as_str(), "Enter" | " ");
+    if is_press {
+        event.prevent_default();
+        event.stop_propagation();
+    }
+    is_press
 }
 
 /// Maps a navigation key to an index below `count` and consumes the event. Page Up and Page Down

@@ -1,9 +1,12 @@
-//! An ARIA live region that narrates the run.
+//! An ARIA live region that narrates the run to screen readers.
 
 use leptos::prelude::*;
 use std::time::Duration;
 
-/// Announces a message at once, then waits two seconds and announces only the latest one since.
+/// A run produces messages faster than they can be spoken.
+const COOLDOWN: Duration = Duration::from_secs(2);
+
+/// Announces a message at once, then waits for `COOLDOWN` and announces only the latest one since.
 #[component]
 pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
     let announced = RwSignal::new(String::new());
@@ -17,6 +20,7 @@ pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
         announced.set(message);
         set_timeout(
             move || {
+                // The component may be gone by now, hence the `try_` methods.
                 cooling_down.try_set_value(false);
                 if let (Some(newest), Some(previous)) =
                     (announcement.try_get_untracked(), announced.try_get_untracked())
@@ -25,7 +29,7 @@ pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
                     announced.set(newest);
                 }
             },
-            Duration::from_millis(2000),
+            COOLDOWN,
         );
     });
     view! { <div class="visually-hidden" role="log" aria-live="polite" data-role="narration">{move || announced.get()}</div> }

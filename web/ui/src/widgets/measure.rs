@@ -1,17 +1,17 @@
-//! Element size and visibility as signals.
+//! Element size and visibility as signals, for drawings that lay themselves out to fit their
+//! container or that pause while off screen.
 
 use leptos::html::ElementType;
 use leptos::prelude::*;
 use leptos_use_intersection_observer::use_intersection_observer;
 use leptos_use_resize_observer::use_resize_observer;
+use shardlab_layout::point::Size;
 use wasm_bindgen::JsCast;
 use web_sys::Element;
 
 /// The client width and height of an element, in whole pixels; zero until it is mounted.
 #[must_use]
-pub fn use_element_size<E: ElementType<Output: JsCast + Clone>>(
-    node: NodeRef<E>,
-) -> Memo<(f64, f64)> {
+pub fn use_element_size<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<Size> {
     observe_size(element(node))
 }
 
@@ -21,14 +21,15 @@ pub fn use_visibility<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) 
     observe_visibility(element(node))
 }
 
+/// An element of any type, so that the observers are compiled only once.
 type Target = Signal<Option<Element>, LocalStorage>;
 
 fn element<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Target {
     Signal::derive_local(move || node.get().map(JsCast::unchecked_into))
 }
 
-fn observe_size(target: Target) -> Memo<(f64, f64)> {
-    let size = RwSignal::new((0.0, 0.0));
+fn observe_size(target: Target) -> Memo<Size> {
+    let size = RwSignal::new(Size::default());
     let resized = Trigger::new();
     // Redrawing inside the callback could resize the element, which browsers report as an error.
     use_resize_observer(target, move |_, _| request_animation_frame(move || resized.notify()));
@@ -36,7 +37,8 @@ fn observe_size(target: Target) -> Memo<(f64, f64)> {
     Effect::new(move || {
         resized.track();
         if let Some(element) = target.get() {
-            size.set((element.client_width().into(), element.client_height().into()));
+            let (width, height) = (element.client_width(), element.client_height());
+            size.set(Size { width: width.into(), height: height.into() });
         }
     });
     Memo::new(move |_| size.get())

@@ -1,4 +1,4 @@
-//! Media queries.
+//! CSS media queries as signals, for behavior that a style sheet cannot control.
 
 pub use leptos_use_media_query::use_media_query;
 

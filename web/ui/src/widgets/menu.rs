@@ -18,6 +18,7 @@ pub fn Menu(
 ) -> impl IntoView {
     let open = RwSignal::new(false);
     let node = NodeRef::<html::Div>::new();
+    // The event also fires when the focus moves between the menu's own items.
     let on_focus_out = move |event: FocusEvent| {
         let inside = node.get_untracked().is_some_and(|element| {
             let next =

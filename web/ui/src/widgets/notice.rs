@@ -1,9 +1,10 @@
-//! Non-modal status messages.
+//! Non-modal status messages, which report the outcome of an action such as copying a link.
 
 use leptos::prelude::*;
 
 use super::icon::Icon;
 
+/// Selects the color and symbol of a notice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NoticeLevel {
     #[default]
@@ -12,6 +13,7 @@ pub enum NoticeLevel {
     Error,
 }
 
+/// A message for the user, which [`NoticeBar`] shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notice {
     pub level: NoticeLevel,

@@ -4,8 +4,8 @@ use codee::string::FromToStringCodec;
 use leptos::prelude::*;
 use leptos_use_storage::{UseStorageOptions, use_local_storage_with_options};
 
-/// A stored preference; the empty string means unset. If storage is unavailable, the value lives in
-/// memory.
+/// The getter and setter of a stored preference, as from Leptos's `signal`. The empty string means
+/// unset. If storage is unavailable, the value lives in memory.
 #[must_use]
 pub fn use_preference(name: &str) -> (Signal<String>, WriteSignal<String>) {
     // Changing the layout in one browser tab must not change it in the others.

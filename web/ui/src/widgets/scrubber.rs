@@ -1,10 +1,24 @@
-//! The timeline slider, for mouse, touch and keyboard.
+//! The timeline slider, for mouse, touch and keyboard. It only translates input into a
+//! [`ScrubAction`]; the timeline, which knows the visible range of time, does the seeking.
 
 use leptos::html;
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{KeyboardEvent, PointerEvent};
 
+/// The fraction of the visible range that an arrow key moves by.
+const FINE_STEP: f64 = 0.01;
+/// The same with Shift, or for Page Up and Page Down.
+const COARSE_STEP: f64 = 0.1;
+
+/// The position of the playhead and the length of the run, in simulated milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ScrubberTimes {
+    pub now_ms: f64,
+    pub end_ms: f64,
+}
+
+/// A request from the user to move the playhead.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum ScrubAction {
     /// Seeks to a fraction of the visible range.
@@ -13,9 +27,11 @@ pub enum ScrubAction {
     SeekBy(f64),
     SeekToStart,
     SeekToEnd,
+    /// The pointer was released after a series of `SeekTo`.
     EndDrag,
 }
 
+/// A draggable playhead on top of its children, which are the lanes of the timeline.
 #[component]
 pub fn Scrubber(
     /// Playhead position as a fraction of the width; hidden outside `0..=1`.
@@ -24,9 +40,9 @@ pub fn Scrubber(
     /// The formatted time, for screen readers.
     #[prop(into)]
     time_label: Signal<String>,
-    /// Current and end time in milliseconds, for screen readers.
+    /// The slider's value and maximum, for screen readers.
     #[prop(into)]
-    times_ms: Signal<(f64, f64)>,
+    times: Signal<ScrubberTimes>,
     #[prop(into)] on_scrub: Callback<ScrubAction>,
     children: Children,
 ) -> impl IntoView {
@@ -65,12 +81,12 @@ pub fn Scrubber(
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
-        let step = if event.shift_key() { 0.1 } else { 0.01 };
+        let step = if event.shift_key() { COARSE_STEP } else { FINE_STEP };
         let action = match event.key().as_str() {
             "ArrowLeft" | "ArrowDown" => ScrubAction::SeekBy(-step),
             "ArrowRight" | "ArrowUp" => ScrubAction::SeekBy(step),
-            "PageDown" => ScrubAction::SeekBy(-0.1),
-            "PageUp" => ScrubAction::SeekBy(0.1),
+            "PageDown" => ScrubAction::SeekBy(-COARSE_STEP),
+            "PageUp" => ScrubAction::SeekBy(COARSE_STEP),
             "Home" => ScrubAction::SeekToStart,
             "End" => ScrubAction::SeekToEnd,
             _ => return,
@@ -79,8 +95,8 @@ pub fn Scrubber(
         event.stop_propagation();
         on_scrub.run(action);
     };
-    let current_ms = move || times_ms.with(|(current, _)| *current);
-    let end_ms = move || times_ms.with(|(_, end)| *end);
+    let current_ms = move || times.get().now_ms;
+    let end_ms = move || times.get().end_ms;
     view! {
         <div
             class="scrubber"

@@ -1,5 +1,7 @@
 //! Resizable panels whose widths persist in local storage.
 
+use std::ops::RangeInclusive;
+
 use leptos::ev;
 use leptos::html;
 use leptos::prelude::*;
@@ -8,20 +10,32 @@ use web_sys::{KeyboardEvent, PointerEvent};
 
 use super::preferences::use_preference;
 
+/// The width of the window for which the default widths of panels are chosen.
+const FULL_WINDOW_WIDTH: f64 = 1440.0;
+const KEYBOARD_STEP_PX: f64 = 16.0;
+
+/// The pointer's x position and the panel's width when a drag began.
+#[derive(Clone, Copy)]
+struct DragStart {
+    x: f64,
+    width: f64,
+}
+
 /// The width of a resizable panel.
 #[derive(Clone, Copy)]
 pub struct PanelWidth {
     pub pixels: Memo<f64>,
-    /// Minimum and maximum width, in pixels.
-    limits: (f64, f64),
+    min: f64,
+    max: f64,
     set_saved_width: WriteSignal<String>,
 }
 
 impl PanelWidth {
-    /// A width stored under `name`. Until the user sets it, it is `default` in a window of at least
-    /// 1440 pixels and shrinks in proportion in a narrower one.
+    /// A width stored under `name`. Until the user sets it, it is `default` in a wide window and
+    /// shrinks in proportion in a narrower one.
     #[must_use]
-    pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
+    pub fn stored(name: &str, default: f64, limits: RangeInclusive<f64>) -> Self {
+        let (min, max) = limits.into_inner();
         let (stored, set_saved_width) = use_preference(name);
         let resized = Trigger::new();
         let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
@@ -31,9 +45,9 @@ impl PanelWidth {
             }
             resized.track();
             let window = window().inner_width().ok().and_then(|width| width.as_f64());
-            (default * window.unwrap_or(1440.0) / 1440.0).clamp(min, default)
+            (default * window.unwrap_or(FULL_WINDOW_WIDTH) / FULL_WINDOW_WIDTH).clamp(min, default)
         });
-        Self { pixels, limits, set_saved_width }
+        Self { pixels, min, max, set_saved_width }
     }
 }
 
@@ -46,10 +60,10 @@ pub fn Splitter(
     #[prop(optional)]
     right: bool,
 ) -> impl IntoView {
-    let PanelWidth { pixels: width, limits: (min_width, max_width), set_saved_width } = width;
-    // The pointer's x position and the panel's width when the drag began.
-    let drag_start = RwSignal::new(None::<(f64, f64)>);
+    let PanelWidth { pixels: width, min: min_width, max: max_width, set_saved_width } = width;
+    let drag_start = RwSignal::new(None::<DragStart>);
     let node = NodeRef::<html::Div>::new();
+    // Dragging to the right widens a panel on the left, and narrows one on the right.
     let sign = if right { -1.0 } else { 1.0 };
     let resize = move |next: f64| {
         set_saved_width.set((next.clamp(min_width, max_width) as i32).to_string());
@@ -58,11 +72,12 @@ pub fn Splitter(
         if let Some(element) = node.get_untracked() {
             let _ = element.set_pointer_capture(event.pointer_id());
         }
-        drag_start.set(Some((f64::from(event.client_x()), width.get_untracked())));
+        drag_start
+            .set(Some(DragStart { x: f64::from(event.client_x()), width: width.get_untracked() }));
     };
     let drag = move |event: PointerEvent| {
-        if let Some((x, start_width)) = drag_start.get_untracked() {
-            resize(start_width + (f64::from(event.client_x()) - x) * sign);
+        if let Some(start) = drag_start.get_untracked() {
+            resize(start.width + (f64::from(event.client_x()) - start.x) * sign);
         }
     };
     let release = move |_: PointerEvent| {
@@ -70,8 +85,8 @@ pub fn Splitter(
     };
     let on_keydown = move |event: KeyboardEvent| {
         let delta = match event.key().as_str() {
-            "ArrowLeft" => -16.0,
-            "ArrowRight" => 16.0,
+            "ArrowLeft" => -KEYBOARD_STEP_PX,
+            "ArrowRight" => KEYBOARD_STEP_PX,
             _ => return,
         };
         event.prevent_default();

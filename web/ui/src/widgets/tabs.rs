@@ -1,8 +1,10 @@
-//! Tabs with arrow-key navigation.
+//! Tabs that follow the ARIA pattern: only the selected tab is in the tab order, and the arrow keys
+//! move between tabs.
 
 use leptos::prelude::*;
-use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
+
+use super::focus::focus;
 
 /// A row of tabs. The panels themselves belong to the caller and carry the id `panel-<name>`.
 #[component]
@@ -28,10 +30,7 @@ pub fn Tabs(
         event.prevent_default();
         event.stop_propagation();
         selected.set(names[next]);
-        let id = format!("tab-{}", names[next]);
-        if let Some(element) = document().get_element_by_id(&id) {
-            let _ = element.unchecked_into::<web_sys::HtmlElement>().focus();
-        }
+        focus(&format!("tab-{}", names[next]));
     };
     view! {
         <div class="tabs" role="tablist" aria-label=label on:keydown=on_keydown>

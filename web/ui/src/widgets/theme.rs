@@ -1,4 +1,5 @@
-//! The color theme switch.
+//! The color theme switch. It sets `data-theme` on the root element, by which the style sheet picks
+//! its colors; without the attribute, the system's preference applies.
 
 use leptos::prelude::*;
 
@@ -9,8 +10,9 @@ use super::preferences::use_preference;
 #[component]
 pub fn ThemeSwitch() -> impl IntoView {
     let (stored, set_stored) = use_preference("theme");
-    let theme_index =
-        Memo::new(move |_| THEMES.iter().position(|it| it.name == *stored.read()).unwrap_or(0));
+    let theme_index = Memo::new(move |_| {
+        THEMES.iter().position(|theme| theme.name == *stored.read()).unwrap_or(0)
+    });
     Effect::new(move || {
         let Some(root) = document().document_element() else { return };
         let _ = match THEMES[theme_index.get()].name {

@@ -4,6 +4,7 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
+use shardlab_ui::lab::StatusBadge;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{
     EventView, NodeId, NodeSnapshot, Role, Session, Time, TimelineLane,
@@ -53,10 +54,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let status_badge = Memo::new(move |_| {
         let lab_badge =
             lab_details.with(|details| details.as_ref().map(|details| details.status_badge));
-        match lab_badge {
-            Some((class, label)) => StatusBadge { class, label },
-            None => node_snapshot.with(|node| StatusBadge::generic(node.as_ref())),
-        }
+        lab_badge.unwrap_or_else(|| node_snapshot.with(|node| generic_badge(node.as_ref())))
     });
     let show_causes = RwSignal::new(false);
     let toggle_causes = move |_| show_causes.update(|shown| *shown = !*shown);
@@ -97,22 +95,13 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     }
 }
 
-/// The word beside a node's name, such as whether it is up.
-#[derive(Clone, Copy, PartialEq)]
-struct StatusBadge {
-    class: &'static str,
-    label: &'static str,
-}
-
-impl StatusBadge {
-    /// The badge of a node whose lab supplies none. `None` is a node that has not joined yet.
-    fn generic(node: Option<&NodeSnapshot>) -> Self {
-        match node {
-            Some(node) => {
-                Self { class: display::status_class(node), label: display::status_label(node) }
-            }
-            None => Self { class: "neutral", label: "not present at this time" },
+/// The badge of a node whose lab supplies none. `None` is a node that has not joined yet.
+fn generic_badge(node: Option<&NodeSnapshot>) -> StatusBadge {
+    match node {
+        Some(node) => {
+            StatusBadge { class: display::status_class(node), label: display::status_label(node) }
         }
+        None => StatusBadge { class: "neutral", label: "not present at this time" },
     }
 }
 

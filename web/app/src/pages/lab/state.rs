@@ -1,6 +1,8 @@
 //! The state that the regions of the lab page share, and the actions that affect more than one of
 //! them. The scenario and its playback are not here, but in the `Player`.
 
+use std::ops::RangeInclusive;
+
 use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
@@ -24,8 +26,8 @@ use shardlab_ui::{export, url};
 const SCRIPT_WIDTH: f64 = 360.0;
 const INSPECTOR_WIDTH: f64 = 340.0;
 /// Minimum and maximum widths of the side panels, in pixels.
-const SCRIPT_WIDTHS: (f64, f64) = (240.0, 720.0);
-const INSPECTOR_WIDTHS: (f64, f64) = (260.0, 640.0);
+const SCRIPT_WIDTHS: RangeInclusive<f64> = 240.0..=720.0;
+const INSPECTOR_WIDTHS: RangeInclusive<f64> = 260.0..=640.0;
 
 /// Which parts of the lab page are open, and the choices that outlive a closed part.
 #[derive(Clone, Copy)]

@@ -44,7 +44,7 @@ pub(super) fn history_diagram(
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
         let is_short = bars.len() <= MAX_SHORT_HISTORY_BARS;
         let min_width = if is_short { MIN_SHORT_HISTORY_WIDTH } else { MIN_LONG_HISTORY_WIDTH };
-        let (container_width, _) = size.get();
+        let container_width = size.get().width;
         let width =
             (container_width - CLIENT_COLUMN_WIDTH - 12.0).max(preferred_width).max(min_width);
         lay_out(&bars, width, AXIS_HEIGHT)

@@ -1,8 +1,14 @@
-//! The syntax-highlighted layer under the text area, with end-of-line diagnostics.
+//! The syntax-highlighted layer under the editor's text area.
+//!
+//! A text area cannot color its contents, so its text is transparent and this copy shows through.
+//! Each line is cut into segments wherever a highlight span or a diagnostic starts or ends. For
+//! example, in `crsh n1` with an error on the first word, `crsh` is one segment, which gets the
+//! class `invalid`. Lines are keyed by their content, so typing rerenders only the changed ones.
 
 use leptos::html;
 use leptos::prelude::*;
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// A CSS class for the byte range `start..end`.
@@ -36,12 +42,17 @@ struct Segment {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Line {
     segments: Vec<Segment>,
-    /// The message and whether it is a warning.
-    diagnostic: Option<(String, bool)>,
+    /// The line's first diagnostic.
+    diagnostic: Option<LineDiagnostic>,
 }
 
-/// Splits each line into styled segments at the starts and ends ("edges") of spans and diagnostics,
-/// ignoring edges that are not valid offsets. `spans` must be in text order.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct LineDiagnostic {
+    message: String,
+    is_warning: bool,
+}
+
+/// Splits the text into lines of styled segments. `spans` must be in text order.
 fn highlight_lines(
     text: &str,
     spans: &[HighlightSpan],
@@ -52,41 +63,58 @@ fn highlight_lines(
     for (index, line) in text.split('\n').enumerate() {
         let end = start + line.len();
         let line_diagnostics: Vec<&EditorDiagnostic> =
-            diagnostics.iter().filter(|it| it.line == index + 1).collect();
-        while spans.get(first_span).is_some_and(|it| it.end <= start) {
+            diagnostics.iter().filter(|diagnostic| diagnostic.line == index + 1).collect();
+        // Skip the spans that end before this line. They cannot matter to later lines either.
+        while spans.get(first_span).is_some_and(|span| span.end <= start) {
             first_span += 1;
         }
-        let line_spans = spans[first_span..].iter().take_while(|it| it.start < end);
-        let line_spans: Vec<&HighlightSpan> = line_spans.collect();
-        let span_edges = line_spans.iter().flat_map(|it| [it.start, it.end]);
-        let diagnostic_edges = line_diagnostics.iter().flat_map(|it| [it.start, it.end]);
-        let mut edges = vec![start, end];
-        for edge in span_edges.chain(diagnostic_edges) {
-            if (start..end).contains(&edge)
-                && text.is_char_boundary(edge)
-                && let Err(position) = edges.binary_search(&edge)
-            {
-                edges.insert(position, edge);
-            }
-        }
-        let pairs = edges.windows(2).map(|pair| (pair[0], pair[1]));
-        let segments = pairs.filter(|(start, end)| start < end).map(|(start, end)| {
-            let highlight = line_spans.iter().find(|it| it.start <= start && start < it.end);
-            let mut class = highlight.map_or("", |it| it.class).to_owned();
-            // An empty diagnostic range is treated as one byte long.
-            if line_diagnostics
-                .iter()
-                .any(|it| it.start <= start && end <= it.end.max(it.start + 1))
-            {
-                class.push_str(" invalid");
-            }
-            Segment { text: text[start..end].to_owned(), class }
+        let span_count = spans[first_span..].iter().take_while(|span| span.start < end).count();
+        let line_spans = &spans[first_span..first_span + span_count];
+        let segments = split_line(text, start..end, line_spans, &line_diagnostics);
+        let diagnostic = line_diagnostics.first().map(|diagnostic| LineDiagnostic {
+            message: diagnostic.message.clone(),
+            is_warning: diagnostic.is_warning,
         });
-        let diagnostic = line_diagnostics.first().map(|it| (it.message.clone(), it.is_warning));
-        result.push(Arc::new(Line { segments: segments.collect(), diagnostic }));
+        result.push(Arc::new(Line { segments, diagnostic }));
         start = end + 1;
     }
     result
+}
+
+/// Cuts the bytes `line` of `text` at the starts and ends ("edges") of spans and diagnostics.
+fn split_line(
+    text: &str,
+    line: Range<usize>,
+    spans: &[HighlightSpan],
+    diagnostics: &[&EditorDiagnostic],
+) -> Vec<Segment> {
+    let span_edges = spans.iter().flat_map(|span| [span.start, span.end]);
+    let diagnostic_edges =
+        diagnostics.iter().flat_map(|diagnostic| [diagnostic.start, diagnostic.end]);
+    let mut edges = vec![line.start, line.end];
+    for edge in span_edges.chain(diagnostic_edges) {
+        // Diagnostics lag behind typing, so an edge may be no valid offset in the current text.
+        if line.contains(&edge)
+            && text.is_char_boundary(edge)
+            && let Err(position) = edges.binary_search(&edge)
+        {
+            edges.insert(position, edge);
+        }
+    }
+    let segment = |start: usize, end: usize| {
+        let span = spans.iter().find(|span| span.start <= start && start < span.end);
+        let mut class = span.map_or("", |span| span.class).to_owned();
+        // An empty diagnostic range is treated as one byte long.
+        let is_invalid = diagnostics.iter().any(|diagnostic| {
+            diagnostic.start <= start && end <= diagnostic.end.max(diagnostic.start + 1)
+        });
+        if is_invalid {
+            class.push_str(" invalid");
+        }
+        Segment { text: text[start..end].to_owned(), class }
+    };
+    let nonempty = edges.windows(2).filter(|pair| pair[0] < pair[1]);
+    nonempty.map(|pair| segment(pair[0], pair[1])).collect()
 }
 
 #[component]
@@ -141,8 +169,8 @@ fn with_occurrence_numbers(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
 
 fn render_line(line: &Line) -> impl IntoView + use<> {
     let class = match &line.diagnostic {
-        Some((_, true)) => "editor-line warning",
-        Some((_, false)) => "editor-line bad",
+        Some(diagnostic) if diagnostic.is_warning => "editor-line warning",
+        Some(_) => "editor-line bad",
         None => "editor-line",
     };
     let segments = line.segments.iter().cloned();
