@@ -8,11 +8,11 @@
 //! expectations mention, and the ones that the lab lists in its `ComparisonSpec`. The crate's
 //! documentation defines the other terms.
 
-mod bars;
-mod headline;
-mod model;
-mod overlay;
-mod requests;
+pub mod bars;
+pub mod headline;
+pub mod model;
+pub mod overlay;
+pub mod requests;
 mod stats;
 
 use leptos::prelude::*;

@@ -12,10 +12,10 @@
 //! narrow screen, the two sides become tabs below the stage. The *script* is the scenario text; the
 //! crate's documentation defines the other terms.
 
-mod header;
-mod sides;
+pub mod header;
+pub mod sides;
 pub mod stage_area;
-mod state;
+pub mod state;
 
 use leptos::prelude::*;
 

@@ -17,7 +17,7 @@ const EVENTS_PER_FRAME: u32 = 60_000;
 
 /// The results of the player's run, as far as it has been simulated.
 #[derive(Clone, Copy)]
-pub(super) struct RunResults {
+pub struct RunResults {
     pub(super) player: Player,
     /// Changes whenever more of the trace has been aggregated.
     pub(super) revision: RwSignal<u64>,

@@ -31,7 +31,7 @@ const INSPECTOR_WIDTHS: RangeInclusive<f64> = 260.0..=640.0;
 
 /// Which parts of the lab page are open, and the choices that outlive a closed part.
 #[derive(Clone, Copy)]
-pub(super) struct PageState {
+pub struct PageState {
     pub(super) player: Player,
     /// The message in the bar below the header.
     pub(super) notice: RwSignal<Option<Notice>>,
